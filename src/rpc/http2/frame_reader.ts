@@ -18,6 +18,8 @@ export class FrameReader {
   /** Input not yet processed: a part of a frame, or what a turn left over. */
   #rest: Uint8Array = EMPTY_BYTES;
   #restSize = 0;
+  /** Bytes of the buffer of which the rest is a part. */
+  #heldSize = 0;
   #isStopped = false;
 
   constructor(handler: FrameHandler, clock: Clock, budget: BudgetShare, turns: ReadTurns) {
@@ -43,9 +45,16 @@ export class FrameReader {
   readRest(): void {
     this.isDeferred = false;
     const rest = this.#rest.subarray(0, this.#restSize);
+    const heldSize = this.#heldSize;
     this.#setRest(EMPTY_BYTES);
     this.#restSize = 0;
-    this.read(rest);
+    const start = this.#prefaceSize < CLIENT_PREFACE.length ? this.#readPreface(rest) : 0;
+    const position = this.#readFrames(rest, start, rest.length);
+    if (position === rest.length || this.#isStopped) return;
+    if (!this.isDeferred) return this.keep(rest, position);
+    // The rest stays where it is. A copy in each turn would make a hundred megabytes of garbage out of one read.
+    this.#setRest(rest.subarray(position), heldSize);
+    this.#restSize = rest.length - position;
   }
 
   /** Keeps input for later. */
@@ -100,8 +109,9 @@ export class FrameReader {
     this.#setRest(grown);
   }
 
-  #setRest(rest: Uint8Array): void {
-    this.#budget.reserve(rest.length - this.#rest.length);
+  #setRest(rest: Uint8Array, heldSize = rest.length): void {
+    this.#budget.reserve(heldSize - this.#heldSize);
+    this.#heldSize = heldSize;
     this.#rest = rest;
   }
 
