@@ -16,6 +16,9 @@ export const TXN_DEPTH_MAX = 1000;
 /** Deeper still it is malformed input: Go's parser counts two messages a level and stops at 10,000. */
 export const TXN_DEPTH_VALID_MAX = 4999;
 
+/** Slots of an IdMap, 8 bytes each. A connection keeps them for life, and no budget counts them. */
+export const ID_MAP_SLOTS_MAX = 1024;
+
 // rpc/http2: what one connection, and all connections together, may make the server hold or do.
 
 /** Bytes that all connections of a server may have buffered; above it a call is answered RESOURCE_EXHAUSTED and new streams are refused. */

@@ -1,5 +1,6 @@
 import type { Outcome } from "../apply/mod.ts";
 import { NOBODY, type Requester } from "../auth/mod.ts";
+import { IdMap } from "../base/id_map.ts";
 import { PROPOSALS_SIZE_MAX, UNAPPLIED_ENTRIES_MAX } from "../base/limits.ts";
 import type { Reservation } from "../base/reservation.ts";
 import { encodeRaftRequest, encodeRequester } from "../wire/mod.ts";
@@ -45,6 +46,8 @@ export interface Waiter {
 }
 
 interface Pending extends Waiter {
+  /** The sequence of its request. */
+  readonly id: number;
   readonly operation: number;
   readonly settle: Settle;
   readonly sinceMs: number;
@@ -55,8 +58,9 @@ export class Proposals {
   readonly #ids: RequestIds;
   readonly #requestSizeMax: number;
   readonly #statistics: Statistics;
-  /** Pending requests by sequence. A Map keeps the order of insertion, so the oldest is the first. */
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new IdMap<Pending>();
+  /** No pending request came before this time. */
+  #oldestMs = -Infinity;
   #queue: Uint8Array[] = [];
   #queueSequences: number[] = [];
   #queueSize = 0;
@@ -93,7 +97,7 @@ export class Proposals {
     const id = this.#ids.next();
     const data = encodeRaftRequest(operation, body, id, encodeRequester(requester));
     if (data.length > this.#requestSizeMax) return settle(undefined, "request_too_large");
-    this.#pending.set(id.sequence, { operation, settle, sinceMs: nowMs, answer });
+    this.#pending.add({ id: id.sequence, operation, settle, sinceMs: nowMs, answer });
     this.#enqueue(data, id.sequence);
   }
 
@@ -128,8 +132,13 @@ export class Proposals {
    * got no answer. It may still be applied later: the client cannot know.
    */
   expire(nowMs: number, timeoutMs: number, error: (sinceMs: number) => MemberError): void {
-    for (const [sequence, { operation, sinceMs }] of this.#pending) {
-      if (nowMs - sinceMs < timeoutMs) break;
+    if (nowMs - this.#oldestMs < timeoutMs) return;
+    this.#oldestMs = nowMs;
+    for (const { id: sequence, operation, sinceMs } of this.#pending.values()) {
+      if (nowMs - sinceMs < timeoutMs) {
+        this.#oldestMs = Math.min(this.#oldestMs, sinceMs);
+        continue;
+      }
       this.#statistics.failedProposalCount++;
       this.#statistics.requestSeconds.observe(operation, false, nowMs - sinceMs);
       // Queued requests are newer than all that were handed out.
@@ -142,7 +151,7 @@ export class Proposals {
   /** Fails everything pending and refuses what comes. */
   stop(): void {
     this.#isStopped = true;
-    for (const sequence of [...this.#pending.keys()]) this.#fail(sequence, "stopped");
+    for (const { id } of this.#pending.values()) this.#fail(id, "stopped");
   }
 
   /**

@@ -247,7 +247,7 @@ export class Http2Connection implements ByteStreamListener {
 
   /** A watch that nobody ends would make every drain last until its deadline. */
   #endOpenEnded(): void {
-    for (const stream of [...this.#streams.values()]) {
+    for (const stream of this.#streams.values()) {
       if (stream.endsAtDrain) stream.handler!.onAbort("stopping");
     }
   }
@@ -298,7 +298,7 @@ export class Http2Connection implements ByteStreamListener {
   }
 
   #abortStreams(cause: AbortCause): void {
-    for (const stream of [...this.#streams.values()]) {
+    for (const stream of this.#streams.values()) {
       if (cause === "stopping") {
         stream.handler!.onAbort(cause);
         stream.reset(ErrorCode.CANCEL);

@@ -1,4 +1,5 @@
 import type { BudgetShare } from "../../base/budget.ts";
+import { IdMap } from "../../base/id_map.ts";
 import {
   HTTP2_BLOCK_SIZE,
   HTTP2_CLOSED_STREAMS_KEPT,
@@ -319,7 +320,7 @@ export class StreamTable {
   lastId = 0;
   /** The client was told that no stream beyond `lastId` is served. */
   isFinal = false;
-  readonly #open = new Map<number, Http2Stream>();
+  readonly #open = new IdMap<Http2Stream>();
   /** Ids of closed streams, negative where the client may not have known yet that it is closed. */
   readonly #closedIds = new Int32Array(HTTP2_CLOSED_STREAMS_KEPT);
   #closedNext = 0;
@@ -341,12 +342,12 @@ export class StreamTable {
     return this.#open.get(id);
   }
 
-  values(): MapIterator<Http2Stream> {
+  values(): Http2Stream[] {
     return this.#open.values();
   }
 
   add(stream: Http2Stream): void {
-    this.#open.set(stream.id, stream);
+    this.#open.add(stream);
   }
 
   /** Forgets a stream. `isAhead`: the client may still send on it, not knowing. */
