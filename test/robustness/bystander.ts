@@ -21,7 +21,7 @@ let wanted: number | undefined;
 
 function answerWhenDone(): void {
   if (wanted === undefined || (reads.length < wanted && failures.length === 0)) return;
-  const lap: Lap = { puts: summary(puts), reads: summary(reads), failures };
+  const lap: Lap = { puts: summary(puts), reads: summary(reads), callsMs: [...puts, ...reads], failures };
   process.stdout.write(`${JSON.stringify(lap)}\n`);
   wanted = undefined;
   puts = [];

@@ -10,6 +10,8 @@ import { check, type Context } from "./context.ts";
 export interface Lap {
   readonly puts: Latencies;
   readonly reads: Latencies;
+  /** How long each call took, of either kind. */
+  readonly callsMs: readonly number[];
   readonly failures: readonly string[];
 }
 

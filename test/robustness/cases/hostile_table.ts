@@ -19,11 +19,8 @@ const ATTACKS: readonly (readonly [client: string, Attack])[] = [
   ["asks without end", sendMuch],
 ];
 const SILENT_CLIENTS = 10_000;
-/**
- * Puts, and as many reads. The longest of 70 calls is above the 99th percentile as often as below it, so the median of some
- * laps is near it, and one hiccup of the machine does not count.
- */
-const PUTS_PER_LAP = 35;
+/** Puts, and as many reads: three laps have 600 calls, of which six take longer than the 99th percentile. */
+const PUTS_PER_LAP = 100;
 const SETTLE_MS = 300;
 const CONNECT_PAUSE_MS = 4;
 /** A row within its bounds counts, however many tries it took. */
@@ -175,6 +172,6 @@ async function measure(
 }
 
 function p99Of(laps: readonly Lap[]): number {
-  const longest = laps.map(({ puts, reads }) => Math.max(puts.longestMs, reads.longestMs)).sort((a, b) => a - b);
-  return longest[longest.length >> 1]!;
+  const sorted = laps.flatMap(({ callsMs }) => callsMs).sort((a, b) => a - b);
+  return sorted[Math.floor(sorted.length * 0.99)]!;
 }
