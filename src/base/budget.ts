@@ -15,6 +15,9 @@
  *
  * A connection counts for its address, and also for the user who has called on it last, once there is one: who counts as
  * "the client" of an operator's limits is that user, or else the address.
+ *
+ * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's. Bytes
+ * and connections are added up in a `Tally`. Calls and requests a second are judged by the core thread, which sees them all.
  */
 import { ClientAccount, ClientAccounts, clientAddress } from "./client_account.ts";
 import {
@@ -26,8 +29,10 @@ import {
   CLIENT_WAIT_MS,
   CLIENT_WAIT_MS_MIN,
   RPC_BUFFERED_BYTES_MAX,
+  TALLY_UNIT_SIZE,
 } from "./limits.ts";
 import { msUntil, RateMeter } from "./rate_meter.ts";
+import { Amount, type Tally } from "./tally.ts";
 
 /** Bytes held for one client, against a bound. */
 export interface MemoryBudget {
@@ -51,7 +56,11 @@ export interface ClientLimits {
 }
 
 /** What a client may have had too much of. */
-export type ClientLimit = "connections" | "calls" | "requests" | "bytes";
+const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
+export type ClientLimit = typeof CLIENT_LIMITS[number];
+
+/** The counters of a budget: the refusals for each limit, then this one. */
+const PEAK_COUNTER = CLIENT_LIMITS.length;
 
 /** Why a client has to wait with a call, and for how long. */
 export interface Wait {
@@ -60,9 +69,13 @@ export interface Wait {
 }
 
 /** A part of the budget: what one may take of it depends on what is left. */
-interface Pool {
+class Pool extends Amount {
   readonly limit: number;
-  used: number;
+
+  constructor(limit: number, ...amount: ConstructorParameters<typeof Amount>) {
+    super(...amount);
+    this.limit = limit;
+  }
 }
 
 const NO_LIMITS: Required<ClientLimits> = {
@@ -88,23 +101,25 @@ export class Budget {
   /** Whether a call can be one too many, and whether that depends on the time. */
   readonly limitsCalls: boolean;
   readonly limitsRequests: boolean;
-  /** How often clients were refused something. */
-  readonly refusals: Record<ClientLimit, number> = { connections: 0, calls: 0, requests: 0, bytes: 0 };
-  readonly #addresses = new ClientAccounts();
-  readonly #users = new ClientAccounts();
+  readonly #counters: BigInt64Array;
+  readonly #addresses: ClientAccounts;
+  readonly #users: ClientAccounts;
   #peak = 0;
 
-  constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}) {
+  constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
+    this.#counters = tally?.counters ?? new BigInt64Array(PEAK_COUNTER + 1);
+    this.#addresses = new ClientAccounts("address", tally);
+    this.#users = new ClientAccounts("user", tally);
     this.limit = limit;
     this.limits = { ...NO_LIMITS, ...limits };
     this.firstSize = Math.min(BUDGET_FIRST_SIZE_MAX, Math.floor(limit * BUDGET_FIRST_SIZE_FRACTION));
     const firstLimit = Math.floor(limit * BUDGET_FIRST_POOL_FRACTION);
-    this.firstPool = { limit: firstLimit, used: 0 };
-    this.furtherPool = { limit: limit - firstLimit, used: 0 };
+    this.firstPool = new Pool(firstLimit, tally, 0, TALLY_UNIT_SIZE);
+    this.furtherPool = new Pool(limit - firstLimit, tally, 1, TALLY_UNIT_SIZE);
     const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
       this.limits;
-    this.connections = { limit: connectionsMax, used: 0 };
-    this.calls = { limit: callsMax, used: 0 };
+    this.connections = new Pool(connectionsMax, tally, 2, 1);
+    this.calls = new Pool(callsMax, undefined, 0, 1);
     this.limitsRequests = Math.min(requestsMax, clientRequestsMax) < Infinity;
     this.limitsCalls = this.limitsRequests || Math.min(callsMax, clientConnectionsMax, clientCallsMax) < Infinity;
   }
@@ -115,7 +130,18 @@ export class Budget {
 
   /** The most that was ever used at once. */
   get peak(): number {
-    return this.#peak;
+    return Math.max(this.#peak, Number(this.#counters[PEAK_COUNTER]));
+  }
+
+  /** How often clients were refused something. */
+  get refusals(): Record<ClientLimit, number> {
+    const [connections, calls, requests, bytes] = Array.from(this.#counters, Number);
+    return { connections, calls, requests, bytes };
+  }
+
+  /** For BudgetShare. */
+  noteRefusal(limit: ClientLimit): void {
+    Atomics.add(this.#counters, CLIENT_LIMITS.indexOf(limit), 1n);
   }
 
   /** Addresses and users that are known. */
@@ -125,14 +151,16 @@ export class Budget {
 
   /** For BudgetShare, after each change. */
   notePeak(): void {
-    if (this.used > this.#peak) this.#peak = this.used;
+    if (this.used <= this.#peak) return;
+    this.#peak = this.used;
+    this.#counters[PEAK_COUNTER] = BigInt(Math.floor(this.peak));
   }
 
   /** The client addresses for which the most is held, and not little, the largest first. */
   largestClients(): { readonly address: string; readonly size: number }[] {
     const found: { readonly address: string; readonly size: number }[] = [];
     for (const { name, first, further } of this.#addresses.values()) {
-      const size = first + further;
+      const size = first.used + further.used;
       if (size >= CLIENT_METRICS_SIZE_MIN) found.push({ address: name, size });
     }
     return found.sort((a, b) => b.size - a.size).slice(0, CLIENT_METRICS_MAX);
@@ -145,21 +173,20 @@ export class Budget {
   tryConnect(remoteAddress: string): boolean {
     const address = this.#addresses.get(clientAddress(remoteAddress));
     const { connections } = this;
+    // Counted first: otherwise two threads could both take the last connection.
+    address.connections.add(1);
+    connections.add(1);
     // As in `hasRoom`: two thirds of all connections for one address, however many it asks for.
-    if (Math.floor(address.connectionCount / 2) > connections.limit - connections.used - 1) {
-      this.refusals.connections++;
-      this.#addresses.forgetIfUnused(address);
-      return false;
-    }
-    address.connectionCount++;
-    connections.used++;
-    return true;
+    if (Math.floor((address.connections.used - 1) / 2) <= connections.limit - connections.used) return true;
+    this.noteRefusal("connections");
+    this.disconnect(remoteAddress);
+    return false;
   }
 
   disconnect(remoteAddress: string): void {
     const address = this.#addresses.get(clientAddress(remoteAddress));
-    address.connectionCount--;
-    this.connections.used--;
+    address.connections.add(-1);
+    this.connections.add(-1);
     this.#addresses.forgetIfUnused(address);
   }
 
@@ -192,6 +219,8 @@ export class Budget {
 export class BudgetShare implements MemoryBudget {
   /** What the client has shown last to say who it is: then it need not be asked again. */
   credential: unknown = undefined;
+  /** Hears of each change that `setUser` makes. */
+  onUser: ((name: string | undefined) => void) | undefined = undefined;
   readonly #budget: Budget;
   readonly #address: ClientAccount;
   /** The user who calls on this connection, or its address. */
@@ -227,11 +256,11 @@ export class BudgetShare implements MemoryBudget {
     const moreFirst = first - Math.min(this.#used, firstSize);
     const more = size - moreFirst;
     if (
-      moreFirst > 0 && !hasRoom(firstPool, first, Math.max(address.first, client.first), moreFirst) ||
-      more > 0 && (!hasRoom(furtherPool, used - first, Math.max(address.further, client.further), more) ||
-          client.further + more > budget.limits.clientBytesMax)
+      moreFirst > 0 && !hasRoom(firstPool, first, Math.max(address.first.used, client.first.used), moreFirst) ||
+      more > 0 && (!hasRoom(furtherPool, used - first, Math.max(address.further.used, client.further.used), more) ||
+          client.further.used + more > budget.limits.clientBytesMax)
     ) {
-      budget.refusals.bytes++;
+      budget.noteRefusal("bytes");
       return false;
     }
     this.#change(used);
@@ -267,12 +296,13 @@ export class BudgetShare implements MemoryBudget {
     if (client === previous || this.#isClosed) return;
     this.#leave();
     this.#client = client;
+    this.onUser?.(name);
     if (client === this.#address) return;
     const first = Math.min(this.#used, this.#budget.firstSize);
     client.shareCount++;
     client.callCount += this.#callCount;
-    client.first += first;
-    client.further += this.#used - first;
+    client.first.add(first);
+    client.further.add(this.#used - first);
   }
 
   /** Why the client has to wait with a call that has just begun; undefined: it need not. */
@@ -321,7 +351,7 @@ export class BudgetShare implements MemoryBudget {
   }
 
   #wait(limit: ClientLimit, waitMs: number): Wait {
-    this.#budget.refusals[limit]++;
+    this.#budget.noteRefusal(limit);
     return { limit, waitMs };
   }
 
@@ -334,15 +364,15 @@ export class BudgetShare implements MemoryBudget {
     const first = Math.min(this.#used, this.#budget.firstSize);
     client.shareCount--;
     client.callCount -= this.#callCount;
-    client.first -= first;
-    client.further -= this.#used - first;
+    client.first.add(-first);
+    client.further.add(first - this.#used);
     this.#budget.forgetIfUnused(this.#address, client);
   }
 
   #countCalls(count: number): void {
     const client = this.#client;
     this.#callCount += count;
-    this.#budget.calls.used += count;
+    this.#budget.calls.add(count);
     this.#address.callCount += count;
     if (client !== this.#address) client.callCount += count;
   }
@@ -354,14 +384,14 @@ export class BudgetShare implements MemoryBudget {
     const more = used - this.#used;
     const moreFirst = Math.min(used, budget.firstSize) - Math.min(this.#used, budget.firstSize);
     this.#used = used;
-    address.first += moreFirst;
-    address.further += more - moreFirst;
+    address.first.add(moreFirst);
+    address.further.add(more - moreFirst);
     if (client !== address) {
-      client.first += moreFirst;
-      client.further += more - moreFirst;
+      client.first.add(moreFirst);
+      client.further.add(more - moreFirst);
     }
-    budget.firstPool.used += moreFirst;
-    budget.furtherPool.used += more - moreFirst;
+    budget.firstPool.add(moreFirst);
+    budget.furtherPool.add(more - moreFirst);
     if (more > 0) budget.notePeak();
   }
 }

@@ -1,26 +1,31 @@
-import { ACCOUNTS_PRUNED_AT_MIN } from "./limits.ts";
+import { ACCOUNTS_PRUNED_AT_MIN, TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
+import { Amount, type Tally } from "./tally.ts";
 
 /** A client, known by its address or as a user, and what all of its connections hold together. */
 export class ClientAccount {
   readonly name: string;
   /** Connections that have not been closed, and shares of them in the budget. */
-  connectionCount = 0;
+  readonly connections: Amount;
   shareCount = 0;
   /** Connections on which this client has called. */
   usedConnectionCount = 0;
   callCount = 0;
   /** Bytes of either pool. */
-  first = 0;
-  further = 0;
+  readonly first: Amount;
+  readonly further: Amount;
   readonly requests = new RateMeter();
 
-  constructor(name: string) {
+  constructor(kind: string, name: string, tally: Tally | undefined) {
     this.name = name;
+    this.connections = new Amount(tally, `connections of ${kind} ${name}`, 1);
+    this.first = new Amount(tally, `first bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.further = new Amount(tally, `further bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
   }
 
   get isUnused(): boolean {
-    return this.connectionCount + this.shareCount + this.usedConnectionCount === 0 && this.first + this.further === 0;
+    return this.connections.own + this.shareCount + this.usedConnectionCount === 0 &&
+      this.first.own + this.further.own === 0;
   }
 }
 
@@ -29,6 +34,13 @@ export class ClientAccounts {
   readonly #accounts = new Map<string, ClientAccount>();
   /** The number of accounts at which those are looked for that have not asked for anything lately. */
   #prunedAt = ACCOUNTS_PRUNED_AT_MIN;
+  readonly #kind: string;
+  readonly #tally: Tally | undefined;
+
+  constructor(kind: "address" | "user", tally: Tally | undefined) {
+    this.#kind = kind;
+    this.#tally = tally;
+  }
 
   get size(): number {
     return this.#accounts.size;
@@ -40,13 +52,15 @@ export class ClientAccounts {
 
   get(name: string): ClientAccount {
     let account = this.#accounts.get(name);
-    if (account === undefined) this.#accounts.set(name, account = new ClientAccount(name));
+    if (account === undefined) this.#accounts.set(name, account = new ClientAccount(this.#kind, name, this.#tally));
     return account;
   }
 
   /** A client that connects anew for each request must not be a new one each time: see `prune`. */
   forgetIfUnused(account: ClientAccount): void {
-    if (account.isUnused && !account.requests.isUsed) this.#accounts.delete(account.name);
+    if (!account.isUnused || account.requests.isUsed) return;
+    // A late release of a closed connection may come when the name has a new account.
+    if (this.#accounts.get(account.name) === account) this.#accounts.delete(account.name);
   }
 
   /** To be called now and then where requests are counted. */

@@ -75,14 +75,14 @@ export const HTTP2_DIRECT_WRITE_MAX = 64 * 1024;
 /** Output waiting for the socket above which a connection is no longer read: a client that does not read may not ask either. */
 export const HTTP2_OUTPUT_BACKLOG_MAX = 256 * 1024;
 /** Milliseconds spent on input in a turn, that of all connections together; the rest is read in later turns... */
-export const HTTP2_TURN_READ_MS = 2;
+export const READ_SHARE_MS = 2;
 /** ... and it is less, down to so much, while turns last longer than they should: requests may take longer to answer than to read... */
-export const HTTP2_TURN_READ_MS_MIN = 0.05;
-export const HTTP2_TURN_MS = 5;
+export const READ_SHARE_MS_MIN = 0.05;
+export const READ_TURN_MS = 5;
 /** ... except for input up to this size, which is read at once: clients that send little do not wait for those that send much. */
-export const HTTP2_READ_AT_ONCE_SIZE = 1024;
+export const READ_AT_ONCE_SIZE = 1024;
 /** Milliseconds for which clients that send much are not read at all while what was sent before is still being carried out. */
-export const HTTP2_BUSY_WAIT_MS = 50;
+export const READ_BUSY_WAIT_MS = 50;
 /**
  * Frames that cost the server work and serve no call (PING, SETTINGS, PRIORITY, empty DATA, our own errors): a connection
  * starts with this credit, regains so much a second, for each call, and 1 for each DATA frame either way (grpc-go pings
@@ -419,6 +419,8 @@ export const TLS_REFRESH_MS = 1000;
 export const HTTP_READ_SIZE = 1024;
 /** Milliseconds spent on the input of such a connection in a turn of the event loop; the rest follows in later turns. */
 export const HTTP_TURN_READ_MS = 0.5;
+/** Milliseconds for an answer to a client that has closed its half of such a connection. Then it counts as gone. */
+export const HTTP_LAST_ANSWER_MS = 100;
 /** What each request of such a connection that is served, or waits behind another, counts in its share of the budget. */
 export const HTTP_REQUEST_COST = 4 * 1024;
 /** The same for a request on HTTP/2 that is no native gRPC: each has a fetch request, and streams of its own, while it lasts. */
@@ -903,3 +905,38 @@ export const BACKUP_LAST_ROUND_MS = 10_000;
 export const BACKUP_STOP_MS = 1000;
 /** Milliseconds between two looks whether the archive has been verified. */
 export const BACKUP_VERIFIED_MS = 600_000;
+
+// fronts: threads that own the clients' sockets, and the rings between each of them and the core thread.
+
+/** Most of `--front-threads`. The core thread is busy long before so many are. */
+export const FRONT_THREADS_MAX = 64;
+/** File descriptors that a front takes for its event loop and its listening sockets. */
+export const FRONT_DESCRIPTORS = 8;
+/** Bytes of a ring, a power of two. Each front has one in either direction. */
+export const RELAY_RING_SIZE = 1024 * 1024;
+/** Bytes that a thread gathers before it hands them over without waiting for the end of its turn. */
+export const RELAY_BATCH_SIZE = 64 * 1024;
+/** Bytes that one connection puts into a full ring before the next one has its turn. */
+export const RELAY_SLICE_SIZE = 16 * 1024;
+/** Bytes of a connection's requests that may wait for the core thread. Beyond them its front stops reading the socket. */
+export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
+/** Bytes of a connection's answers that may wait for the ring. Beyond them the core thread takes none of its requests. */
+export const RELAY_ANSWERS_SIZE_MAX = 64 * 1024;
+/** Bytes of a stream's messages that may be on their way to its handler, and to its client. */
+export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
+export const RELAY_ANSWER_WINDOW_SIZE = 256 * 1024;
+/** What a message counts in those windows beside its bytes. */
+export const RELAY_MESSAGE_COST = 64;
+/** What a call counts on the core thread beside its metadata. Its front counts the rest. */
+export const RELAY_CALL_COST = 256;
+/** Metadata up to this size belongs to what any connection and any call costs. */
+export const RELAY_METADATA_FREE_SIZE = 512;
+/** Bytes of large answers that a front fetches at once for one connection, and the least for one answer. */
+export const RELAY_PIECES_SIZE = 256 * 1024;
+export const RELAY_PIECE_SIZE_MIN = 512;
+/** Log lines of one front that may wait for the core thread. Further ones are dropped, and counted. */
+export const FRONT_REPORTS_MAX = 256;
+/** Bytes that a thread may hold for one client before the other threads learn of it. */
+export const TALLY_UNIT_SIZE = 16 * 1024;
+/** Cells in either row of a tally. A client shares both of its cells with others only once thousands hold something. */
+export const TALLY_ROW_CELLS = 65_536;

@@ -35,8 +35,9 @@ export async function buildExecutable(
     "src/main.ts",
     // A thread of its own starts from a file of its own.
     "src/io/system/password_worker.ts",
+    "src/cli/fronts/front_thread.ts",
     console,
-    // The thread's file is looked for below this folder (io/system/passwords), wherever the console's is.
+    // A thread's file is looked for below this folder (io/system/threads), wherever the console's is.
     "--root=src",
     "--loader=.pack:file",
     "--asset-naming=[name].[ext]",

@@ -1,6 +1,6 @@
 /** What clients may take of this member: the flags `--max-...` beside etcd's. */
 
-import { Budget, type ClientLimits } from "../base/budget.ts";
+import type { Budget, ClientLimits } from "../base/budget.ts";
 import { BUFFERED_BYTES_MIN, RPC_BUFFERED_BYTES_MAX } from "../base/limits.ts";
 import type { Logger } from "../io/log.ts";
 import type { Settings } from "./flags/mod.ts";
@@ -32,12 +32,20 @@ export function readBudget(settings: Settings): BudgetSettings {
 }
 
 /** `descriptorsMax`: connections that leave enough file descriptors for the member's own files. */
-export function budgetOf({ bytesMax, limits }: BudgetSettings, descriptorsMax: number, log: Logger): Budget {
+export function withinDescriptors(
+  { bytesMax, limits }: BudgetSettings,
+  descriptorsMax: number,
+  log: Logger,
+): BudgetSettings {
   const { connectionsMax } = limits;
   if (connectionsMax < Infinity && connectionsMax > descriptorsMax) {
     log.warn("fewer connections than --max-connections: there are not enough file descriptors", {
       limit: descriptorsMax,
     });
   }
-  return new Budget(bytesMax, { ...limits, connectionsMax: Math.min(connectionsMax, descriptorsMax) });
+  return { bytesMax, limits: { ...limits, connectionsMax: Math.min(connectionsMax, descriptorsMax) } };
+}
+
+export function tellConnectionRefused({ connections: { limit } }: Budget, log: Logger): void {
+  log.warn("too many connections; closed a new one", { limit });
 }

@@ -170,6 +170,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     tracing: readTracing(settings),
 
     isMemoryLocked: settings.boolean("memory-mlock"),
+    frontThreads: settings.number("front-threads"),
     sharesPorts: settings.boolean("socket-reuse-port"),
     unsafeNoFsync: settings.boolean("unsafe-no-fsync"),
   });

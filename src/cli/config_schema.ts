@@ -1,5 +1,7 @@
 /** What a configuration holds. */
+import process from "node:process";
 import * as v from "valibot";
+import { FRONT_THREADS_MAX } from "../base/limits.ts";
 import type { CompactionRetention } from "../member/mod.ts";
 import type { MemberUrl } from "../membership/mod.ts";
 import type { AuditSettings } from "./audit/mod.ts";
@@ -163,6 +165,14 @@ export const ConfigSchema = v.strictObject({
   /** The process is not swapped out. */
   isMemoryLocked: v.boolean(),
   /** Other processes may listen on the same ports. */
+  frontThreads: v.pipe(
+    amount("front-threads"),
+    v.maxValue(FRONT_THREADS_MAX, `--front-threads must be at most ${FRONT_THREADS_MAX}`),
+    v.check(
+      (count) => count <= 1 || process.platform === "linux",
+      "--front-threads must be 0 or 1 here: only Linux spreads the connections of one port over several threads",
+    ),
+  ),
   sharesPorts: v.boolean(),
   /** Never wait for the disk: a crash of the machine then loses acknowledged data. */
   unsafeNoFsync: v.boolean(),

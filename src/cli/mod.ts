@@ -9,7 +9,7 @@
  *    package would give it, 1 otherwise.
  *
  * Read in this order: flags/, config, log/, command, data_directory, serve, server (initial_cluster with initial_members,
- * peer_port, client_budget, audit/, operations with advice and metrics/), signals, banner, version. The tools beside the server: command_line/, output/, ctl/,
+ * peer_port, client_budget, fronts/, audit/, operations with advice and metrics/), signals, banner, version. The tools beside the server: command_line/, output/, ctl/,
  * utl/, completion/, health/, playground/, console with secret_prompt, tool_root, tools, run_tool, own_command, remedies; reference/ has a door of its own. What is loaded for
  * which command: run.
  */

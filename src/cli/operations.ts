@@ -13,6 +13,7 @@ import { auditMetrics, type AuditTrail } from "./audit/mod.ts";
 import type { BackupProcess } from "./backup/mod.ts";
 import type { CertificateWatch } from "./certificate_watch.ts";
 import type { Config } from "./config.ts";
+import type { Fronts } from "./fronts/mod.ts";
 import type { ProcessLogger } from "./log/mod.ts";
 import { allMetrics, MetricsPage, ProcessMetrics } from "./metrics/mod.ts";
 import { processVars } from "./process_vars.ts";
@@ -25,13 +26,14 @@ export interface OperationsParts {
   readonly certificates: CertificateWatch;
   readonly audit: AuditTrail | undefined;
   readonly backup: BackupProcess | undefined;
+  readonly fronts: Fronts | undefined;
   readonly budget: Budget;
   readonly methods: readonly Method[];
   readonly api: ApiFigures;
 }
 
 export function operationsOptions(parts: OperationsParts): OperationsOptions {
-  const { config, log, certificates, audit, backup } = parts;
+  const { config, log, certificates, audit, backup, fronts } = parts;
   const figures = new OperationsFigures();
   const sources = {
     ...parts,
@@ -41,7 +43,13 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
   };
   const page = new MetricsPage(
     systemClock,
-    () => [...allMetrics(sources), ...certificates.metrics(), ...auditMetrics(audit), ...backup?.metrics() ?? []],
+    () => [
+      ...allMetrics(sources),
+      ...certificates.metrics(),
+      ...auditMetrics(audit),
+      ...backup?.metrics() ?? [],
+      ...fronts?.metrics() ?? [],
+    ],
   );
   return { log, figures, metrics: () => page.read(), status: serverStatus(parts) };
 }

@@ -2,8 +2,9 @@
 
 import process from "node:process";
 import { ApiFigures, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
-import { AUDIT_STOP_MS, WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
-import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer } from "../http/mod.ts";
+import { Budget } from "../base/budget.ts";
+import { AUDIT_STOP_MS, FRONT_DESCRIPTORS, WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
+import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer, OwnCentral } from "../http/mod.ts";
 import type { Method } from "../io/rpc.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy, systemNetwork } from "../io/system/mod.ts";
 import { type ClusterOrigin, Member, type ProcessFigures } from "../member/mod.ts";
@@ -13,10 +14,11 @@ import { accessOptions } from "./access.ts";
 import { type AuditTrail, HandshakeAudit, openAuditTrail } from "./audit/mod.ts";
 import { type BackupProcess, type BackupSettings, startBackup } from "./backup/mod.ts";
 import { CertificateWatch } from "./certificate_watch.ts";
-import { budgetOf } from "./client_budget.ts";
+import { tellConnectionRefused, withinDescriptors } from "./client_budget.ts";
 import type { Config } from "./config.ts";
 import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { connectionsFor, descriptorLimit } from "./descriptors.ts";
+import { Fronts } from "./fronts/mod.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { type Promotion, startPromotion } from "./join/mod.ts";
 import type { LiveConfig } from "./live_config.ts";
@@ -25,7 +27,7 @@ import { debugOptions, operationsOptions } from "./operations.ts";
 import { PeerPort } from "./peer_port.ts";
 import { openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
-import type { Security } from "../tls/mod.ts";
+import type { RefusedHandshake, Security } from "../tls/mod.ts";
 import { processFigures } from "./process_figures.ts";
 import { startTracing, type Tracing } from "./tracing.ts";
 import { withSharedPorts } from "./networks.ts";
@@ -44,19 +46,20 @@ const STOP_MS = 1400;
 export async function startServer(config: Config, log: ProcessLogger, live: LiveConfig): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
-  const security = await openSecurity(config, log, audit && new HandshakeAudit(audit, systemClock).onRefused);
+  const onHandshakeRefused = audit && new HandshakeAudit(audit, systemClock).onRefused;
+  const security = await openSecurity(config, log, onHandshakeRefused);
   const tracing = await startTracing(config, log);
   if (audit !== undefined) process.on("exit", () => audit.writeNow());
   // Sockets first: a port in use is found before the data directory is touched.
   const peers = await PeerPort.open(config, security.peer, log);
-  let front: ClientServer | undefined;
+  let front: ClientPort | undefined;
   let monitoring: OperationsServer | undefined;
   let member: Member | undefined;
   let certificates: CertificateWatch | undefined;
   let doors: Doors | undefined;
   let backup: BackupProcess | undefined;
   try {
-    front = await openFront(config, security.client, log);
+    front = await openFront(config, security.client, log, onHandshakeRefused);
     monitoring = await OperationsServer.open({
       network: config.sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork,
       urls: config.listenMetricsUrls,
@@ -111,7 +114,7 @@ interface Running {
   readonly live: LiveConfig;
   readonly log: ProcessLogger;
   readonly member: Member;
-  readonly front: ClientServer;
+  readonly front: ClientPort;
   readonly monitoring: OperationsServer;
   readonly peers: PeerPort;
   readonly certificates: CertificateWatch;
@@ -152,17 +155,24 @@ function delay(ms: number): Promise<void> {
   return new Promise((resolve) => systemClock.after(ms, resolve));
 }
 
-function openFront(config: Config, security: Security | undefined, log: ProcessLogger): Promise<ClientServer> {
-  const budget = budgetOf(config.budget, connectionsFor(descriptorLimit()), log);
+type ClientPort = ClientServer | Fronts;
+
+function openFront(
+  config: Config,
+  security: Security | undefined,
+  log: ProcessLogger,
+  onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
+): Promise<ClientPort> {
+  const { frontThreads: count, sharesPorts } = config;
+  const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit() - count * FRONT_DESCRIPTORS), log);
+  const where = { urls: config.listenClientUrls, httpUrls: config.listenClientHttpUrls, security };
+  if (count > 0) return Fronts.open({ ...where, count, sharesPorts, budget: settings, log, onHandshakeRefused });
+  const budget = new Budget(settings.bytesMax, settings.limits);
   return ClientServer.open({
-    network: config.sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork,
-    urls: config.listenClientUrls,
-    httpUrls: config.listenClientHttpUrls,
-    security,
+    ...where,
+    network: sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork,
     budget,
-    onConnectionRefused: () => {
-      log.warn("too many connections; closed a new one", { limit: budget.connections.limit });
-    },
+    onConnectionRefused: () => tellConnectionRefused(budget, log),
   });
 }
 
@@ -259,7 +269,7 @@ interface Doors {
 }
 
 function makeDoors(parts: Omit<Running, "monitoring">): Doors {
-  const { config, live, log, member, front: { budget }, peers, tracing, audit } = parts;
+  const { config, live, log, member, front, peers, tracing, audit } = parts;
   const api = new ApiFigures();
   const methods = services(member, {
     txnOperationsMax: config.maxTxnOps,
@@ -275,7 +285,8 @@ function makeDoors(parts: Omit<Running, "monitoring">): Doors {
     figures: api,
     measuresCalls: config.hasExtensiveMetrics,
   });
-  const shown = { ...parts, peers: peers.transport.statistics, budget, methods, api };
+  const fronts = front instanceof Fronts ? front : undefined;
+  const shown = { ...parts, peers: peers.transport.statistics, budget: front.budget, fronts, methods, api };
   return { methods, operations: operationsOptions(shown), debug: debugOptions(shown) };
 }
 
@@ -284,9 +295,9 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   log.info("ready to serve client requests");
   member.onQuarantine(() => front.sendAway());
   front.start({
-    ...operations,
+    central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
+    log,
     isServing: () => !member.isInQuarantine,
-    debug,
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,

@@ -4,17 +4,15 @@ import { Hono } from "hono";
 import type { DescService } from "@bufbuild/protobuf";
 import type { MemoryBudget } from "../base/budget.ts";
 import { HTTP_PATH_SIZE_MAX } from "../base/limits.ts";
-import type { Clock } from "../io/clock.ts";
-import type { Method } from "../io/rpc.ts";
+import type { Logger } from "../io/log.ts";
+import { Code, type Method, RpcError } from "../io/rpc.ts";
 import { createConnectDoor } from "../rpc/connect/mod.ts";
 import { AccessControl, type AccessOptions, type Caller, foreignOriginText } from "./access.ts";
-import { cleanPath, notFound, redirect, textError } from "./answers.ts";
+import { cleanPath, redirect, textError } from "./answers.ts";
+import type { Central } from "./central.ts";
 import { ConsoleDoor, type ConsoleOptions } from "./console/mod.ts";
-import { type DebugOptions, debugResponse } from "./debug/mod.ts";
 import { createGateway } from "./gateway/mod.ts";
-import { versionResponse } from "./health.ts";
-import { type OperationsOptions, operationsResponse } from "./operations.ts";
-import { SeenRequests } from "./seen_requests.ts";
+import { answerOnce } from "./seen_requests.ts";
 
 /** Facts about a request that a fetch Request cannot hold. */
 export interface RequestInfo extends Caller {
@@ -25,9 +23,9 @@ export interface RequestInfo extends Caller {
   readonly budget: MemoryBudget;
 }
 
-export interface HttpAppOptions extends AccessOptions, OperationsOptions {
-  /** Pages about the process. Default: none. */
-  readonly debug?: DebugOptions;
+export interface HttpAppOptions extends AccessOptions {
+  readonly central: Central;
+  readonly log: Logger;
   readonly methods: readonly Method[];
   /** Descriptors of the services the methods belong to. */
   readonly descriptors: readonly DescService[];
@@ -35,7 +33,6 @@ export interface HttpAppOptions extends AccessOptions, OperationsOptions {
   readonly maxRequestSize: number;
   /** `--enable-grpc-gateway` */
   readonly hasGateway: boolean;
-  readonly clock: Clock;
   /** The page for people at /console/. Default: there is none. */
   readonly console?: ConsoleOptions;
   /** Further pages, and others in the place of /health and /metrics, by path. Default: none. */
@@ -60,9 +57,8 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   const access = new AccessControl(options);
   const door = createConnectDoor({ ...options, services: options.descriptors });
   const gateway = options.hasGateway ? createGateway({ ...options, services: options.descriptors }) : undefined;
-  const { status, log } = options;
-  const seen = new SeenRequests();
-  const console = options.console && new ConsoleDoor({ ...options, ...options.console, access, seen });
+  const { central, log } = options;
+  const console = options.console && new ConsoleDoor({ ...options, ...options.console, access });
 
   const app = new Hono<Environment>({ getPath: pathOf });
 
@@ -101,17 +97,18 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   for (const [path, page] of Object.entries(options.pages ?? {})) {
     app.all(path, (context) => page(context.req.method));
   }
-  app.all("/version", (context) => versionResponse(context.req.method, status));
   if (gateway !== undefined) {
     app.all("/v3", (context) => redirect(context.req.method, "/v3/"));
     app.all("/v3/*", (context) => gateway.handle(context.req.path, context.req.raw, context.env));
   }
   app.all("*", (context) => {
     const { path, raw } = context.req;
-    if (door.has(path)) return seen.once(raw, () => door.handle(path, raw, context.env));
-    return operationsResponse(path, raw, options) ?? debugResponse(path, raw, options.debug) ?? notFound();
+    if (!door.has(path)) return central.page(path, raw, context.env);
+    return answerOnce(raw, (key) => central.isRepeated(key, context.env), () => door.handle(path, raw, context.env));
   });
   app.onError((error) => {
+    // A front could not ask the core thread: the client has left, or holds too much already.
+    if (error instanceof RpcError && error.code !== Code.UNKNOWN) return textError(503, error.message);
     log.error("failed to answer an HTTP request", { error });
     return textError(500, "Internal Server Error");
   });

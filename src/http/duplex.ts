@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
 import { setImmediate } from "node:timers";
 import type { BudgetShare } from "../base/budget.ts";
-import { HTTP_READ_SIZE, HTTP_TURN_READ_MS } from "../base/limits.ts";
+import { HTTP_LAST_ANSWER_MS, HTTP_READ_SIZE, HTTP_TURN_READ_MS } from "../base/limits.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
 
 /** The callback that node's streams pass to a write. */
@@ -16,6 +16,8 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   readonly isSecure: boolean;
   /** The memory that this connection may hold, a part of its address's share. */
   readonly budget: BudgetShare;
+  /** A request is being served, and nothing of its answer has been written. */
+  isAnswerDue = false;
   readonly #stream: ByteStream;
 
   // Receiving.
@@ -142,7 +144,9 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
       this.#stream.pause();
     } else if (this.#hasEnded) {
       this.#hasEnded = false;
-      this.push(null);
+      // node drops the request at the end of its input, but a client such as `nc` still reads.
+      if (this.isAnswerDue) setTimeout(() => this.push(null), HTTP_LAST_ANSWER_MS);
+      else this.push(null);
     } else {
       this.#stream.resume();
     }
@@ -156,6 +160,7 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   }
 
   override _write(chunk: Uint8Array, _encoding: unknown, callback: Callback): void {
+    this.isAnswerDue = false;
     this.#bytesWritten += chunk.length;
     if (this.#stream.write(chunk)) callback();
     else this.#onTaken = callback;

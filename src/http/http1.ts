@@ -9,7 +9,7 @@ import { createServer, type IncomingMessage, type Server, ServerResponse } from 
 import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers";
 import { getRequestListener } from "@hono/node-server";
-import type { Budget } from "../base/budget.ts";
+import type { Budget, BudgetShare } from "../base/budget.ts";
 import {
   HTTP_HEADER_SIZE_MAX,
   HTTP_HEADER_TIMEOUT_MS,
@@ -67,6 +67,7 @@ export class Http1Server {
     server.on("request", (incoming: IncomingMessage, outgoing: ServerResponse) => {
       const socket = socketOf(incoming);
       this.#serveInTurn(socket, () => {
+        socket.isAnswerDue = true;
         if (this.#isStopping) outgoing.setHeader("connection", "close");
         outgoing.on("close", () => {
           // Whoever answered may not have wanted all of the request: the client, too large a value on a slow line, still sends
@@ -93,13 +94,14 @@ export class Http1Server {
     this.#sweep.unref();
   }
 
-  /** Takes over a connection from which `head` was already read. */
-  serve(stream: ByteStream, head: Uint8Array): void {
+  /** Takes over a connection from which `head` was already read, and its share of the budget. */
+  serve(stream: ByteStream, head: Uint8Array, share: BudgetShare = this.#budget.share(stream.remoteAddress)): void {
     if (this.#isStopping) {
+      share.close();
       stream.destroy();
       return;
     }
-    const socket = new StreamDuplex(stream, head, this.#budget.share(stream.remoteAddress));
+    const socket = new StreamDuplex(stream, head, share);
     const nowMs = performance.now();
     this.#connections.set(socket, {
       waitsSinceMs: nowMs,

@@ -1,5 +1,5 @@
-import { LOGIN_ATTEMPTS_KNOWN_MAX, LOGIN_FREE_FAILURES, LOGIN_WAIT_MS_MAX } from "../../base/limits.ts";
-import type { Clock } from "../../io/clock.ts";
+import { LOGIN_ATTEMPTS_KNOWN_MAX, LOGIN_FREE_FAILURES, LOGIN_WAIT_MS_MAX } from "../base/limits.ts";
+import type { Clock } from "../io/clock.ts";
 
 interface Failures {
   count: number;

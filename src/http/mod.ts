@@ -13,7 +13,8 @@
  * TLS ends below `listener`, in the network: everything here sees decrypted bytes, and what the handshake established.
  *
  * Files, in reading order: `connection_limit`, `listener` and `listeners` (sockets, sniffing), `duplex` and `http1` (node:http), `exchange` (HTTP/2 exchanges as fetch
- * requests), `app` (Hono's routes), `access` (CORS, hosts), `seen_requests`, `health` and `operations` with `operations_figures` (pages for operators, also on a server of their own, `operations_server`), `answers`, `debug/` (profiles), `gateway/` (etcd's JSON), `server` (all of it).
+ * requests), `app` (Hono's routes), `access` (CORS, hosts), `central` with `seen_requests` and `login_attempts`, `health` and `operations` with `operations_figures` (pages for operators, also on a server of their own, `operations_server`), `answers`, `debug/` (profiles), `gateway/` (etcd's JSON), `server` (all of it),
+ * `relayed` with `held_stream` (the same on a front thread).
  */
 
 export { ConnectionLimit } from "./connection_limit.ts";
@@ -27,4 +28,6 @@ export { OperationsFigures } from "./operations_figures.ts";
 export { OperationsServer } from "./operations_server.ts";
 export { GATEWAY_ROUTES } from "./gateway/mod.ts";
 export { Listener, ListenError, type ListenUrl, type Traffic } from "./listener.ts";
-export { ClientServer, type ClientServerOptions, type ClientUrls } from "./server.ts";
+export { OwnCentral } from "./central.ts";
+export { divide, frontOptions, type FrontPlan } from "./relayed.ts";
+export { type ClientAddress, ClientServer, type ClientServerOptions, type ClientUrls } from "./server.ts";

@@ -8,12 +8,6 @@ import { IDEMPOTENCY_KEY_SIZE_MAX, SEEN_REQUESTS_MAX } from "../base/limits.ts";
 export class SeenRequests {
   readonly #keys = new Set<string>();
 
-  /** Answers a request unless it has come before. */
-  async once(request: Request, answer: () => Promise<Response>): Promise<Response> {
-    const key = request.headers.get("idempotency-key")?.slice(0, IDEMPOTENCY_KEY_SIZE_MAX);
-    return key !== undefined && this.has(key) ? repeatedRequest() : await answer();
-  }
-
   /** Whether `key` has come before. Remembers it. */
   has(key: string): boolean {
     if (this.#keys.has(key)) return true;
@@ -21,6 +15,16 @@ export class SeenRequests {
     if (this.#keys.size > SEEN_REQUESTS_MAX) this.#keys.delete(this.#keys.values().next().value!);
     return false;
   }
+}
+
+/** Answers a request unless it has come before. */
+export async function answerOnce(
+  request: Request,
+  isRepeated: (key: string) => Promise<boolean>,
+  answer: () => Promise<Response>,
+): Promise<Response> {
+  const key = request.headers.get("idempotency-key")?.slice(0, IDEMPOTENCY_KEY_SIZE_MAX);
+  return key !== undefined && await isRepeated(key) ? repeatedRequest() : await answer();
 }
 
 /** In the form of Connect. Nobody knows whether the first request is carried out: its client has to look. */

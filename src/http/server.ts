@@ -1,8 +1,8 @@
 /** The client port: listeners in front, native gRPC and the HTTP application behind. */
 
-import { Budget } from "../base/budget.ts";
+import { Budget, type BudgetShare } from "../base/budget.ts";
 import type { Clock } from "../io/clock.ts";
-import type { Network } from "../io/net.ts";
+import type { ByteStream, Network } from "../io/net.ts";
 import { Code, RpcError } from "../io/rpc.ts";
 import { GrpcRouter } from "../rpc/grpc/mod.ts";
 import { Http2Server, type Http2ServerOptions } from "../rpc/http2/mod.ts";
@@ -17,8 +17,10 @@ export interface ClientUrls {
   readonly network: Network;
   /** `--listen-client-urls` */
   readonly urls: readonly ListenUrl[];
-  /** `--listen-client-http-urls`: where it is not empty, `urls` serve gRPC only. */
+  /** `--listen-client-http-urls` */
   readonly httpUrls: readonly ListenUrl[];
+  /** `urls` serve gRPC only. Default: where there are `httpUrls`. */
+  readonly isGrpcApart?: boolean;
   /** For `https` and `unixs`. */
   readonly security?: ListenerSecurity;
   /** What clients may take; connections beyond it are closed as they come. Default: one with nothing but a bound on bytes. */
@@ -36,7 +38,11 @@ export interface ClientServerOptions extends Omit<HttpAppOptions, "stopSignal"> 
    * other members, as when this process had ended. Default: always true.
    */
   readonly isServing?: () => boolean;
+  /** Sees each connection before it is served, and returns the stream to serve in its place. Default: the same one. */
+  readonly adopt?: (stream: ByteStream, share: BudgetShare) => ByteStream;
 }
+
+export type ClientAddress = Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">;
 
 const STOPPED = new RpcError(Code.UNAVAILABLE, "etcdserver: server stopped");
 
@@ -55,7 +61,7 @@ export class ClientServer {
 
   /** Opens every socket; connections wait until `start`. Throws ListenError, with nothing left open. */
   static async open(options: ClientUrls): Promise<ClientServer> {
-    const { urls, httpUrls, network, security } = options;
+    const { urls, httpUrls, network, security, isGrpcApart = httpUrls.length > 0 } = options;
     const budget = options.budget ?? new Budget();
     const limit = {
       tryConnect: (remoteAddress: string) => {
@@ -66,20 +72,22 @@ export class ClientServer {
       disconnect: (remoteAddress: string) => budget.disconnect(remoteAddress),
     };
     const listeners = await openListeners(
-      [[urls, httpUrls.length > 0 ? "grpc" : "grpc+http"], [httpUrls, "http"]],
+      [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],
       { network, limit, security },
     );
     return new ClientServer(listeners, budget);
   }
 
   /** All listeners, with the ports that the system chose. */
-  get addresses(): Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">[] {
-    return [...this.#listeners];
+  get addresses(): ClientAddress[] {
+    return this.#listeners.map(({ url, address, traffic, isSecure, allowsCleartext }) => {
+      return { url, address, traffic, isSecure, allowsCleartext };
+    });
   }
 
   start(options: ClientServerOptions): void {
     const { budget } = this;
-    const { isServing = () => true } = options;
+    const { isServing = () => true, adopt = (stream) => stream } = options;
     const app: HttpApp = createHttpApp({ ...options, stopSignal: this.#stop.signal });
     const router = new GrpcRouter(options.methods, {
       clock: options.clock,
@@ -91,11 +99,15 @@ export class ClientServer {
     const http1 = new Http1Server(app, budget);
     this.#http1 = http1;
     this.#http2 = http2;
+    const serve = (server: Http1Server | Http2Server, stream: ByteStream, head: Uint8Array): void => {
+      const share = budget.share(stream.remoteAddress);
+      server.serve(adopt(stream, share), head, share);
+    };
     for (const listener of this.#listeners) {
       listener.accept({
-        http1: (stream, head) => http1.serve(stream, head),
+        http1: (stream, head) => serve(http1, stream, head),
         http2: (stream, head) => {
-          if (isServing() || stream.security !== undefined) http2.serve(stream, head);
+          if (isServing() || stream.security !== undefined) serve(http2, stream, head);
           else stream.destroy();
         },
       });

@@ -1,11 +1,11 @@
 import {
-  HTTP2_BUSY_WAIT_MS,
-  HTTP2_READ_AT_ONCE_SIZE,
-  HTTP2_TURN_MS,
-  HTTP2_TURN_READ_MS,
-  HTTP2_TURN_READ_MS_MIN,
-} from "../../base/limits.ts";
-import type { Clock } from "../../io/clock.ts";
+  READ_AT_ONCE_SIZE,
+  READ_BUSY_WAIT_MS,
+  READ_SHARE_MS,
+  READ_SHARE_MS_MIN,
+  READ_TURN_MS,
+} from "../base/limits.ts";
+import type { Clock } from "./clock.ts";
 
 /** Shorter reads are not counted: those of clients that send one request at a time. */
 const COUNTED_MS_MIN = 0.25;
@@ -23,7 +23,7 @@ export class ReadTurns {
   readonly #clock: Clock;
   readonly #isBusy: () => boolean;
   #waiting: (() => void)[] = [];
-  #shareMs = HTTP2_TURN_READ_MS;
+  #shareMs = READ_SHARE_MS;
   #spentMs = 0;
   #isScheduled = false;
   /** When this turn began, if the last one had reads to count. */
@@ -43,7 +43,7 @@ export class ReadTurns {
 
   /** Whether a connection may read so many bytes in this turn, or has to wait. */
   hasTimeFor(size: number): boolean {
-    if (size <= HTTP2_READ_AT_ONCE_SIZE) return true;
+    if (size <= READ_AT_ONCE_SIZE) return true;
     return this.#spentMs < this.#shareMs && this.#waiting.length === 0 && !this.#isBusy();
   }
 
@@ -72,12 +72,12 @@ export class ReadTurns {
     const nowMs = this.#clock.monotonicMs();
     this.#isScheduled = false;
     this.#spentMs = 0;
-    const isLong = nowMs - this.#turnStartMs > HTTP2_TURN_MS;
+    const isLong = nowMs - this.#turnStartMs > READ_TURN_MS;
     this.#shareMs = isLong
-      ? Math.max(this.#shareMs / 2, HTTP2_TURN_READ_MS_MIN)
-      : Math.min(this.#shareMs * 1.5, HTTP2_TURN_READ_MS);
+      ? Math.max(this.#shareMs / 2, READ_SHARE_MS_MIN)
+      : Math.min(this.#shareMs * 1.5, READ_SHARE_MS);
     if (this.#waiting.length === 0) return;
-    if (this.#isBusy() && nowMs - this.#lastReadMs < HTTP2_BUSY_WAIT_MS) return this.#schedule(nowMs);
+    if (this.#isBusy() && nowMs - this.#lastReadMs < READ_BUSY_WAIT_MS) return this.#schedule(nowMs);
     this.#lastReadMs = nowMs;
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -81,6 +81,11 @@ export interface MessageBody {
   readonly size: number;
   /** Writes the next bytes at the start of `target` and returns how many: at least 1 until `size` have been produced. */
   read(target: Uint8Array): number;
+  /**
+   * Only a body whose bytes come from another thread has this, and its `read` may return 0. Resolves when the next `read`
+   * has something to return, or to throw.
+   */
+  whenReadable?(): Promise<void>;
   /** Called exactly once, when everything was read or the call ended early: releases pins and budgets. */
   close(): void;
 }

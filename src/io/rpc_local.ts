@@ -9,6 +9,7 @@
  * 3. After `cancel` the handler's answers are dropped, and the caller's promise rejects with the cause.
  */
 
+import { assert } from "../base/assert.ts";
 import type { MemoryBudget } from "../base/budget.ts";
 import { LOCAL_MESSAGE_COST, LOCAL_STREAM_HIGH_WATER, LOCAL_STREAM_LOW_WATER } from "../base/limits.ts";
 import { tryLater } from "./retry_info.ts";
@@ -36,18 +37,35 @@ export interface LocalCallOptions {
 
 const NO_ROOM = tryLater("server has no buffer space left for this stream");
 const UNBOUNDED: MemoryBudget = { tryReserve: () => true, release() {} };
-const NO_METADATA: Metadata = {
+export const NO_METADATA: Metadata = {
   get: () => undefined,
   entries: () => [],
 };
 
-/** Reads what is left of a message and closes it. */
+/** Reads a message of a handler on this thread, and closes it. */
 export function wholeMessage(message: LocalMessage): Uint8Array {
   if (message instanceof Uint8Array) return message;
+  assert(message.whenReadable === undefined, "the bytes of the message are at hand");
   try {
     const bytes = new Uint8Array(message.size);
     let offset = 0;
     while (offset < bytes.length) offset += message.read(bytes.subarray(offset));
+    return bytes;
+  } finally {
+    message.close();
+  }
+}
+
+/** The same for a handler on any thread. */
+export async function gatherMessage(message: LocalMessage): Promise<Uint8Array> {
+  if (message instanceof Uint8Array) return message;
+  try {
+    const bytes = new Uint8Array(message.size);
+    for (let offset = 0; offset < bytes.length;) {
+      const size = message.read(bytes.subarray(offset));
+      if (size === 0) await message.whenReadable!();
+      offset += size;
+    }
     return bytes;
   } finally {
     message.close();
@@ -398,7 +416,7 @@ export async function callUnary(
   request: Uint8Array,
   options: LocalCallOptions = {},
 ): Promise<Uint8Array> {
-  return wholeMessage(await startUnary(method, request, options).response);
+  return await gatherMessage(await startUnary(method, request, options).response);
 }
 
 /** The cost of a message while it waits for the caller. A body counts its rows elsewhere. */

@@ -68,7 +68,7 @@ interface MadeSettings {
 
 /** All that one port, "client" or "peer", and the calls that belong to it, need for TLS. */
 export class Security {
-  readonly #options: SecurityOptions;
+  readonly options: SecurityOptions;
   readonly #log: Logger;
   readonly #endpoint: "client" | "peer";
   readonly #onRefused: (refused: RefusedHandshake) => void;
@@ -78,6 +78,7 @@ export class Security {
   readonly #authorities: WatchedFiles<Authorities> | undefined;
   readonly #revoked: WatchedFiles<ReadonlySet<string>> | undefined;
   #systemAuthorities: string | undefined;
+  #seen = "";
   /** As `TlsClient.serverName`. */
   #serverName: string | undefined;
   /** Of the server, with what they were made of: the network sees by the object whether something has changed. */
@@ -92,7 +93,7 @@ export class Security {
   ) {
     const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, authoritiesFile, revocationFile } = options;
     const { commonNames, hostNames } = options;
-    this.#options = options;
+    this.options = options;
     this.#log = log;
     this.#endpoint = endpoint;
     this.#onRefused = onRefused;
@@ -127,7 +128,7 @@ export class Security {
   /** For a listening socket. There must be a certificate. */
   server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
     assert(this.#server !== undefined, "a server shows a certificate");
-    const { checksAddresses } = this.#options;
+    const { checksAddresses } = this.options;
     return {
       protocols,
       allowsCleartext,
@@ -156,8 +157,8 @@ export class Security {
       get serverName() {
         return serverName();
       },
-      skipsVerification: this.#options.isSelfSigned,
-      settings: () => this.#settingsOf(this.#client?.current, !this.#options.isSelfSigned),
+      skipsVerification: this.options.isSelfSigned,
+      settings: () => this.#settingsOf(this.#client?.current, !this.options.isSelfSigned),
       admit: (security) => void this.#check(security),
     };
   }
@@ -165,6 +166,13 @@ export class Security {
   /** The name that this side's certificate gives itself as a client; empty: none, or there is no certificate. */
   get commonName(): string {
     return this.#client?.current.own.commonName ?? "";
+  }
+
+  /** Reads the files that have changed. Returns whether any has since the last call. */
+  lookAtFiles(): boolean {
+    const before = this.#seen;
+    this.#seen = [this.#server, this.#authorities, this.#revoked].map((files) => files?.stamp).join();
+    return this.#seen !== before;
   }
 
   /** A line per file of certificates. */
@@ -179,7 +187,7 @@ export class Security {
   }
 
   #check({ certificates }: StreamSecurity): Certificate | undefined {
-    const { commonNames, hostNames } = this.#options;
+    const { commonNames, hostNames } = this.options;
     return checkChain(certificates, { commonNames, hostNames, revoked: this.#revoked?.current ?? NOTHING_REVOKED });
   }
 
@@ -191,7 +199,7 @@ export class Security {
   }
 
   get #requiresCertificate(): boolean {
-    return this.#options.requiresCertificate || this.#authorities !== undefined;
+    return this.options.requiresCertificate || this.#authorities !== undefined;
   }
 
   #serverSettings(pair: KeyPair | undefined): TlsSettings {
@@ -200,7 +208,7 @@ export class Security {
 
   /** Throws where the other side is to be verified and there is no authority to do it by. */
   #settingsOf(pair: KeyPair | undefined, verifies: boolean): TlsSettings {
-    const { versionMin, versionMax, ciphers } = this.#options;
+    const { versionMin, versionMax, ciphers } = this.options;
     const authorities = this.#authorities?.current.bundle ?? (verifies ? this.#ofSystem() : undefined);
     return { certificate: pair?.certificate, key: pair?.key, authorities, versionMin, versionMax, ciphers };
   }

@@ -41,6 +41,12 @@ export class WatchedFiles<T> {
     return this.#current;
   }
 
+  /** Stands for the state of the files that was read last, good or not. Reads them if they have changed. */
+  get stamp(): string {
+    void this.current;
+    return this.#stamp;
+  }
+
   #tell(stamp: string, error: Error): void {
     const problem = `${stamp} ${error.message}`;
     if (problem === this.#told) return;

@@ -14,6 +14,9 @@ import { callUnary, type UnaryMethod } from "../../src/io/rpc_local.ts";
 import { systemClock, systemCrypto, systemEntropy, systemNetwork } from "../../src/io/system/mod.ts";
 import { Member } from "../../src/member/mod.ts";
 import { plainPasswords } from "../harness/passwords.ts";
+import { type CentralOptions, OwnCentral } from "../../src/http/central.ts";
+import { divide, frontOptions } from "../../src/http/relayed.ts";
+import { relayTo, RING_SIZE } from "../harness/relay.ts";
 import { SimulatedDisk } from "../harness/simulated_disk.ts";
 
 const REQUEST_SIZE_MAX = 1.5 * 1024 * 1024;
@@ -30,7 +33,7 @@ export function tcpUrl(port: number, host = "127.0.0.1"): ListenUrl {
   return { scheme: "http", text: `http://${host}:${port}`, host, port: String(port), path: "" };
 }
 
-export interface DoorOptions extends Partial<ClientServerOptions> {
+export interface DoorOptions extends Partial<ClientServerOptions & CentralOptions> {
   readonly budget?: Budget;
 }
 
@@ -43,7 +46,7 @@ export async function startDoors(
   opened?: ClientServer,
 ): Promise<TestServer> {
   const server = opened ?? await ClientServer.open({ network: systemNetwork, urls, httpUrls, budget });
-  server.start({
+  const all = {
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,
@@ -69,9 +72,25 @@ export async function startDoors(
       versions: () => ({ server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" }),
     },
     ...options,
-  });
+  };
+  const direct = { ...all, central: new OwnCentral(all) };
+  server.start(RING_SIZE === undefined ? direct : relayed(direct, server.budget, RING_SIZE));
   const port = Number(server.addresses[0].address.split(":")[1]);
   return { port, url: `http://127.0.0.1:${port}`, budget: server.budget, server, stop: () => server.stop(100) };
+}
+
+function relayed(options: ClientServerOptions, budget: Budget, ringSize: number): ClientServerOptions {
+  const { clock, descriptors, log, isServing, console } = options;
+  const { plan, methods } = divide(options);
+  const relay = relayTo(methods, { clock, budget, ringSize });
+  const front = frontOptions(structuredClone(plan), relay, {
+    descriptors,
+    log,
+    isServing,
+    files: () => console!.files(),
+  });
+  // Tests switch the console off while it runs, which no member does.
+  return { ...front, console: console && { ...front.console!, isOn: console.isOn } };
 }
 
 /** Serves a fresh member with all its services. */

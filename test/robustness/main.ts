@@ -29,6 +29,7 @@ import { diskFull } from "./cases/disk_full.ts";
 import { drain } from "./cases/drain.ts";
 import { eventFlood } from "./cases/event_flood.ts";
 import { extremes } from "./cases/extremes.ts";
+import { fronts } from "./cases/fronts.ts";
 import { hostile } from "./cases/hostile.ts";
 import { hostileTable } from "./cases/hostile_table.ts";
 import { kill } from "./cases/kill.ts";
@@ -57,6 +58,7 @@ const CASES: Case[] = [
   hostile,
   hostileTable,
   connections,
+  fronts,
   tls,
   bigDelete,
   bigRanges,

@@ -26,6 +26,8 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   "power gone at a disk operation": 50,
   "starts": 350,
   "large entries": 50,
+  "fronts: late wake-ups": 100,
+  "fronts: full rings": 20,
   // The network.
   "faults: connections broken": 30,
   "faults: connections held up": 30,

@@ -48,9 +48,10 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "rpc/common": { imports: [] },
   "rpc/http2": { imports: ["base", "io", "rpc/common"], isAtEdge: true },
   "rpc/grpc": { imports: ["base", "io", "rpc/http2"], isAtEdge: true },
+  "rpc/relay": { imports: ["base", "io"] },
   "rpc/connect": { imports: ["base", "io", "gen", "wire", "api"], packages: "any", isAtEdge: true },
   http: {
-    imports: ["base", "io", "gen", "wire", "api", "rpc/http2", "rpc/grpc", "rpc/connect"],
+    imports: ["base", "io", "gen", "wire", "api", "rpc/http2", "rpc/grpc", "rpc/connect", "rpc/relay"],
     packages: "any",
     isAtEdge: true,
   },
@@ -66,7 +67,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     imports: [
       ...["base", "io", "io/system", "tls", "tokens", "gen", "wire", ...CORE, "apply"],
       ...["io/stores", "storage", "peer", "member", "backup", "api"],
-      ...["rpc/http2", "rpc/grpc", "rpc/connect", "http", "client", "client/grpc", "client/messages"],
+      ...["rpc/http2", "rpc/grpc", "rpc/connect", "rpc/relay", "http", "client", "client/grpc", "client/messages"],
       ...["proxy/tcp", "proxy/grpc", "kubernetes"],
     ],
     packages: "any",

@@ -125,6 +125,9 @@ add(
 add("grpc-keepalive-timeout", "duration", "20s", "Time to wait for that ping's answer before closing (0: 20s).");
 add("socket-reuse-port", "bool", "false", "Let other processes listen on the same ports, if they say so too.");
 add("socket-reuse-address", "bool", "false", "Always so: a port can be taken again right after a stop.");
+add("front-threads", "uint", "0", "Threads for the sockets, TLS and HTTP of clients (0: one thread does everything).", {
+  isOwn: true,
+});
 add("enable-grpc-gateway", "bool", "true", "Serve the JSON gateway under /v3/.");
 add("raft-read-timeout", "duration", "5s", "Read timeout of connections between members, at least 5s.");
 add("raft-write-timeout", "duration", "5s", "Write timeout of connections between members, at least 5s.");

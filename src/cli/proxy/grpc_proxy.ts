@@ -7,11 +7,12 @@ import { PROXY_REQUEST_SIZE_MAX } from "../../base/limits.ts";
 import { serviceDescriptors } from "../../api/mod.ts";
 import { Client, type Transport } from "../../client/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
-import { ClientServer, ListenError, type ListenUrl, OperationsFigures } from "../../http/mod.ts";
+import { ClientServer, ListenError, type ListenUrl, OperationsFigures, OwnCentral } from "../../http/mod.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { GrpcProxy, type ProxyAddress, Upstream } from "../../proxy/grpc/mod.ts";
 import type { Security } from "../../tls/mod.ts";
 import { ExitCode, type FlagValues, type Invocation } from "../command_line/mod.ts";
+import { tellConnectionRefused } from "../client_budget.ts";
 import { connectionsFor, descriptorLimit } from "../descriptors.ts";
 import { locationUrl } from "../discovery/mod.ts";
 import type { ProcessLogger } from "../log/mod.ts";
@@ -84,11 +85,17 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     logsMessages: flags.boolean("experimental-enable-grpc-logging"),
     advertised: advertisedAddress(flags),
   });
-  const shared = {
+  const operations = {
+    log,
+    methods: [],
     clock: systemClock,
     status: PROXY_STATUS,
     metrics: () => Promise.resolve(new Uint8Array(0)),
     figures: new OperationsFigures(),
+  };
+  const debug = flags.boolean("enable-pprof") ? { log, hasProfiles: true, vars: processVars } : undefined;
+  const shared = {
+    clock: systemClock,
     pages: operationsPages({ proxy, client, upstream, tls: toMembers.security.client(), log }),
     cors: ["own"],
     hostWhitelist: ["own"],
@@ -98,7 +105,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   };
   front.start({
     ...shared,
-    ...flags.boolean("enable-pprof") ? { debug: { log, hasProfiles: true, vars: processVars } } : {},
+    central: new OwnCentral({ ...operations, debug }),
     methods: proxy.methods,
     descriptors: serviceDescriptors,
     hasGateway: true,
@@ -109,7 +116,13 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
       pingIntervalMinMs: flags.duration("grpc-keepalive-min-time"),
     },
   });
-  metricsFront?.start({ ...shared, methods: [], descriptors: [], hasGateway: false });
+  metricsFront?.start({
+    ...shared,
+    central: new OwnCentral(operations),
+    methods: [],
+    descriptors: [],
+    hasGateway: false,
+  });
   const endSync = followMembers(upstream, client, flags.duration("endpoints-auto-sync-interval"), transportTo, log);
   return {
     addresses: [front, metricsFront].flatMap((each) => each?.addresses.map(({ address }) => address) ?? []),
@@ -172,9 +185,7 @@ async function open(url: ListenUrl, security: Security | undefined, log: Process
       httpUrls: [],
       security,
       budget,
-      onConnectionRefused: () => {
-        log.warn("too many connections; closed a new one", { limit: budget.connections.limit });
-      },
+      onConnectionRefused: () => tellConnectionRefused(budget, log),
     });
   } catch (error) {
     if (!(error instanceof ListenError)) throw error;

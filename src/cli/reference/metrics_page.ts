@@ -1,6 +1,7 @@
 import type { Clock } from "../../io/clock.ts";
 import { CertificateWatch } from "../certificate_watch.ts";
 import { auditMetrics } from "../audit/mod.ts";
+import { frontMetrics } from "../fronts/mod.ts";
 import { backupMetrics } from "../backup/mod.ts";
 import { allMetrics, ProcessMetrics } from "../metrics/mod.ts";
 import type { Metric } from "../metrics_text.ts";
@@ -40,6 +41,7 @@ function everyMetric(): Metric[] {
     ...certificates.metrics(),
     ...backupMetrics(anything(), 0),
     ...auditMetrics(anything()),
+    ...frontMetrics([{ relay: undefined, figures: undefined }]),
   ];
 }
 

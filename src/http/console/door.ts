@@ -1,10 +1,10 @@
 import type { DescService } from "@bufbuild/protobuf";
-import type { Clock } from "../../io/clock.ts";
 import { Code, type Method, RpcError } from "../../io/rpc.ts";
 import { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "../../rpc/connect/mod.ts";
 import type { AccessControl, Caller } from "../access.ts";
 import { notFound, redirect, textError } from "../answers.ts";
-import type { SeenRequests } from "../seen_requests.ts";
+import type { Central } from "../central.ts";
+import { answerOnce } from "../seen_requests.ts";
 import { CONSOLE_HEADERS, type ConsoleFiles, FileShelf } from "./files.ts";
 import { errorResponse, Sessions } from "./session.ts";
 
@@ -20,12 +20,11 @@ export interface ConsoleOptions {
 }
 
 export interface ConsoleDoorOptions extends ConsoleOptions {
-  readonly clock: Clock;
   readonly descriptors: readonly DescService[];
   readonly maxRequestSize: number;
   readonly stopSignal: AbortSignal;
   readonly access: AccessControl;
-  readonly seen: SeenRequests;
+  readonly central: Central;
 }
 
 interface RequestInfo extends Caller, DoorInfo {
@@ -82,7 +81,8 @@ export class ConsoleDoor {
     if (request.method !== "POST" || !CONNECT_TYPE.test(request.headers.get("content-type") ?? "")) {
       return errorResponse(NO_CONNECT);
     }
-    return this.#options.seen.once(request, () => this.#services.handle(path, this.#asUser(request), info));
+    const isRepeated = (key: string) => this.#options.central.isRepeated(key, info);
+    return answerOnce(request, isRepeated, () => this.#services.handle(path, this.#asUser(request), info));
   }
 
   /** The request with the cookie's token in the place of whatever else it says of its caller. */

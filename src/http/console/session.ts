@@ -1,28 +1,20 @@
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import type { MemoryBudget } from "../../base/budget.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX, LOGIN_REQUEST_SIZE_MAX } from "../../base/limits.ts";
-import { AuthenticateRequestSchema, AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
-import type { Clock } from "../../io/clock.ts";
-import { retryAfterHeader, retryAfterMs, tryLater } from "../../io/retry_info.ts";
-import { Code, type Method, RpcError } from "../../io/rpc.ts";
-import { callUnary, statusOf, type UnaryMethod } from "../../io/rpc_local.ts";
-import { LoginAttempts } from "./login_attempts.ts";
+import { retryAfterHeader, retryAfterMs } from "../../io/retry_info.ts";
+import { Code, RpcError } from "../../io/rpc.ts";
+import { statusOf } from "../../io/rpc_local.ts";
+import type { Central, CentralClient, Credentials } from "../central.ts";
 
-const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 const JSON_TYPE = "application/json";
 
 export interface SessionOptions {
-  readonly methods: readonly Method[];
-  readonly clock: Clock;
+  readonly central: Central;
   /** Cookies do not know ports: clusters on one machine are told apart by the name. */
   readonly cookie: string;
 }
 
-export interface SessionCaller {
-  readonly peer: string;
+export interface SessionCaller extends CentralClient {
   readonly isSecure: boolean;
-  readonly budget: MemoryBudget;
 }
 
 /** Names of Connect for the errors that a login can end with, and their HTTP statuses. */
@@ -47,13 +39,11 @@ export function errorResponse({ code, message, details }: RpcError): Response {
 /** Turns a name and a password into a cookie with etcd's token, and takes the cookie away again. */
 export class Sessions {
   readonly #cookie: string;
-  readonly #authenticate: UnaryMethod;
-  readonly #attempts: LoginAttempts;
+  readonly #central: Central;
 
-  constructor({ methods, clock, cookie }: SessionOptions) {
+  constructor({ central, cookie }: SessionOptions) {
     this.#cookie = cookie;
-    this.#authenticate = methods.find(({ path }) => path === AUTHENTICATE) as UnaryMethod;
-    this.#attempts = new LoginAttempts(clock);
+    this.#central = central;
   }
 
   /** The token that a request's cookies hold. */
@@ -72,33 +62,10 @@ export class Sessions {
     if (request.method === "DELETE") return this.#withCookie("", caller, "; Max-Age=0");
     if (request.method !== "POST") return new Response(null, { status: 405, headers: { allow: "POST, DELETE" } });
     try {
-      return this.#withCookie(await this.#logIn(await credentialsOf(request), caller), caller);
+      return this.#withCookie(await this.#central.logIn(await credentialsOf(request), caller), caller);
     } catch (reason) {
       return errorResponse(statusOf(reason));
     }
-  }
-
-  async #logIn({ name, password }: Credentials, { peer, budget }: SessionCaller): Promise<string> {
-    const keys = [`from ${peer.replace(/:\d+$/, "")}`, `as ${name}`];
-    const waitMs = this.#attempts.waitMs(keys);
-    if (waitMs > 0) {
-      throw tryLater(`keelson: too many failed logins; try again in ${Math.ceil(waitMs / 1000)} s`, waitMs);
-    }
-    // Counts until it is known to be right: many at once are no way around.
-    this.#attempts.failed(keys);
-    const request = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
-    let answer: Uint8Array;
-    try {
-      answer = await callUnary(this.#authenticate, request, { peer, budget });
-    } catch (reason) {
-      const { code, message, details } = statusOf(reason);
-      // etcd's status for a wrong password is that of any bad request.
-      const isWrong = message.includes("authentication failed");
-      if (!isWrong) this.#attempts.succeeded(keys);
-      throw new RpcError(isWrong ? Code.UNAUTHENTICATED : code, message, details);
-    }
-    this.#attempts.succeeded(keys);
-    return fromBinary(AuthenticateResponseSchema, answer).token;
   }
 
   #withCookie(token: string, { isSecure }: SessionCaller, rest = ""): Response {
@@ -106,11 +73,6 @@ export class Sessions {
     const cookie = `${this.#cookie}=${token}; HttpOnly; SameSite=Strict; Path=/console/${secure}${rest}`;
     return new Response(null, { status: 204, headers: { "set-cookie": cookie } });
   }
-}
-
-interface Credentials {
-  readonly name: string;
-  readonly password: string;
 }
 
 /** Throws an RpcError for what is none. */

@@ -6,6 +6,7 @@ import { Reservation } from "../../base/reservation.ts";
 import { tryLater } from "../../io/retry_info.ts";
 import { type Call, Code, type MessageBody, type Method, RpcError } from "../../io/rpc.ts";
 import {
+  gatherMessage,
   type LocalCallOptions,
   type LocalMessage,
   type LocalStreamCall,
@@ -14,7 +15,6 @@ import {
   statusOf,
   type StreamMethod,
   type UnaryMethod,
-  wholeMessage,
 } from "../../io/rpc_local.ts";
 import { answerStream, encoded, jsonPieces, messageToJson } from "../../rpc/connect/mod.ts";
 import {
@@ -117,7 +117,7 @@ async function unary(
     if (!(answer instanceof Uint8Array) && answer.size > WHOLE_ANSWER_SIZE_MAX) {
       return largeResponse(descriptor, answer, reservation);
     }
-    const text = hold(reservation, answer, (bytes) => messageToJson(descriptor.output, bytes, "proto"));
+    const text = await heldJson(descriptor, answer, reservation);
     return bodyResponse(new TextEncoder().encode(text), reservation);
   } catch (reason) {
     reservation.end();
@@ -157,9 +157,9 @@ async function stream(
     reservation.end();
   };
   let held = 0;
-  const line = (message: LocalMessage): Uint8Array => {
+  const line = async (message: LocalMessage): Promise<Uint8Array> => {
     const size = CONNECT_COPIES * (message instanceof Uint8Array ? message.length : message.size);
-    const text = hold(reservation, message, (bytes) => messageToJson(descriptor.output, bytes, "proto"));
+    const text = await heldJson(descriptor, message, reservation);
     held += size;
     return encoder.encode(`{"result":${htmlEscaped(text)}}\n`);
   };
@@ -172,7 +172,7 @@ async function stream(
       finish();
       return new Response(null, { status: 200 });
     }
-    next = line(message);
+    next = await line(message);
   } catch (reason) {
     finish();
     const status = rpcErrorOf(reason);
@@ -193,7 +193,7 @@ async function stream(
       try {
         const message = await call.receive();
         if (message !== undefined) {
-          controller.enqueue(line(message));
+          controller.enqueue(await line(message));
           return;
         }
         controller.close();
@@ -285,10 +285,10 @@ async function wholeRequest(
   return bytes;
 }
 
-/** Counts a message and its converted form. The caller releases both. */
-function hold(reservation: Reservation, message: LocalMessage, convert: (bytes: Uint8Array) => string): string {
+/** Converts a message, and counts it and its JSON. The caller releases both. */
+async function heldJson({ output }: DescMethod, message: LocalMessage, reservation: Reservation): Promise<string> {
   const size = message instanceof Uint8Array ? message.length : message.size;
-  if (reservation.tryHold(CONNECT_COPIES * size)) return convert(wholeMessage(message));
+  if (reservation.tryHold(CONNECT_COPIES * size)) return messageToJson(output, await gatherMessage(message), "proto");
   if (!(message instanceof Uint8Array)) message.close();
   throw TOO_MANY_BYTES;
 }

@@ -10,7 +10,7 @@
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, libc, init_daemon, journal, disk, net_address, node_net, bun_net, net, clock, entropy, crypto, password_worker, passwords, faults.
+ * Read: library, libc, init_daemon, journal, disk, net_address, node_net, bun_net, net, clock, entropy, crypto, threads, password_worker, passwords, faults.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";
@@ -22,3 +22,4 @@ export { dropStartupCode, lockMemory } from "./memory.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
 export { bunNetwork, nodeNetwork, systemNetwork } from "./net.ts";
 export { systemPasswords } from "./passwords.ts";
+export { systemWaker, threadUrl } from "./threads.ts";

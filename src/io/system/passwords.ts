@@ -7,6 +7,7 @@ import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import { PASSWORD_IDLE_MS, PASSWORDS_WAITING_MAX } from "../../base/limits.ts";
 import { PASSWORD_SIZE_MAX, type PasswordHasher, PasswordsBusyError } from "../passwords.ts";
+import { threadUrl } from "./threads.ts";
 
 /** With `hash` it is to be verified, else to be hashed. */
 export interface PasswordTask {
@@ -91,7 +92,7 @@ class Thread {
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(listener: ThreadListener) {
-    this.#worker = new Worker(workerUrl());
+    this.#worker = new Worker(threadUrl("io/system/password_worker"));
     let fault: unknown;
     this.#worker.on("message", (result: string | boolean) => {
       this.#take()?.resolve(result);
@@ -121,12 +122,6 @@ class Thread {
     this.#pending = undefined;
     return pending;
   }
-}
-
-/** `npm run build` puts the worker into the executable as an entry point of its own, below the folder of the sources. */
-function workerUrl(): URL {
-  const isExecutable = import.meta.url.includes("/$bunfs/");
-  return new URL(isExecutable ? "./io/system/password_worker.js" : "./password_worker.ts", import.meta.url);
 }
 
 /**

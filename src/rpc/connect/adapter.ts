@@ -9,13 +9,13 @@ import { StatusSchema } from "../../gen/google/rpc/status_pb.ts";
 import { retryAfterHeader, retryAfterMs, tryLater } from "../../io/retry_info.ts";
 import { Code, type MessageBody, type Metadata, type Method, RpcError } from "../../io/rpc.ts";
 import {
+  gatherMessage,
   type LocalCallOptions,
   type LocalMessage,
   type LocalStreamCall,
   startStream,
   startUnary,
   statusOf,
-  wholeMessage,
 } from "../../io/rpc_local.ts";
 
 /** Facts about a call that Connect does not pass on to the handler. */
@@ -56,7 +56,7 @@ export function implementationOf(
           return create(output);
         }
         hold(info.reservation, message);
-        return fromBinary(output, wholeMessage(message));
+        return fromBinary(output, await gatherMessage(message));
       } catch (reason) {
         throw connectErrorOf(reason);
       } finally {
@@ -127,7 +127,7 @@ async function* responses(
       if (message === undefined) return;
       const held = hold(info.reservation, message);
       try {
-        yield fromBinary(output, wholeMessage(message));
+        yield fromBinary(output, await gatherMessage(message));
       } finally {
         info.reservation.give(held);
       }

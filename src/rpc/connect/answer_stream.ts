@@ -4,11 +4,14 @@ import { setImmediate } from "node:timers";
 import { JSON_PIECE_SIZE, PIECED_ANSWER_STALL_MS, PIECED_ANSWER_TURN_MS } from "../../base/limits.ts";
 import type { MessageBody } from "../../io/rpc.ts";
 
+/** Bytes of an answer, or a promise that says when there are more. */
+export type Piece = Uint8Array | Promise<void>;
+
 /**
  * Streams `pieces` as fast as the client takes them. `onEnd` runs once: after the last piece, when the client leaves,
  * when a piece fails, or when the client has taken nothing for too long.
  */
-export function answerStream(pieces: Iterator<Uint8Array>, onEnd: () => void): ReadableStream<Uint8Array> {
+export function answerStream(pieces: Iterator<Piece>, onEnd: () => void): ReadableStream<Uint8Array> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let isOver = false;
   const end = () => {
@@ -24,42 +27,42 @@ export function answerStream(pieces: Iterator<Uint8Array>, onEnd: () => void): R
       controller.error(new Error("the client does not read"));
     }, PIECED_ANSWER_STALL_MS);
   };
-  return new ReadableStream<Uint8Array>({
-    start: watchStall,
-    pull: (controller) =>
-      inTurn(() => {
-        if (isOver) return;
-        try {
-          const { done, value } = pieces.next();
-          if (done) {
-            end();
-            controller.close();
-            return;
-          }
-          watchStall(controller);
-          controller.enqueue(value);
-        } catch (reason) {
-          end();
-          controller.error(reason);
-        }
-      }),
-    cancel: end,
-  }, { highWaterMark: 0 });
+  const nextPiece = (): IteratorResult<Piece> => isOver ? { done: true, value: undefined } : pieces.next();
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    try {
+      let next = await inTurn(nextPiece);
+      for (; next.value instanceof Promise; next = await inTurn(nextPiece)) await next.value;
+      if (isOver) return;
+      if (next.done) {
+        end();
+        return controller.close();
+      }
+      watchStall(controller);
+      controller.enqueue(next.value);
+    } catch (reason) {
+      end();
+      controller.error(reason);
+    }
+  };
+  return new ReadableStream<Uint8Array>({ start: watchStall, pull, cancel: end }, { highWaterMark: 0 });
 }
 
 /** The UTF-8 bytes of pieces of text. */
-export function* encoded(pieces: Generator<string>): Generator<Uint8Array> {
+export function* encoded(pieces: Generator<string | Promise<void>>): Generator<Piece> {
   const encoder = new TextEncoder();
-  for (const piece of pieces) yield encoder.encode(piece);
+  for (const piece of pieces) yield typeof piece === "string" ? encoder.encode(piece) : piece;
 }
 
 /** The bytes of a message in pieces, each of which belongs to the reader. */
-export function* messagePieces(body: MessageBody): Generator<Uint8Array> {
+export function* messagePieces(body: MessageBody): Generator<Piece> {
   for (let left = body.size; left > 0;) {
     const piece = new Uint8Array(Math.min(left, JSON_PIECE_SIZE));
-    let filled = 0;
-    while (filled < piece.length) filled += body.read(piece.subarray(filled));
-    left -= filled;
+    for (let filled = 0; filled < piece.length;) {
+      const size = body.read(piece.subarray(filled));
+      if (size === 0) yield body.whenReadable!();
+      filled += size;
+    }
+    left -= piece.length;
     yield piece;
   }
 }
@@ -72,12 +75,9 @@ let isScheduled = false;
  * Runs `make` in a later turn of the event loop, with a bound on what such work takes of a turn. A fast client takes each
  * piece at once, so that without this a large answer would be made and sent in a single turn.
  */
-function inTurn(make: () => void): Promise<void> {
+function inTurn<T>(make: () => T): Promise<T> {
   return new Promise((resolve) => {
-    waiting.push(() => {
-      make();
-      resolve();
-    });
+    waiting.push(() => resolve(Promise.try(make)));
     schedule();
   });
 }

@@ -24,14 +24,23 @@ export function messageToJson(descriptor: DescMessage, message: Uint8Array, name
 /**
  * JSON of a large message, in pieces of about JSON_PIECE_SIZE. The fields of the message itself (not of those inside) are
  * printed as they come, and ours write them in the order of their definition. Closing the body is the caller's.
+ * A promise in the place of a piece says when the body has more.
  */
-export function* jsonPieces(descriptor: DescMessage, body: MessageBody, names: JsonNames): Generator<string> {
+export function* jsonPieces(
+  descriptor: DescMessage,
+  body: MessageBody,
+  names: JsonNames,
+): Generator<string | Promise<void>> {
   const plan = planOf(descriptor, names);
   const window = new BodyWindow(body);
   let text = "{";
   let isFirst = true;
   let list: FieldPlan | undefined;
-  for (let size = window.nextField(); size > 0; size = window.nextField()) {
+  for (let size = window.nextField(); size !== 0; size = window.nextField()) {
+    if (size === NOT_YET) {
+      yield body.whenReadable!();
+      continue;
+    }
     const source = new Source(window.bytes);
     source.reader.reset(window.bytes, window.start, window.start + size);
     const tag = source.reader.nextTag();
@@ -251,6 +260,9 @@ function sliceText(source: Source, encoding: "utf8" | "base64"): string {
   return size === 0 ? "" : source.buffer.toString(encoding, start, start + size);
 }
 
+/** In the place of a size: the bytes are still on another thread. */
+const NOT_YET = -1;
+
 /** The part of a body that was read but not converted. It grows to the size of the largest field. */
 class BodyWindow {
   bytes: Uint8Array = new Uint8Array(JSON_PIECE_SIZE);
@@ -268,7 +280,7 @@ class BodyWindow {
   /** Makes the next field of the message whole in `bytes` and returns its size, 0 after the last. */
   nextField(): number {
     // The longest tag and the longest length or value.
-    this.#fill(5 + 10);
+    if (!this.#fill(5 + 10)) return NOT_YET;
     if (this.start === this.#end) return 0;
     const reader = new WireReader(this.bytes, this.start, this.#end);
     const tag = reader.nextTag();
@@ -278,14 +290,14 @@ class BodyWindow {
     }
     const length = reader.uint64();
     const size = reader.position - this.start + length;
-    this.#fill(size);
+    if (!this.#fill(size)) return NOT_YET;
     if (this.#end - this.start < size) throw new WireError("unexpected end of message");
     return size;
   }
 
-  /** Reads until at least `size` bytes are available, or the body ends. */
-  #fill(size: number): void {
-    if (this.#end - this.start >= size || this.#left === 0) return;
+  /** Reads until at least `size` bytes are available, or the body ends. False: it has no more for now. */
+  #fill(size: number): boolean {
+    if (this.#end - this.start >= size || this.#left === 0) return true;
     if (this.start + size > this.bytes.length) {
       const target = size > this.bytes.length ? new Uint8Array(2 * size) : this.bytes;
       target.set(this.bytes.subarray(this.start, this.#end));
@@ -295,8 +307,10 @@ class BodyWindow {
     }
     while (this.#end - this.start < size && this.#left > 0) {
       const read = this.#body.read(this.bytes.subarray(this.#end, this.#end + this.#left));
+      if (read === 0) return false;
       this.#end += read;
       this.#left -= read;
     }
+    return true;
   }
 }

@@ -8,7 +8,7 @@ import type { UniversalServerResponse } from "@connectrpc/connect/protocol";
 import { concatBytes } from "../../base/bytes.ts";
 import type { Reservation } from "../../base/reservation.ts";
 import type { MessageBody } from "../../io/rpc.ts";
-import { answerStream, encoded, messagePieces } from "./answer_stream.ts";
+import { answerStream, encoded, messagePieces, type Piece } from "./answer_stream.ts";
 import { jsonPieces } from "./json_writer.ts";
 
 /** Flags and size of a gRPC-Web message (frozen). */
@@ -33,7 +33,7 @@ export async function largeResponse(
     return new Response(frame.slice(), { status: answer.status, headers });
   }
   const type = headers.get("content-type") ?? "";
-  let pieces: Iterator<Uint8Array>;
+  let pieces: Iterator<Piece>;
   if (type.startsWith("application/grpc-web")) {
     pieces = envelopePieces(body, frame);
   } else if (type.startsWith("application/json")) {
@@ -47,7 +47,7 @@ export async function largeResponse(
 }
 
 /** `frame` holds the envelope of the empty message, and the one of the trailers, or the latter alone if the call failed. */
-function* envelopePieces(body: MessageBody, frame: Uint8Array): Generator<Uint8Array> {
+function* envelopePieces(body: MessageBody, frame: Uint8Array): Generator<Piece> {
   const isFailed = frame[0] !== 0;
   if (!isFailed) {
     const envelope = new Uint8Array(ENVELOPE_SIZE);

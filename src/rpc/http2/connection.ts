@@ -55,12 +55,12 @@ export class Http2Connection implements ByteStreamListener {
   #isBacklogged = false;
   #isFlushDeferred = false;
 
-  constructor(shared: Shared, socket: ByteStream, onClosed: (connection: Http2Connection) => void) {
+  constructor(shared: Shared, socket: ByteStream, share: BudgetShare, onClosed: (connection: Http2Connection) => void) {
     const { clock } = shared;
     this.#shared = shared;
     this.#socket = socket;
     this.#onClosed = onClosed;
-    this.#budget = shared.budget.share(socket.remoteAddress);
+    this.#budget = share;
     const credit = new CreditBucket(
       HTTP2_CONTROL_CREDIT_MAX,
       HTTP2_CONTROL_CREDIT_PER_SECOND,

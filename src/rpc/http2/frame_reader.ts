@@ -4,7 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 import { ConnectionError } from "./connection_error.ts";
 import type { FrameHandler } from "./frame_handler.ts";
 import { CLIENT_PREFACE, DEFAULT_FRAME_SIZE, ErrorCode, FRAME_HEADER_SIZE, readId } from "../common/mod.ts";
-import type { ReadTurns } from "./read_turns.ts";
+import type { ReadTurns } from "../../io/read_turns.ts";
 
 /** Cuts the input of a connection into frames, however its bytes arrive, and gives up after a turn's share. */
 export class FrameReader {

@@ -129,6 +129,10 @@ export class FrameWriter {
   ): number {
     const out = this.#reserve(FRAME_HEADER_SIZE + sizeMax);
     const size = source.fill(out, this.#outSize + FRAME_HEADER_SIZE, sizeMax);
+    if (size === 0) {
+      this.#giveBackIfEmpty(out);
+      return 0;
+    }
     this.hasServed = true;
     this.#outSize = this.#frameHeader(out, size, FrameType.DATA, 0, id) + size;
     return size;
@@ -213,6 +217,13 @@ export class FrameWriter {
     if (this.#inFlight !== undefined) this.#charge(this.#inFlight.length + out.length);
     this.scheduleFlush();
     return out;
+  }
+
+  /** No flush would take an empty buffer, so an idle connection would keep it. */
+  #giveBackIfEmpty(out: Uint8Array): void {
+    if (this.#outSize > 0) return;
+    this.#out = undefined;
+    this.#buffers.give(out);
   }
 
   /** Sees to it that the connection is flushed at the end of the present event. */

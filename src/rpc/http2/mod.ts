@@ -9,14 +9,14 @@
  * 2. Every header block is decoded, in order, whatever becomes of its stream: the header table belongs to the connection.
  * 3. A stream's handler hears nothing after `onAbort` or after it ended the stream itself.
  * 4. A socket has at most one write in flight; what is produced in one turn leaves in one write, up to a turn's share.
- * 5. Clients that send much share one part of each turn (read_turns), so whoever sends little is served in every turn.
+ * 5. Clients that send much share one part of each turn (io/read_turns), so whoever sends little is served in every turn.
  * 6. Whatever is buffered for a stream is counted in the budget, and given back when the stream closes
  *    (base/budget says how it is divided).
  * 7. Bytes handed to a handler are valid until it returns; bytes handed to a stream are copied before the call returns.
  *
  * To read in this order: ../common, huffman, static_table, field, hpack, encoder; what is sent: buffers, block, flush_queue,
- * frame_writer, send_queue, send_turns; stream; what is read: credit, pings, header_block, frame_handler, frame_reader,
- * read_turns; connection, shared, server; exchange.
+ * frame_writer, send_queue, send_turns; stream; what is read: credit, pings, header_block, frame_handler, frame_reader;
+ * connection, shared, server; exchange.
  */
 export { HeaderTemplate } from "./encoder.ts";
 export { ANSWERED, exchangeApplication, type OnExchange } from "./exchange.ts";

@@ -28,6 +28,8 @@ export abstract class SendQueue {
   /** Streams with something to send, in the order of their turns. */
   nextInTurn: SendQueue | undefined = undefined;
   isInTurn = false;
+  /** The first item is a body whose next bytes have not come yet. */
+  isAwaitingBody = false;
   /** Nothing more is sent or received. */
   isClosed = false;
   /** All has been written: the stream ends behind what is queued. */
@@ -58,6 +60,9 @@ export abstract class SendQueue {
 
   /** A slice of the queue was sent. */
   abstract onSent(): void;
+
+  /** The bytes have come that a body was waiting for. */
+  protected abstract onBodyReadable(): void;
 
   /** A body failed amid its message. */
   abstract onBodyFailed(): void;
@@ -96,7 +101,7 @@ export abstract class SendQueue {
     this.#last = item;
   }
 
-  /** Fills `target[offset, offset + sizeMax)` from the queue; returns the size, at least 1. */
+  /** Fills `target[offset, offset + sizeMax)` from the queue; returns the size, 0 only if `isAwaitingBody`. */
   fill(target: Uint8Array, offset: number, sizeMax: number): number {
     let size = 0;
     while (size < sizeMax && this.#first !== undefined) {
@@ -110,6 +115,10 @@ export abstract class SendQueue {
       } else {
         const wanted = Math.min(sizeMax - size, this.#first.bodySize);
         const taken = body!.read(target.subarray(offset + size, offset + size + wanted));
+        if (taken === 0 && body!.whenReadable !== undefined) {
+          this.#awaitBody(body!.whenReadable());
+          break;
+        }
         assert(taken > 0 && taken <= wanted, "a body must produce what is left of it");
         this.#first.bodySize -= taken;
         size += taken;
@@ -118,6 +127,14 @@ export abstract class SendQueue {
     }
     this.#size -= size;
     return size;
+  }
+
+  #awaitBody(readable: Promise<void>): void {
+    this.isAwaitingBody = true;
+    readable.then(() => {
+      this.isAwaitingBody = false;
+      if (!this.isClosed) this.onBodyReadable();
+    });
   }
 
   #shift(): void {

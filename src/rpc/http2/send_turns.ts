@@ -51,7 +51,7 @@ export class SendTurns {
 
   /** Gives a stream with a queue its place among those that wait for a turn. */
   add(stream: SendQueue): void {
-    if (stream.isInTurn || stream.sendWindow <= 0) return;
+    if (stream.isInTurn || stream.isAwaitingBody || stream.sendWindow <= 0) return;
     stream.isInTurn = true;
     stream.nextInTurn = undefined;
     if (this.#last === undefined) this.#first = stream;

@@ -1,4 +1,4 @@
-import type { Budget } from "../../base/budget.ts";
+import type { Budget, BudgetShare } from "../../base/budget.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { ByteStream } from "../../io/net.ts";
@@ -45,13 +45,18 @@ export class Http2Server {
     return count;
   }
 
-  /** Takes over a connection. `initialBytes` were read from it already, from the preface on. */
-  serve(stream: ByteStream, initialBytes: Uint8Array = EMPTY_BYTES): void {
+  /** Takes over a connection, and its share of the budget. `initialBytes` were read from it already, from the preface on. */
+  serve(
+    stream: ByteStream,
+    initialBytes: Uint8Array = EMPTY_BYTES,
+    share: BudgetShare = this.budget.share(stream.remoteAddress),
+  ): void {
     if (this.#isDraining) {
+      share.close();
       stream.destroy();
       return;
     }
-    const connection = new Http2Connection(this.#shared, stream, this.#forget);
+    const connection = new Http2Connection(this.#shared, stream, share, this.#forget);
     this.#connections.add(connection);
     this.#ticker ??= this.#shared.clock.every(TICK_MS, () => this.#tick());
     connection.start(initialBytes);

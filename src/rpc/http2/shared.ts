@@ -4,7 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 import { BufferPool } from "./buffers.ts";
 import { FlushQueue } from "./flush_queue.ts";
 import { type PingOptions, ProbeTimer } from "./pings.ts";
-import { ReadTurns } from "./read_turns.ts";
+import { ReadTurns } from "../../io/read_turns.ts";
 import type { Application } from "./stream.ts";
 
 export interface Http2ServerOptions extends Partial<PingOptions> {

@@ -7,7 +7,7 @@ import {
   HTTP2_SEND_HIGH_WATER,
   HTTP2_SEND_LOW_WATER,
   HTTP2_STREAM_WINDOW_SIZE,
-  HTTP2_TURN_READ_MS,
+  READ_SHARE_MS,
 } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, HttpField, StreamSecurity } from "../../io/net.ts";
@@ -190,6 +190,10 @@ export class Http2Stream extends SendQueue {
     }
   }
 
+  protected onBodyReadable(): void {
+    this.#table.turns.add(this);
+  }
+
   /** For the turns: nothing is left but to reset the stream, as a part of a message may have been sent. */
   onBodyFailed(): void {
     this.reset(ErrorCode.INTERNAL_ERROR);
@@ -280,7 +284,7 @@ export class Http2Stream extends SendQueue {
       }
       this.#held.shift();
       this.budget.release(block.bytes.length);
-      if (this.#held.length > 0 && clock.monotonicMs() - startMs > HTTP2_TURN_READ_MS) return this.#deferDelivery();
+      if (this.#held.length > 0 && clock.monotonicMs() - startMs > READ_SHARE_MS) return this.#deferDelivery();
     }
     if (this.#isEndHeld && this.#held.length === 0 && !this.#isPaused) {
       this.#isEndHeld = false;

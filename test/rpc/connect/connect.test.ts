@@ -234,6 +234,7 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
         const body = bodyOf(rangeResponse(1, 1_000_000));
         onRange = (call) => call.replyBody(body);
         const error = await errorOf(kv().range({}));
+        await until(() => body.closed > 0);
         expect([error.code, body.closed]).toEqual([ConnectCode.ResourceExhausted, 1]);
       } finally {
         other.release(BUDGET - 50_000);

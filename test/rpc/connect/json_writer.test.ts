@@ -83,7 +83,7 @@ test("a long list is the same in one piece and in many", () => {
   );
   const pieces = [...jsonPieces(RangeResponseSchema, bodyOf(wire), "proto")];
   expect(pieces.length).toBeGreaterThan(3);
-  expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(100_000);
+  expect(Math.max(...pieces.map((piece) => (piece as string).length))).toBeLessThan(100_000);
   expect(pieces.join("")).toBe(messageToJson(RangeResponseSchema, wire, "proto"));
   const huge = toBinary(
     RangeResponseSchema,

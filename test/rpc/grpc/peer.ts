@@ -1,9 +1,12 @@
-import type { Budget } from "../../../src/base/budget.ts";
+import { Budget } from "../../../src/base/budget.ts";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
+import { withLane } from "../../../src/http/held_stream.ts";
+import type { ByteStream } from "../../../src/io/net.ts";
 import type { Method } from "../../../src/io/rpc.ts";
 import { Http2Server } from "../../../src/rpc/http2/mod.ts";
 import { GrpcRouter, type GrpcRouterOptions } from "../../../src/rpc/grpc/mod.ts";
 import { FrameType } from "../../../src/rpc/common/mod.ts";
+import { relayTo } from "../../harness/relay.ts";
 import { ManualClock } from "../clock.ts";
 import { dataOf, type Fields, type Frame, RawPeer, requestCost, requestFields, resetCode } from "../peer.ts";
 
@@ -87,9 +90,33 @@ export class GrpcPeer extends RawPeer {
   }
 }
 
-export function serve(methods: Method[], options: Omit<GrpcRouterOptions, "clock"> & { budget?: Budget } = {}) {
+type ServeOptions = Omit<GrpcRouterOptions, "clock"> & { budget?: Budget };
+
+export function serve(methods: Method[], options: ServeOptions = {}) {
   const clock = new ManualClock();
   const router = new GrpcRouter(methods, { clock, ...options });
   const server = new Http2Server({ application: router, clock, budget: options.budget });
   return { clock, router, server, peer: new GrpcPeer(server) };
+}
+
+/** `coreBudget` is that of the thread on which the methods run. */
+export function serveThroughRing(methods: Method[], options: ServeOptions = {}) {
+  const clock = new ManualClock();
+  const coreBudget = new Budget();
+  const relay = relayTo(methods, { clock, budget: coreBudget, ringSize: 4096 });
+  const router = new GrpcRouter(relay.methods(methods), { clock, ...options });
+  const server = new class extends Http2Server {
+    override serve(stream: ByteStream): void {
+      const share = this.budget.share(stream.remoteAddress);
+      super.serve(withLane(relay, stream, share), undefined, share);
+    }
+  }({ application: router, clock, budget: options.budget });
+  const connect = (): GrpcPeer =>
+    new class extends GrpcPeer {
+      override async settled() {
+        await clock.settle();
+        return await super.settled();
+      }
+    }(server);
+  return { clock, router, server, peer: connect(), connect, coreBudget };
 }

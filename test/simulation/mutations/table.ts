@@ -36,6 +36,14 @@ export const MUTATIONS: readonly Mutation[] = [
     }],
   },
   {
+    name: "lose-wake-up-of-full-ring",
+    replacements: [{
+      file: "src/rpc/relay/link.ts",
+      before: "    if (size > 0 && this.#input.takeRoomWish()) this.#wakeOther();\n",
+      after: "",
+    }],
+  },
+  {
     name: "read-without-read-index",
     replacements: [{
       file: "src/member/requests.ts",

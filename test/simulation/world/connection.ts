@@ -2,7 +2,13 @@
 
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Code, RpcError } from "../../../src/io/rpc.ts";
-import { type LocalCallOptions, startStream, startUnary, wholeMessage } from "../../../src/io/rpc_local.ts";
+import {
+  gatherMessage,
+  type LocalCallOptions,
+  type LocalMessage,
+  startStream,
+  startUnary,
+} from "../../../src/io/rpc_local.ts";
 import type { Asker } from "../observations.ts";
 import type { Process } from "./machine.ts";
 import type { World } from "./world.ts";
@@ -76,9 +82,11 @@ export function startCall(
   ask<Uint8Array>(world, process, timeoutMs, (answer, fail) => {
     const method = process.methods.get(path);
     if (method === undefined) throw new Error(`${path} is not served`);
+    // Behind a front an answer may break off.
+    const take = (message: LocalMessage) => gatherMessage(message).then(answer, () => fail("unknown"));
     if (method.kind === "unary") {
       const call = startUnary(method, bytes, { ...shown, budget: process.budget });
-      call.response.then((message) => answer(wholeMessage(message)), fail);
+      call.response.then(take, fail);
       return () => call.cancel(CANCELED);
     }
     const call = startStream(method, undefined, { ...shown, budget: process.budget });
@@ -86,7 +94,7 @@ export function startCall(
     call.receive().then((message) => {
       call.cancel(CANCELED);
       if (message === undefined) fail("unknown");
-      else answer(wholeMessage(message));
+      else take(message);
     }, fail);
     return () => call.cancel(CANCELED);
   }, settle);

@@ -2,7 +2,7 @@
 
 import { plainPasswords } from "../../harness/passwords.ts";
 import { services } from "../../../src/api/mod.ts";
-import { Budget } from "../../../src/base/budget.ts";
+import { Budget, type BudgetShare } from "../../../src/base/budget.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import type { ByteStream } from "../../../src/io/net.ts";
 import type { Method } from "../../../src/io/rpc.ts";
@@ -23,6 +23,7 @@ import { type Fault, type Operation, SimulatedDisk, type SimulatedDiskOptions } 
 import type { SimulatedHost } from "../../harness/simulated_network.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
 import { MemberObserver } from "./observer.ts";
+import { type SimulatedFront, startFront } from "./front.ts";
 import type { Random } from "./random.ts";
 import type { World } from "./world.ts";
 
@@ -78,8 +79,8 @@ export class Process {
   /** Once it is started. */
   member: Member | undefined;
   methods: ReadonlyMap<string, Method> = new Map();
-  /** What is held for its clients, as if they all shared a connection. */
-  readonly budget = new Budget(MEMORY_BUDGET).share("clients");
+  front: SimulatedFront | undefined;
+  readonly #share = new Budget(MEMORY_BUDGET).share("clients");
   /** It was told to stop. */
   isStopping = false;
   /** A disk operation was made to fail: the member may end itself. */
@@ -93,6 +94,11 @@ export class Process {
     this.host = host;
     this.observer = observer;
     this.wrongVolume = machine.wrongVolume;
+  }
+
+  /** What is held for a client. Without a front, all share a connection. */
+  get budget(): BudgetShare {
+    return this.front?.share() ?? this.#share;
   }
 
   /** It has started, and nobody has ended it. */
@@ -256,7 +262,11 @@ export class Machine {
       log: world.log(this.name),
       warningUnaryMs: () => 10_000,
     });
-    process.methods = new Map(methods.map((method) => [method.path, method]));
+    if (world.setup.hasFronts) {
+      const [budget, random] = [new Budget(MEMORY_BUDGET), this.#random.branch("front")];
+      process.front = startFront(methods, { time: process.time, budget, random, coverage: world.coverage });
+    }
+    process.methods = new Map((process.front?.methods ?? methods).map((method) => [method.path, method]));
     world.story.tell(() => `${this.name} is ready as ${member.id} at revision ${member.keyspace.store.revision}`);
     if (this.isSpoiled) process.observer.isSilent = true;
     else process.observer.onReady(member);

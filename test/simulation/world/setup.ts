@@ -20,6 +20,8 @@ export interface Setup {
   readonly hasUsers: boolean;
   /** The data of one member is spoiled. */
   readonly isSpoiled: boolean;
+  /** Clients reach members through the rings of a front thread. */
+  readonly hasFronts: boolean;
 }
 
 const MEMBER_COUNTS = [1, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5];
@@ -49,6 +51,7 @@ export function drawSetup(random: Random): Setup {
     hasUsers: random.chance(0.2),
     // A branch that leaves the seeds alone that once found something else.
     isSpoiled: random.branch("spoiler").chance(0.2),
+    hasFronts: random.branch("fronts").chance(0.2),
   };
   return setup.isSpoiled ? { ...setup, corruptionChecks: SPOILED_CHECKS } : setup;
 }

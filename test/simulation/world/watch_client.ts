@@ -9,7 +9,7 @@ import {
   type WatchResponse as WatchResponseMessage,
   WatchResponseSchema,
 } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { type LocalMessage, type LocalStreamCall, startStream, wholeMessage } from "../../../src/io/rpc_local.ts";
+import { gatherMessage, type LocalMessage, type LocalStreamCall, startStream } from "../../../src/io/rpc_local.ts";
 import { CompactedError } from "../../../src/mvcc/mod.ts";
 import { plainReason } from "../../harness/users.ts";
 import { eventText } from "../checkers/text.ts";
@@ -221,19 +221,20 @@ class Stream {
 
   /** In the member's process. */
   #receive(): void {
-    this.#call!.receive().then((message) => {
-      const bytes = message === undefined ? undefined : this.#read(message);
+    this.#call!.receive().then(async (message) => {
+      const bytes = message === undefined ? undefined : await this.#read(message);
       if (bytes === undefined) this.#endLater();
       else this.#bring(fromBinary(WatchResponseSchema, bytes));
     }, () => this.#endLater());
   }
 
   /** Undefined: a compaction took the rows of a large response while it waited to be sent. That breaks the stream, as on a connection. */
-  #read(message: LocalMessage): Uint8Array | undefined {
+  async #read(message: LocalMessage): Promise<Uint8Array | undefined> {
     try {
-      return wholeMessage(message);
+      return await gatherMessage(message);
     } catch (error) {
-      if (!(error instanceof CompactedError)) throw error;
+      // A front hears only the text.
+      if ((error as Error).message !== new CompactedError().message) throw error;
       this.#world.coverage.count("watch responses: broken off by a compaction");
       this.#call!.cancel(CANCELED);
       return undefined;

@@ -1,0 +1,78 @@
+/**
+ * Sums over the threads of a process, in shared memory and without a lock: a thread that the system has put to sleep must
+ * not make the others wait.
+ *
+ * Clients come and go, so their sums have no cells of their own. A name is hashed to one cell in each of two rows, and
+ * the smaller of the two is its sum (a count-min sketch). That sum is too large only where others count in both cells,
+ * and never too small. The seed is secret, so nobody can choose an address that shares another client's cells.
+ */
+import { TALLY_ROW_CELLS } from "./limits.ts";
+
+/** Cells before the rows, for the sums of the whole process. */
+const FIXED_CELLS = 16;
+const COUNTERS = 8;
+
+/** Can be sent to another thread. */
+export interface Tally {
+  readonly cells: Int32Array;
+  /** For figures that only grow. */
+  readonly counters: BigInt64Array;
+  readonly seed: number;
+}
+
+export function newTally(seed: number): Tally {
+  return {
+    cells: new Int32Array(new SharedArrayBuffer(4 * (FIXED_CELLS + 2 * TALLY_ROW_CELLS))),
+    counters: new BigInt64Array(new SharedArrayBuffer(8 * COUNTERS)),
+    seed,
+  };
+}
+
+/** One sum, as one thread sees it. Without a tally there are no other threads. */
+export class Amount {
+  /** This thread's part. */
+  own = 0;
+  readonly #cells: Int32Array | undefined;
+  readonly #first: number = 0;
+  readonly #second: number = 0;
+  readonly #unit: number;
+  /** Units of this thread's part that are in the cells. */
+  #told = 0;
+
+  /** `place` is a name, or the number of a fixed cell. Others learn only of whole `unit`s, so most changes write nothing. */
+  constructor(tally: Tally | undefined, place: string | number, unit: number) {
+    this.#cells = tally?.cells;
+    this.#unit = unit;
+    if (tally === undefined) return;
+    const isFixed = typeof place === "number";
+    this.#first = isFixed ? place : FIXED_CELLS + cellOf(place, tally.seed);
+    this.#second = isFixed ? place : FIXED_CELLS + TALLY_ROW_CELLS + cellOf(place, ~tally.seed);
+  }
+
+  /** The parts of all threads together. */
+  get used(): number {
+    const cells = this.#cells;
+    if (cells === undefined) return this.own;
+    return this.own + (Math.min(cells[this.#first], cells[this.#second]) - this.#told) * this.#unit;
+  }
+
+  add(more: number): void {
+    this.own += more;
+    const cells = this.#cells;
+    if (cells === undefined) return;
+    const units = Math.floor(this.own / this.#unit) - this.#told;
+    if (units === 0) return;
+    this.#told += units;
+    Atomics.add(cells, this.#first, units);
+    if (this.#second !== this.#first) Atomics.add(cells, this.#second, units);
+  }
+}
+
+function cellOf(name: string, seed: number): number {
+  let hash = seed;
+  for (let i = 0; i < name.length; i++) {
+    hash = Math.imul(hash ^ name.charCodeAt(i), 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return (hash >>> 0) % TALLY_ROW_CELLS;
+}

@@ -1,0 +1,13 @@
+/**
+ * `--front-threads`: threads that own the client port. Each runs the same ClientServer as a member without them, around the
+ * methods of `rpc/relay`. Calls cross in rings; what is rare (start, stop, log lines, figures) crosses as messages.
+ *
+ * Invariants
+ * 1. With 0 no thread starts.
+ * 2. A front that fails or ends takes the process with it: its connections would otherwise hold calls and budget for ever.
+ * 3. Fronts share their ports with each other, but do not join a port that another process listens on.
+ *
+ * Read: messages, fronts (the core thread's side), front_thread, ports, metrics.
+ */
+export { Fronts } from "./fronts.ts";
+export { frontMetrics } from "./metrics.ts";

@@ -1,0 +1,90 @@
+/**
+ * What the HTTP application needs that a process has only once: the member's health and metrics, the requests that have come
+ * before, the logins that have failed. A front thread asks the core thread for these (`relayed`). If each front had its own,
+ * a client would get around them with a new connection.
+ */
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { AuthenticateRequestSchema, AuthenticateResponseSchema } from "../gen/etcdserverpb/auth_pb.ts";
+import type { Clock } from "../io/clock.ts";
+import { tryLater } from "../io/retry_info.ts";
+import { type Call, Code, type Method, RpcError } from "../io/rpc.ts";
+import { callUnary, statusOf, type UnaryMethod } from "../io/rpc_local.ts";
+import { notFound } from "./answers.ts";
+import { type DebugOptions, debugResponse } from "./debug/mod.ts";
+import { versionResponse } from "./health.ts";
+import { LoginAttempts } from "./login_attempts.ts";
+import { type OperationsOptions, operationsResponse } from "./operations.ts";
+import { SeenRequests } from "./seen_requests.ts";
+
+const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
+
+export type CentralClient = Pick<Call, "peer" | "budget">;
+
+export interface Credentials {
+  readonly name: string;
+  readonly password: string;
+}
+
+export interface Central {
+  /** Answers a request for a page about the member or the process; with 404 if `path` is none of them. */
+  page(path: string, request: Request, client: CentralClient): Promise<Response>;
+  /** Whether a request with this `idempotency-key` has come before. Remembers the key. */
+  isRepeated(key: string, client: CentralClient): Promise<boolean>;
+  /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
+  logIn(credentials: Credentials, client: CentralClient): Promise<string>;
+}
+
+export interface CentralOptions extends OperationsOptions {
+  /** Pages about the process. Default: none. */
+  readonly debug?: DebugOptions;
+  readonly methods: readonly Method[];
+  readonly clock: Clock;
+}
+
+/** On the thread that has the member. */
+export class OwnCentral implements Central {
+  readonly #options: CentralOptions;
+  readonly #seen = new SeenRequests();
+  readonly #attempts: LoginAttempts;
+  readonly #authenticate: UnaryMethod;
+
+  constructor(options: CentralOptions) {
+    this.#options = options;
+    this.#attempts = new LoginAttempts(options.clock);
+    this.#authenticate = options.methods.find(({ path }) => path === AUTHENTICATE) as UnaryMethod;
+  }
+
+  async page(path: string, request: Request): Promise<Response> {
+    const options = this.#options;
+    if (path === "/version") return versionResponse(request.method, options.status);
+    return await (operationsResponse(path, request, options) ?? debugResponse(path, request, options.debug) ??
+      notFound());
+  }
+
+  isRepeated(key: string): Promise<boolean> {
+    return Promise.resolve(this.#seen.has(key));
+  }
+
+  async logIn({ name, password }: Credentials, { peer, budget }: CentralClient): Promise<string> {
+    const keys = [`from ${peer.replace(/:\d+$/, "")}`, `as ${name}`];
+    const waitMs = this.#attempts.waitMs(keys);
+    if (waitMs > 0) {
+      throw tryLater(`keelson: too many failed logins; try again in ${Math.ceil(waitMs / 1000)} s`, waitMs);
+    }
+    // Counts until it is known to be right: many at once are no way around.
+    this.#attempts.failed(keys);
+    const request = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
+    let answer: Uint8Array;
+    try {
+      answer = await callUnary(this.#authenticate, request, { peer, budget });
+    } catch (reason) {
+      const { code, message, details } = statusOf(reason);
+      // etcd's status for a wrong password is that of any bad request.
+      const isWrong = message.includes("authentication failed");
+      if (!isWrong) this.#attempts.succeeded(keys);
+      throw new RpcError(isWrong ? Code.UNAUTHENTICATED : code, message, details);
+    }
+    this.#attempts.succeeded(keys);
+    return fromBinary(AuthenticateResponseSchema, answer).token;
+  }
+}

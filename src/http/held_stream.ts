@@ -1,0 +1,72 @@
+import type { BudgetShare } from "../base/budget.ts";
+import type { ByteStream, ByteStreamListener, StreamSecurity } from "../io/net.ts";
+import type { FrontClient, FrontRelay } from "../rpc/relay/mod.ts";
+
+/** Opens a lane that lasts as long as `stream`. Returns the stream to be served in its place. */
+export function withLane(relay: FrontRelay, stream: ByteStream, share: BudgetShare): ByteStream {
+  const held: HeldStream = new HeldStream(stream, () => lane.close());
+  const lane = relay.connect(held, share);
+  return held;
+}
+
+/** A stream that two parties can pause: its listener, and the relay. It is read only while both allow that. */
+class HeldStream implements ByteStream, FrontClient {
+  readonly remoteAddress: string;
+  readonly security: StreamSecurity | undefined;
+  readonly #stream: ByteStream;
+  readonly #onClosed: () => void;
+  #isPaused = false;
+  #isHeld = false;
+
+  /** `onClosed` runs after the listener has heard of the end. */
+  constructor(stream: ByteStream, onClosed: () => void) {
+    this.remoteAddress = stream.remoteAddress;
+    this.security = stream.security;
+    this.#stream = stream;
+    this.#onClosed = onClosed;
+  }
+
+  listen(listener: ByteStreamListener): void {
+    this.#stream.listen({
+      onData: (bytes) => listener.onData(bytes),
+      onEnd: () => listener.onEnd(),
+      onDrain: () => listener.onDrain(),
+      onClose: (error) => {
+        listener.onClose(error);
+        this.#onClosed();
+      },
+    });
+  }
+
+  write(bytes: Uint8Array): boolean {
+    return this.#stream.write(bytes);
+  }
+
+  end(): void {
+    this.#stream.end();
+  }
+
+  destroy(): void {
+    this.#stream.destroy();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (!this.#isHeld) this.#stream.resume();
+  }
+
+  hold(): void {
+    this.#isHeld = true;
+    this.#stream.pause();
+  }
+
+  release(): void {
+    this.#isHeld = false;
+    if (!this.#isPaused) this.#stream.resume();
+  }
+}

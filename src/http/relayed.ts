@@ -1,0 +1,114 @@
+/**
+ * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on the
+ * core thread; `frontOptions` puts them together again around a relay.
+ *
+ * `Central` crosses as three more methods. No door knows of them, and they travel in the lane of the client that causes
+ * them, so they are bounded and held back as that client's calls are.
+ */
+import { concatBytes, utf8, utf8Text } from "../base/bytes.ts";
+import { Code, type Method, RpcError, type UnaryCall } from "../io/rpc.ts";
+import { gatherMessage, startUnary, type UnaryMethod } from "../io/rpc_local.ts";
+import type { FrontRelay, MethodShape } from "../rpc/relay/mod.ts";
+import type { Central, CentralClient, Credentials } from "./central.ts";
+import type { ConsoleOptions } from "./console/mod.ts";
+import { withLane } from "./held_stream.ts";
+import type { ClientServerOptions } from "./server.ts";
+
+/** Can be sent to another thread. */
+export interface FrontPlan {
+  readonly settings: Pick<
+    ClientServerOptions,
+    "maxRequestSize" | "hasGateway" | "cors" | "hostWhitelist" | "ownHosts" | "http2"
+  >;
+  /** Those of `Central`, then so many of the services, then those of the console. */
+  readonly shapes: readonly MethodShape[];
+  readonly serviceCount: number;
+  readonly console: { readonly isOn: boolean; readonly cookie: string } | undefined;
+}
+
+/** What a front has of its own. */
+export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log" | "isServing"> & Pick<ConsoleOptions, "files">;
+
+export function divide(options: ClientServerOptions): { plan: FrontPlan; methods: Method[] } {
+  const { maxRequestSize, hasGateway, cors, hostWhitelist, ownHosts, console } = options;
+  const methods = [...centralMethods(options.central), ...options.methods, ...console?.methods ?? []];
+  // The relay on the core thread asks whether the member is busy.
+  const http2 = { ...options.http2, isBusy: undefined };
+  const plan = {
+    settings: { maxRequestSize, hasGateway, cors, hostWhitelist, ownHosts, http2 },
+    shapes: methods.map(({ path, kind }) => ({ path, kind })),
+    serviceCount: options.methods.length,
+    console: console && { isOn: console.isOn(), cookie: console.cookie },
+  };
+  return { plan, methods };
+}
+
+export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...parts }: FrontParts): ClientServerOptions {
+  const { settings, shapes, serviceCount, console } = plan;
+  const [page, isRepeated, logIn, ...methods] = relay.methods(shapes);
+  return {
+    ...settings,
+    ...parts,
+    clock: relay.clock,
+    methods: methods.slice(0, serviceCount),
+    console: console &&
+      { isOn: () => console.isOn, cookie: console.cookie, methods: methods.slice(serviceCount), files },
+    central: {
+      page: (path, request, client) => askForPage(page, path, request, client),
+      isRepeated: async (key, client) => (await ask(isRepeated, key, client))[0] === 1,
+      logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
+    },
+    adopt: (stream, share) => withLane(relay, stream, share),
+  };
+}
+
+interface PageRequest {
+  readonly path: string;
+  readonly url: string;
+  readonly method: string;
+  readonly headers: [string, string][];
+}
+
+/** Parts the status and headers of a page, in JSON, from its body. */
+const LINE_FEED = 0x0a;
+
+function centralMethods(central: Central): Method[] {
+  return [
+    answering("page", async ({ path, url, ...init }: PageRequest, call) => {
+      const gone = new AbortController();
+      call.onCancel(() => gone.abort());
+      const response = await central.page(path, new Request(url, { ...init, signal: gone.signal }), call);
+      const head = JSON.stringify({ status: response.status, headers: [...response.headers] });
+      return concatBytes([utf8(head), Uint8Array.of(LINE_FEED), new Uint8Array(await response.arrayBuffer())]);
+    }),
+    answering("isRepeated", async (key: string, call) => Uint8Array.of(await central.isRepeated(key, call) ? 1 : 0)),
+    answering("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
+  ];
+}
+
+function answering<Question>(
+  path: string,
+  answer: (question: Question, call: UnaryCall) => Promise<Uint8Array>,
+): Method {
+  const handle = async (call: UnaryCall, request: Uint8Array) =>
+    call.reply(await answer(JSON.parse(utf8Text(request)), call));
+  return { path, kind: "unary", handle };
+}
+
+async function ask(
+  method: Method,
+  question: unknown,
+  { peer, budget }: CentralClient,
+  signal?: AbortSignal,
+): Promise<Uint8Array> {
+  const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(question)), { peer, budget });
+  signal?.addEventListener("abort", () => call.cancel(new RpcError(Code.CANCELED, "context canceled")));
+  return await gatherMessage(await call.response);
+}
+
+async function askForPage(page: Method, path: string, request: Request, client: CentralClient): Promise<Response> {
+  const { url, method, headers, signal } = request;
+  const answer = await ask(page, { path, url, method, headers: [...headers] } satisfies PageRequest, client, signal);
+  const end = answer.indexOf(LINE_FEED);
+  return new Response(answer.slice(end + 1), JSON.parse(utf8Text(answer.subarray(0, end))));
+}

@@ -1,0 +1,20 @@
+import { setImmediate } from "node:timers";
+import type { Waker } from "../threads.ts";
+
+export const systemWaker: Waker = {
+  wait(cell, value, onWake) {
+    const waiting = Atomics.waitAsync(cell, 0, value);
+    if (waiting.async) waiting.value.then(onWake);
+    else setImmediate(onWake);
+  },
+  wake: (cell) => void Atomics.notify(cell, 0),
+};
+
+/**
+ * The file that a thread starts from, by its path below the folder of the sources, without an ending. `npm run build` puts
+ * each of them into the executable as an entry point of its own.
+ */
+export function threadUrl(path: string): URL {
+  const isExecutable = import.meta.url.includes("/$bunfs/");
+  return new URL(isExecutable ? `./${path}.js` : `../../${path}.ts`, import.meta.url);
+}

@@ -1,0 +1,199 @@
+/** The relay on the core thread: it calls the methods for the clients of one front. */
+import type { Budget } from "../../base/budget.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import { IdMap } from "../../base/id_map.ts";
+import {
+  RELAY_ANSWERS_SIZE_MAX,
+  RELAY_CALL_COST,
+  RELAY_PIECES_SIZE,
+  RELAY_REQUESTS_SIZE_MAX,
+} from "../../base/limits.ts";
+import { assert } from "../../base/assert.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { ReadTurns } from "../../io/read_turns.ts";
+import { type MessageBody, type Method, RpcError } from "../../io/rpc.ts";
+import { metadataFromPairs, NO_METADATA } from "../../io/rpc_local.ts";
+import type { Waker } from "../../io/threads.ts";
+import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall, statusOfFault } from "./core_calls.ts";
+import { Lane } from "./lane.ts";
+import { Link, type LinkEnd } from "./link.ts";
+import {
+  CONNECTION_LOST,
+  decodeStatus,
+  encodeStatus,
+  metadataCost,
+  nextId,
+  NO_BUFFER_SPACE,
+  RECORD_HEAD_SIZE,
+  REPORTED_FRACTION,
+  ToCore,
+  ToFront,
+} from "./records.ts";
+
+export interface CoreRelayParts {
+  readonly end: LinkEnd;
+  readonly waker: Waker;
+  readonly clock: Clock;
+  readonly methods: readonly Method[];
+  /** These two are the same for all fronts. */
+  readonly budget: Budget;
+  readonly turns: ReadTurns;
+}
+
+/** The piece of a body that is being sent. */
+const piece = new Uint8Array(RELAY_PIECES_SIZE);
+
+export class CoreRelay {
+  readonly parts: CoreRelayParts;
+  readonly link: Link;
+  callCount = 0;
+  readonly #lanes = new IdMap<CoreLane>();
+
+  constructor(parts: CoreRelayParts) {
+    this.parts = parts;
+    this.link = new Link({ ...parts, later: (flush) => queueMicrotask(flush), onFrame: this.#onFrame });
+  }
+
+  get connectionCount(): number {
+    return this.#lanes.size;
+  }
+
+  readonly #onFrame = (id: number, bytes: Uint8Array, view: DataView, start: number, end: number): void => {
+    const lane = this.#lanes.get(id);
+    if (lane === undefined) return this.#lanes.add(new CoreLane(this, id, utf8Text(bytes.subarray(start, end))));
+    if (start < end) return lane.receive(bytes, view, start, end);
+    this.#lanes.delete(id);
+    lane.close();
+  };
+}
+
+/** Whether a lane's records are handled as they come, wait for a later turn, or wait until its answers have left. */
+type Reading = "at once" | "in turn" | "after answers";
+
+/** Lanes share the thread's time as the connections of HTTP/2 do: a client that sends little overtakes those that send much. */
+class CoreLane extends Lane implements CallLane {
+  readonly peer: string;
+  readonly calls = new IdMap<CoreCall>();
+  metadata = NO_METADATA;
+  certificate: Uint8Array | undefined = undefined;
+  readonly #relay: CoreRelay;
+  readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody }>();
+  #lastBodyId = 0;
+  #metadataCost = 0;
+  /** Bytes of handled records that the front has not been told of. */
+  #takenSize = 0;
+  #reading: Reading = "at once";
+  /** When this lane's share of the turn began. */
+  #startMs = 0;
+  /** Bytes that came with the link's read of this number: many small frames are no small input. */
+  #readCount = 0;
+  #readSize = 0;
+
+  constructor(relay: CoreRelay, id: number, peer: string) {
+    super(relay.link, id, relay.parts.budget.share(peer));
+    this.#relay = relay;
+    this.peer = peer;
+    this.share.onUser = (name = "") => this.send(ToFront.USER, 0, 0, utf8(name));
+  }
+
+  override receive(bytes: Uint8Array, view: DataView, start: number, end: number): void {
+    const { clock, turns } = this.#relay.parts;
+    this.#readSize = end - start + (this.#readCount === this.link.readCount ? this.#readSize : 0);
+    this.#readCount = this.link.readCount;
+    if (this.#reading === "at once" && !turns.hasTimeFor(this.#readSize)) this.#readInTurn();
+    if (this.#reading !== "at once") return this.keepUnread(bytes, start, end);
+    this.#startMs = clock.monotonicMs();
+    super.receive(bytes, view, start, end);
+    turns.count(this.#startMs);
+  }
+
+  sendBody(callId: number, body: MessageBody): void {
+    if (this.isClosed) return body.close();
+    const id = this.#lastBodyId = nextId(this.#lastBodyId, this.#bodies);
+    this.#bodies.add({ id, body });
+    this.send(ToFront.BODY, callId, body.size, utf8(String(id)));
+  }
+
+  override close(): void {
+    super.close();
+    for (const call of this.calls.values()) call.cancel(CONNECTION_LOST);
+    for (const { body } of this.#bodies.values()) body.close();
+    this.share.release(this.#metadataCost);
+    this.share.close();
+  }
+
+  protected override sendUnsent(sizeMax: number): boolean {
+    const hasMore = super.sendUnsent(sizeMax);
+    if (this.#reading === "after answers" && this.unsent.size <= RELAY_ANSWERS_SIZE_MAX) this.#readInTurn();
+    return hasMore;
+  }
+
+  #readInTurn(): void {
+    const { clock, turns } = this.#relay.parts;
+    this.#reading = "in turn";
+    turns.wait(() => {
+      this.#reading = "at once";
+      this.#startMs = clock.monotonicMs();
+      this.takeUnread();
+      turns.count(this.#startMs);
+    });
+  }
+
+  protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
+    const { clock, turns, methods } = this.#relay.parts;
+    if (kind >= ToCore.CALL) this.#call(methods[kind - ToCore.CALL], id, this.#startMs + number, bytes);
+    else this.#takeOther(kind, id, number, bytes);
+    this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
+    if (this.#takenSize >= RELAY_REQUESTS_SIZE_MAX * REPORTED_FRACTION) {
+      this.send(ToFront.TAKEN, 0, this.#takenSize);
+      this.#takenSize = 0;
+    }
+    if (this.unsent.size > RELAY_ANSWERS_SIZE_MAX) this.#reading = "after answers";
+    else if (clock.monotonicMs() - this.#startMs > turns.shareMs) this.#readInTurn();
+    return this.#reading === "at once";
+  }
+
+  #call(method: Method, id: number, deadlineMs: number, request: Uint8Array): void {
+    this.#relay.callCount++;
+    const cost = RELAY_CALL_COST + this.#metadataCost;
+    if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(NO_BUFFER_SPACE));
+    if (method.kind === "unary") new CoreUnaryCall(this, id, method, deadlineMs, cost).start(method, request);
+    else new CoreStreamCall(this, id, method, deadlineMs, cost).start(method, request);
+  }
+
+  #takeOther(kind: number, id: number, number: number, bytes: Uint8Array): void {
+    switch (kind) {
+      case ToCore.METADATA:
+        this.metadata = metadataFromPairs(JSON.parse(utf8Text(bytes)));
+        this.share.release(this.#metadataCost);
+        return this.share.reserve(this.#metadataCost = metadataCost(bytes.length));
+      case ToCore.CERTIFICATE:
+        this.certificate = bytes.length === 0 ? undefined : bytes.slice();
+        return;
+      case ToCore.FETCH:
+        return this.#sendPiece(id, number);
+      case ToCore.CLOSE_BODY:
+        this.#bodies.get(id)!.body.close();
+        return this.#bodies.delete(id);
+      case ToCore.CANCEL:
+        return this.calls.get(id)?.cancel(new RpcError(...decodeStatus(number, bytes)));
+      default:
+        // The call is gone if its handler has ended it meanwhile.
+        return (this.calls.get(id) as CoreStreamCall | undefined)?.take(kind, number, bytes);
+    }
+  }
+
+  #sendPiece(id: number, size: number): void {
+    const { body } = this.#bodies.get(id)!;
+    try {
+      for (let filled = 0; filled < size;) {
+        const read = body.read(piece.subarray(filled, size));
+        assert(read > 0, "a body must produce what is left of it");
+        filled += read;
+      }
+    } catch (fault) {
+      return this.send(ToFront.PIECE_FAILED, id, ...encodeStatus(statusOfFault(fault)));
+    }
+    this.send(ToFront.PIECE, id, 0, piece.subarray(0, size));
+  }
+}

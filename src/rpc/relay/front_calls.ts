@@ -1,0 +1,93 @@
+/** A door's calls while the core thread works on them. */
+import { RELAY_ANSWER_WINDOW_SIZE, RELAY_REQUEST_WINDOW_SIZE } from "../../base/limits.ts";
+import type { MessageBody, StreamCall, UnaryCall } from "../../io/rpc.ts";
+import type { Lane } from "./lane.ts";
+import { costOf, NO_BUFFER_SPACE, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
+
+export interface FrontCall {
+  readonly id: number;
+  readonly call: UnaryCall | StreamCall;
+  /** A record for this call. */
+  take(kind: number, number: number, bytes: Uint8Array): void;
+  takeBody(body: MessageBody): void;
+}
+
+export class FrontUnary implements FrontCall {
+  readonly id: number;
+  readonly call: UnaryCall;
+
+  constructor(id: number, call: UnaryCall) {
+    this.id = id;
+    this.call = call;
+  }
+
+  take(_kind: number, _number: number, message: Uint8Array): void {
+    this.call.reply(message);
+  }
+
+  takeBody(body: MessageBody): void {
+    this.call.replyBody(body);
+  }
+}
+
+/** Each direction has a window, so a stream whose handler or client is slow holds up no other call of its connection. */
+export class FrontStream implements FrontCall {
+  readonly id: number;
+  readonly call: StreamCall;
+  readonly #lane: Lane;
+  /** The cost of requests that the handler is not known to have taken. */
+  #sentCost = 0;
+  /** The cost of answers of which the core thread does not know that the door has taken them. */
+  #takenCost = 0;
+  #isBlocked = false;
+
+  constructor(id: number, call: StreamCall, lane: Lane) {
+    this.id = id;
+    this.call = call;
+    this.#lane = lane;
+  }
+
+  listen(): void {
+    const { id, call } = this;
+    call.onMessage((message) => {
+      if (!this.#lane.trySend(ToCore.MESSAGE, id, 0, message)) throw NO_BUFFER_SPACE;
+      this.#sentCost += costOf(message.length);
+      if (this.#sentCost >= RELAY_REQUEST_WINDOW_SIZE) call.pause();
+    });
+    call.onHalfClose(() => this.#lane.send(ToCore.HALF_CLOSE, id));
+    call.onDrain(() => {
+      this.#isBlocked = false;
+      this.#report();
+    });
+  }
+
+  take(kind: number, number: number, bytes: Uint8Array): void {
+    switch (kind) {
+      case ToFront.MESSAGE:
+        return this.#onSent(bytes.length, this.call.send(bytes));
+      case ToFront.HEADERS:
+        return this.call.sendHeaders();
+      case ToFront.END:
+        return this.call.end();
+      case ToFront.CREDIT:
+        this.#sentCost -= number;
+        if (this.#sentCost < RELAY_REQUEST_WINDOW_SIZE) this.call.resume();
+    }
+  }
+
+  takeBody(body: MessageBody): void {
+    this.#onSent(body.size, this.call.sendBody(body));
+  }
+
+  #onSent(size: number, hasRoom: boolean): void {
+    this.#takenCost += costOf(size);
+    if (!hasRoom) this.#isBlocked = true;
+    this.#report();
+  }
+
+  #report(): void {
+    if (this.#isBlocked || this.#takenCost < RELAY_ANSWER_WINDOW_SIZE * REPORTED_FRACTION) return;
+    this.#lane.send(ToCore.CREDIT, this.id, this.#takenCost);
+    this.#takenCost = 0;
+  }
+}

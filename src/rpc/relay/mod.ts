@@ -1,0 +1,19 @@
+/**
+ * Calls across threads. A front thread gets `Method`s that look like the services' own; the core thread gets calls that look
+ * like a door's. Between them are two rings in shared memory. The relay knows nothing of etcd, of sockets or of how threads
+ * are started, so the simulation runs it as it is.
+ *
+ * Invariants
+ * 1. Each connection of a client has a lane. The records of a lane arrive in order; lanes do not wait for each other.
+ * 2. A thread always empties its ring. What it has no time for waits in its lane, and counts in that client's budget.
+ * 3. No thread ever blocks. Where a ring is full, lanes keep their records and take turns. A lane that keeps too much holds
+ *    its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
+ * 4. A large answer stays in the store. The front fetches it in pieces while the client reads.
+ * 5. The front keeps the deadlines, and the core thread counts the figures of calls.
+ *
+ * To read in this order: ring, link, byte_queue, records, lane; on a front: front, front_calls, front_body; on the core
+ * thread: core, core_calls.
+ */
+export { CoreRelay } from "./core.ts";
+export { type FrontClient, type FrontLane, FrontRelay, type MethodShape } from "./front.ts";
+export { type LinkEnd, linkEnds } from "./link.ts";

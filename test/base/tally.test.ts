@@ -1,0 +1,44 @@
+import { expect, test } from "bun:test";
+import { Budget, type BudgetShare, type ClientLimits } from "../../src/base/budget.ts";
+import { newTally } from "../../src/base/tally.ts";
+
+const MB = 1 << 20;
+
+/** The budgets of three threads. */
+function threads(limits: ClientLimits = {}): Budget[] {
+  const tally = newTally(7);
+  return [0, 1, 2].map(() => new Budget(256 * MB, limits, tally));
+}
+
+/** Takes megabytes in turn until none of the shares gets more. */
+function takeAll(shares: readonly BudgetShare[]): number {
+  while (shares.filter((share) => share.tryReserve(MB)).length > 0);
+  return shares.reduce((sum, { used }) => sum + used / MB, 0);
+}
+
+test("a client gets as many bytes over several threads as on one, and leaves as much for others", () => {
+  const several = threads(), one = new Budget(256 * MB);
+  const shares = several.map((budget) => budget.share("10.0.0.1:1"));
+  expect(takeAll(shares)).toBe(takeAll(several.map(() => one.share("10.0.0.1:1"))));
+  const other = several[0].share("10.0.0.2:1");
+  expect(takeAll([other])).toBe(takeAll([one.share("10.0.0.2:1")]));
+  const figures = (budget: Budget) => [budget.used, budget.peak, budget.refusals, budget.largestClients()[0]];
+  expect(figures(several[2])).toEqual(figures(one));
+  for (const share of [...shares, other]) share.release(share.used);
+  expect(several.map(({ used }) => used)).toEqual([0, 0, 0]);
+});
+
+test("a user's bound on bytes holds over all threads and addresses", () => {
+  const shares = threads({ clientBytesMax: 10 * MB }).map((budget, i) => budget.share(`10.0.0.${i}:1`));
+  for (const share of shares) share.setUser("alice");
+  expect(takeAll(shares)).toBe(10);
+});
+
+test("connections are counted over all threads", () => {
+  const budgets = threads({ connectionsMax: 30 });
+  const connect = (address: (i: number) => string) =>
+    Array.from({ length: 50 }, (_, i) => budgets[i % 3].tryConnect(address(i))).filter(Boolean).length;
+  expect([connect(() => "10.0.0.1:1"), connect((i) => `10.0.1.${i}:1`)]).toEqual([20, 10]);
+  budgets[0].disconnect("10.0.0.1:1");
+  expect(budgets[1].tryConnect("10.0.2.1:1")).toBe(true);
+});

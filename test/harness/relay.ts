@@ -1,0 +1,37 @@
+/** Both ends of a relay on one thread. With KEELSON_RING=4096 the tests of the doors call their methods through such a one. */
+import process from "node:process";
+import type { Budget } from "../../src/base/budget.ts";
+import type { Clock } from "../../src/io/clock.ts";
+import { ReadTurns } from "../../src/io/read_turns.ts";
+import type { Method } from "../../src/io/rpc.ts";
+import type { Waker } from "../../src/io/threads.ts";
+import { CoreRelay, FrontRelay, linkEnds } from "../../src/rpc/relay/mod.ts";
+
+/** Undefined: the doors call their methods directly. */
+export const RING_SIZE: number | undefined = Number(process.env["KEELSON_RING"]) || undefined;
+
+/** Wakes as the system does, and so loses a wake-up that comes while nobody waits. `later` decides when one arrives. */
+export function wakerBy(later: (wake: () => void) => void): Waker {
+  const waiting = new Map<Int32Array, () => void>();
+  return {
+    wait: (cell, value, onWake) => cell[0] === value ? void waiting.set(cell, onWake) : later(onWake),
+    wake(cell) {
+      const onWake = waiting.get(cell);
+      if (waiting.delete(cell)) later(onWake!);
+    },
+  };
+}
+
+export interface RelayOptions {
+  readonly clock: Clock;
+  readonly budget: Budget;
+  readonly ringSize: number;
+  readonly waker?: Waker;
+}
+
+export function relayTo(methods: readonly Method[], options: RelayOptions): FrontRelay {
+  const { clock, budget, ringSize, waker = wakerBy((wake) => clock.defer(wake)) } = options;
+  const [end, frontEnd] = linkEnds(ringSize);
+  new CoreRelay({ end, waker, clock, methods, budget, turns: new ReadTurns(clock, () => false) });
+  return new FrontRelay(frontEnd, waker, clock);
+}

@@ -1,0 +1,73 @@
+/** What only a member with front threads can get wrong. All other cases run with them, too, where ETCD_FRONT_THREADS is set. */
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { bytes, Client } from "../client.ts";
+import { type Case, check, type Context } from "../context.ts";
+import { PROJECT_DIRECTORY, sourceCommand, within } from "../server.ts";
+
+const WITH_FRONTS = ["env", "ETCD_FRONT_THREADS=2"];
+/** So many connections all land on one of two fronts once in a billion times. */
+const CONNECTIONS = 31;
+const END_MS_MAX = 20_000;
+
+export const fronts: Case = {
+  name: "fronts",
+  about:
+    "front threads share limits and what has come before, keep their port to themselves, and a fault in one ends all",
+  async run(context) {
+    const served = await shareEverything(context);
+    await endWithFault(context);
+    return `two fronts served ${served.join(" and ")} connections under one limit; a second member was refused their ` +
+      "port; each of three kinds of faults ended the process";
+  },
+};
+
+async function shareEverything(context: Context): Promise<number[]> {
+  const port = context.takePort(), unix = join(context.directory, "socket:0");
+  const urls = ["--listen-client-urls", `http://127.0.0.1:${port},unix://${unix}`];
+  const server = context.server({ port, wrapper: WITH_FRONTS, flags: [...urls, "--max-connections", "60"] });
+  await server.start();
+
+  const statuses: number[] = [];
+  for (let i = 0; i < CONNECTIONS; i++) {
+    const headers = { "content-type": "application/json", "idempotency-key": "once", connection: "close" };
+    const request = { method: "POST", headers, body: '{"key":"YQ=="}', keepalive: false };
+    statuses.push((await fetch(`http://127.0.0.1:${port}/etcdserverpb.KV/Put`, request)).status);
+  }
+  check(statuses.lastIndexOf(200) === 0, `a repeated request was answered ${statuses.join(", ")}`);
+
+  let servedCount = 0;
+  for (let i = 0; i < 100; i++) {
+    await Client.open(port).then(async (client) => {
+      context.onEnd(() => client.close());
+      await client.call(KV.method.range, { key: bytes("a") });
+      servedCount++;
+    }).catch(() => {});
+  }
+  check(servedCount === 40, `one address got ${servedCount} of 60 connections, not two thirds`);
+  const metrics = await (await fetch("http://localhost/metrics", { unix })).text();
+  const served = [...metrics.matchAll(/^keelson_front_connections\S+ (\d+)$/gm)].map(([, count]) => Number(count));
+  check(served[0] > 1 && served[1] > 0 && served[0] + served[1] === 41, `the fronts count ${served.join(" and ")}`);
+
+  const second = context.server({ port, wrapper: WITH_FRONTS });
+  second.spawn();
+  const { code } = await within(END_MS_MAX, second.end);
+  check(code === 1 && /address already in use/.test(second.lastLogLine()), `a second member: ${second.lastLogLine()}`);
+  return served;
+}
+
+/** A copy of the sources gets a fault where a front takes a connection, since the sources have no switch for one. */
+async function endWithFault(context: Context): Promise<void> {
+  const sources = join(context.directory, "src"), file = join(sources, "http", "held_stream.ts");
+  cpSync(join(PROJECT_DIRECTORY, "src"), sources, { recursive: true });
+  const text = readFileSync(file, "utf8"), fault = 'new Error("the seeded fault")';
+  for (const statement of [`throw ${fault};`, `setTimeout(() => { throw ${fault}; });`, `Promise.reject(${fault});`]) {
+    writeFileSync(file, text.replace("return held;", `${statement} $&`));
+    const server = context.server({ wrapper: WITH_FRONTS, command: [sourceCommand()[0], join(sources, "main.ts")] });
+    await server.start().catch(() => {});
+    const { code } = await within(END_MS_MAX, server.end);
+    const isTold = /"fatal".*front thread \d: the seeded fault.*held_stream/.test(server.lastLogLine());
+    check(code === 1 && isTold, `after "${statement}" the exit code is ${code}: ${server.lastLogLine()}`);
+  }
+}
