@@ -1,6 +1,7 @@
 /**
  * The branches of a tree that is written from left to right: one unfinished node on each level. A node that is full is
- * written behind its children and becomes a child on the level above.
+ * written behind its children and becomes a child on the level above. It passes its last child on to the next node, so
+ * that every branch has at least two: bbolt panics when it deletes below a branch that has only one.
  *
  * The same code counts pages before anything is written and then writes them, so that the count is right.
  */
@@ -33,11 +34,14 @@ export class Branch {
     this.#keysSize += keySize;
   }
 
-  clear(): void {
-    this.pages.length = 0;
-    this.keySizes.length = 0;
-    this.size = PAGE_HEADER_SIZE;
-    this.#keysSize = 0;
+  /** A branch of the children [start, end). */
+  slice(start: number, end: number): Branch {
+    const part = new Branch();
+    const source = this.keys.length === 0 ? undefined : this.keys;
+    for (let i = 0, keyStart = 0; i < end; keyStart += this.keySizes[i++]) {
+      if (i >= start) part.add(this.pages[i], this.keySizes[i], source, keyStart);
+    }
+    return part;
   }
 }
 
@@ -93,10 +97,11 @@ export class Branches {
         this.#carry = undefined;
         continue;
       }
-      const written = this.#writeLevel(level);
+      const last = branch.pages.length - 1;
+      const written = this.#write(branch.slice(0, last), level);
       if (written === undefined) return false;
-      branch.clear();
-      branch.add(page, keySize, key, 0);
+      this.#levels[level] = branch.slice(last, last + 1);
+      this.#levels[level].add(page, keySize, key, 0);
       this.#carry = written;
     }
     return true;
@@ -116,7 +121,7 @@ export class Branches {
         this.#finished++;
         return true;
       }
-      const written = this.#writeLevel(level);
+      const written = this.#write(branch, level);
       if (written === undefined) return false;
       this.#finished++;
       if (level === top) this.rootPage = written.page;
@@ -125,17 +130,13 @@ export class Branches {
     return false;
   }
 
-  /**
-   * Each branch takes at least two children, however large their keys are. Otherwise the tree would never reach a
-   * single root.
-   */
+  /** Each branch takes at least three children, however large their keys are: two to keep, and one to pass on. */
   #hasRoom(level: number, keySize: number): boolean {
     const branch = this.#levels[level];
-    return branch.pages.length < 2 || branch.size + ELEMENT_SIZE + keySize <= this.#pageSize;
+    return branch.pages.length < 3 || branch.size + ELEMENT_SIZE + keySize <= this.#pageSize;
   }
 
-  #writeLevel(level: number): Carry | undefined {
-    const branch = this.#levels[level];
+  #write(branch: Branch, level: number): Carry | undefined {
     const page = this.#writer.writeBranch(branch);
     if (page === 0) return undefined;
     const keySize = branch.keySizes[0];
