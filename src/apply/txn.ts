@@ -189,9 +189,13 @@ function* compareRange(
   if (!(yield* finish(job, answer))) return undefined;
   let holds = true;
   if (job.rowCount === 0) holds = compareRow(store, compare, NO_ROW);
-  for (let i = 0; i < job.rowCount && holds; i++) {
+  for (let i = 0, spent = 0; i < job.rowCount && holds; i++) {
     holds = compareRow(store, compare, job.row(i));
-    if (i % JOB_STEP_BUDGET === JOB_STEP_BUDGET - 1) yield;
+    // Thousands of large values in one step would stop the member for seconds.
+    spent += 1 + (compare.target === CompareTarget.VALUE ? record.valueSize >> 8 : 0);
+    if (spent < JOB_STEP_BUDGET) continue;
+    spent = 0;
+    yield;
   }
   answer?.give(job.heldSize);
   job.close();
@@ -216,12 +220,13 @@ function* finish(job: RangeJob, answer: Reservation | undefined): Steps<boolean>
 /** A missing key compares as one whose numbers are all 0, except that no comparison of its value holds. */
 function compareRow(store: Store, compare: Compare, row: number): boolean {
   const exists = row !== NO_ROW;
-  if (exists) store.readRecord(row, record);
+  if (exists) store.readHead(row, record);
   const isUnion = compare.union === compare.target;
   const revision = isUnion ? compare.revision : 0;
   switch (compare.target) {
     case CompareTarget.VALUE:
       if (!exists) return false;
+      store.readRecord(row, record);
       return isResult(compare, compareBytes(record.value(), isUnion ? compare.value : EMPTY_BYTES));
     case CompareTarget.CREATE:
       return isResult(compare, (exists ? record.createRevision : 0) - revision);

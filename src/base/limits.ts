@@ -335,6 +335,12 @@ export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
 
 /** Empty slabs kept for reuse; those freed above go back to the system at once. */
 export const SLAB_POOL_MAX = 2;
+/** Values of at least this size leave memory once they are outdated and in the database. Smaller ones would save too little. */
+export const SHELVED_VALUE_SIZE_MIN = 1024;
+/** Bytes of such a value that share a checksum, and so are read together. */
+export const SHELVED_BLOCK_SIZE = 8 * 1024;
+/** Bytes by which memory may grow at least, while a database is loaded, before outdated values leave it. */
+export const SHELVING_GROWTH_MIN = 32 * 1024 * 1024;
 
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
 export const HISTORY_CHUNK_ROWS = 16384;

@@ -241,6 +241,7 @@ function startMember({ config, live, security, log, transport, figures, onFatal 
     clearsSpaceAlarm: config.isQuotaAlarmAutoDisarmed,
     bootstrapDefragThresholdSize: config.bootstrapDefragThresholdMegabytes * 1024 * 1024,
     downgradeCheckMs: config.downgradeCheckTimeMs,
+    keepsOldValues: config.isMemoryLocked,
     savesRevisionTimes: true,
     processFigures: figures,
     onFatal,

@@ -32,6 +32,8 @@ export interface File {
   readonly path: string;
   /** Reads up to `target.length` bytes at `position`; returns the count, 0 at the end. */
   read(target: Uint8Array, position: number): Promise<number>;
+  /** The same at once, for bytes that are durable. The thread waits for the disk unless the system has them in its cache. */
+  readNow(target: Uint8Array, position: number): number;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */
   write(data: Uint8Array, position: number): Promise<void>;
   /** Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the file. */

@@ -19,6 +19,7 @@ export function forwardedFile(file: File): File {
   return {
     path: file.path,
     read: (target, position) => file.read(target, position),
+    readNow: (target, position) => file.readNow(target, position),
     write: (data, position) => file.write(data, position),
     syncData: () => file.syncData(),
     writeDurable: (data, position) => file.writeDurable(data, position),

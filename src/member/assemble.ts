@@ -49,6 +49,7 @@ import { RequestIds } from "./request_ids.ts";
 import { Requests } from "./requests.ts";
 import { ResponseHeaders } from "./response_headers.ts";
 import { RevisionTimes } from "./revision_times.ts";
+import { shelfOf, Shelving } from "./shelving.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 import { SpaceAlarm } from "./space_alarm.ts";
 import { SpaceMonitor } from "./space_monitor.ts";
@@ -401,7 +402,15 @@ export class Rooms extends Ground {
     onAwaited: () => this.checkpointer.hurry(),
   });
 
+  readonly shelving: Shelving = new Shelving({
+    options: this.options,
+    database: this.bootstrapped.directory.database,
+    replica: this.replica,
+    runJob: this.runJob,
+  });
+
   readonly checkpointer: Checkpointer = new Checkpointer({
+    shelving: this.shelving,
     options: this.options,
     memberId: this.memberId,
     replica: this.replica,
@@ -423,6 +432,7 @@ export class Rooms extends Ground {
     replica: this.replica,
     newKeyspace: () => newKeyspace(this.options),
     newMembership: () => newMembership(this.options),
+    shelf: () => shelfOf(this.bootstrapped.directory.database, this.options),
     onInstalled: (compaction) => this.#onInstalled(compaction),
   });
 
@@ -607,6 +617,7 @@ export class Rooms extends Ground {
 
   /** A snapshot has replaced the state, in which a compaction may have been scheduled. */
   #onInstalled(compaction: CompactionJob | undefined): void {
+    this.shelving.tick();
     this.publication.onInstalled();
     this.ownMembership.update();
     this.tenant.onAccessChanged();

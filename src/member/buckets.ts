@@ -21,7 +21,7 @@ import { EMPTY_BYTES, utf8 } from "../base/bytes.ts";
 import { encodeAlarm, type Keyspace } from "../keyspace/mod.ts";
 import type { LeaseSnapshot } from "../lease/mod.ts";
 import type { Membership } from "../membership/mod.ts";
-import { type RevisionCursor, revisionKey, type Store } from "../mvcc/mod.ts";
+import { type Places, type RevisionCursor, revisionKey, type Store } from "../mvcc/mod.ts";
 import type { ConfState } from "../raft/mod.ts";
 import { type BoltRow, bucketOfRows, type BucketSource } from "../storage/bolt/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
@@ -161,6 +161,11 @@ export class KeyBucket implements BucketSource {
 
   open(): RevisionCursor {
     return this.#cursor = this.#open();
+  }
+
+  /** Where in the file its rows are, once it is written. */
+  get places(): Places {
+    return this.#cursor!.places;
   }
 
   /** Bytes of the rows that the newest cursor has passed, as `Store.storedSize` counts them. */

@@ -36,6 +36,7 @@ import { LeaseRows } from "./lease_rows.ts";
 import { OpenedSnapshot } from "./opened_snapshot.ts";
 import type { MemberOptions } from "./options.ts";
 import { type Replica, StateReplaced } from "./replica.ts";
+import type { Shelving } from "./shelving.ts";
 import type { Statistics } from "./statistics.ts";
 import { encodeV2Store } from "./v2_store.ts";
 
@@ -48,6 +49,7 @@ export interface CheckpointerParts {
   readonly directory: DataDirectory;
   readonly state: CheckpointState;
   readonly statistics: Statistics;
+  readonly shelving: Shelving;
   /** Writes the file that says where a snapshot stands; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
   /** Pins were released, so jobs that waited for them may go on. */
@@ -403,6 +405,7 @@ export class Checkpointer {
       recordedIndex: this.#state.recordedIndex,
     };
     this.#retain();
+    this.#parts.shelving.onWritten(keys.places, isRewrite, state.compactRevision);
     return written;
   }
 

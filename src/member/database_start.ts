@@ -23,6 +23,7 @@ import type { MemberOptions } from "./options.ts";
 import { confStateOf } from "./conf_state.ts";
 import { encodeV2Store } from "./v2_store.ts";
 import { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
+import { shelfOf } from "./shelving.ts";
 
 export interface DatabaseTarget {
   readonly keyspace: Keyspace;
@@ -101,7 +102,7 @@ export async function loadDatabase(
   const state = found;
   const { storedSize, compaction } = await read(
     database.path,
-    () => restoreState(state, meta, { ...target, log }),
+    () => restoreState(state, meta, { ...target, log, shelf: shelfOf(database, options) }),
   );
   log.info("recovered v3 backend", {
     "backend-size-bytes": database.size,

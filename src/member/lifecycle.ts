@@ -158,6 +158,7 @@ export class Lifecycle {
     appliedWaits.expire(nowMs);
     tokenWaits.expire(nowMs);
     checkpointer.consider(nowMs);
+    this.#rooms.shelving.tick();
   }
 
   #startDuties(): void {

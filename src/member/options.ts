@@ -124,6 +124,8 @@ export interface MemberOptions extends AccessOptions {
 
   /** The member cannot go on (a failed append, a broken invariant): nothing more may be acknowledged. */
   readonly onFatal: (reason: Error) => void;
+  /** Outdated large values stay in memory, too, so that no read ever waits for the disk. Default: false. */
+  readonly keepsOldValues?: boolean;
 }
 
 /** How long etcd waits for a proposal or a leader: 5 s, and two elections on top. */

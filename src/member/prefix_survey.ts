@@ -56,7 +56,7 @@ export class PrefixSurvey implements Job {
         return "done";
       }
       this.#row = row;
-      store.readRecord(row, record);
+      store.readHead(row, record);
       this.#add(record);
     }
     return "running";
@@ -65,7 +65,7 @@ export class PrefixSurvey implements Job {
   #add(record: RecordView): void {
     const { bytes, keyStart } = record;
     const prefix = latin1(bytes.subarray(keyStart, prefixEnd(bytes, keyStart, record.keyEnd)));
-    const size = record.end - record.start + ROW_OVERHEAD;
+    const size = record.size + ROW_OVERHEAD;
     const counter = this.#sizes.get(prefix);
     if (counter !== undefined) {
       counter.size += size;

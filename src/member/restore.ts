@@ -4,13 +4,23 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { assert } from "../base/assert.ts";
 import { AuthRecordError } from "../auth/mod.ts";
 import { type Pair, utf8, utf8Text } from "../base/bytes.ts";
+import { JOB_STEP_BUDGET, SHELVING_GROWTH_MIN } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
 import { AlarmMemberSchema } from "../gen/etcdserverpb/maintenance_pb.ts";
 import type { Logger } from "../io/log.ts";
 import type { Keyspace } from "../keyspace/mod.ts";
 import { decodeLease } from "../lease/mod.ts";
 import { type Membership, MembershipError } from "../membership/mod.ts";
-import { type CompactionJob, isRevisionKey, mainOfKey, type Store, subOfKey, TOMBSTONE_KEY_SIZE } from "../mvcc/mod.ts";
+import {
+  type CompactionJob,
+  isRevisionKey,
+  mainOfKey,
+  Places,
+  type ShelfFile,
+  type Store,
+  subOfKey,
+  TOMBSTONE_KEY_SIZE,
+} from "../mvcc/mod.ts";
 import type { BoltDatabase, RowVisitor } from "../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../storage/error.ts";
 import { Bucket, MetaKey } from "./buckets.ts";
@@ -37,6 +47,8 @@ export interface RestoreTarget {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
   readonly log: Logger;
+  /** The file that is read, if outdated large values may stay in it. Default: all come into memory. */
+  readonly shelf?: ShelfFile;
 }
 
 export interface Restored {
@@ -72,7 +84,7 @@ export async function readMeta(database: BoltDatabase): Promise<DatabaseMeta> {
 export async function restoreState(
   database: BoltDatabase,
   { scheduledCompactRevision, finishedCompactRevision }: DatabaseMeta,
-  { keyspace, membership, log }: RestoreTarget,
+  { keyspace, membership, log, shelf }: RestoreTarget,
   turn: Turn = NO_TURN,
 ): Promise<Restored> {
   const { store, lessor, alarms, auth } = keyspace;
@@ -98,7 +110,7 @@ export async function restoreState(
       lessor.restore(decodeLease(bytes.subarray(start, start + size)));
     };
     while (leases !== undefined && await leases.step(addLease)) await turn();
-    revisions = await restoreRevisions(database, keyspace.store, turn);
+    revisions = await restoreRevisions(database, keyspace.store, shelf, turn);
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     throw new DataDirectoryError(
@@ -125,13 +137,16 @@ export async function restoreState(
 async function restoreRevisions(
   database: BoltDatabase,
   store: Store,
+  shelf: ShelfFile | undefined,
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
   const scan = (await database.bucket(utf8(Bucket.KEY)))?.scan();
   let lastMain = 0;
   let lastSub = 0;
   let storedSize = 0;
-  const visit: RowVisitor = (bytes, keyStart, keySize, valueStart, valueSize) => {
+  const places = new Places();
+  if (shelf !== undefined) store.addShelf(shelf, places, -1);
+  const visit: RowVisitor = (bytes, keyStart, keySize, valueStart, valueSize, position) => {
     if (!isRevisionKey(bytes, keyStart, keySize)) throw new WireError("a key that is no revision in the bucket key");
     const main = mainOfKey(bytes, keyStart);
     const sub = subOfKey(bytes, keyStart);
@@ -139,10 +154,23 @@ async function restoreRevisions(
     lastMain = main;
     lastSub = sub;
     storedSize += ELEMENT_SIZE + keySize + valueSize;
-    store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize);
+    const row = store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize);
+    if (position !== 0) places.add(row, position, valueSize);
   };
-  while (scan !== undefined && await scan.step(visit)) await turn();
+  // Values are shelved on the way: a member that has run in some amount of memory must be able to start in it.
+  let shelvesAt = SHELVING_GROWTH_MIN;
+  while (scan !== undefined && await scan.step(visit)) {
+    await turn();
+    if (storedSize < shelvesAt) continue;
+    await shelve(store, turn);
+    shelvesAt = storedSize + Math.max(SHELVING_GROWTH_MIN, store.sizes().slabLive / 4);
+  }
+  await shelve(store, turn);
   return { lastMain, storedSize };
+}
+
+async function shelve(store: Store, turn: Turn): Promise<void> {
+  for (const job = store.shelve(); !job.step(JOB_STEP_BUDGET);) await turn();
 }
 
 /** A key belongs to the lease that its newest record names. */

@@ -3,7 +3,7 @@ import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { Keyspace } from "../keyspace/mod.ts";
 import { Membership } from "../membership/mod.ts";
-import type { CompactionJob } from "../mvcc/mod.ts";
+import type { CompactionJob, ShelfFile } from "../mvcc/mod.ts";
 import type { Snapshot } from "../raft/mod.ts";
 import { WriteGivenUp } from "../storage/database.ts";
 import { DataDirectoryError } from "../storage/data_directory.ts";
@@ -22,6 +22,8 @@ export interface SnapshotInstallParts {
   /** An empty one, made as this member's. */
   readonly newKeyspace: () => Keyspace;
   readonly newMembership: () => Membership;
+  /** See `shelfOf`. */
+  readonly shelf: () => ShelfFile | undefined;
   /** The state has been replaced; a compaction may have been scheduled in it. */
   readonly onInstalled: (compaction: CompactionJob | undefined) => void;
 }
@@ -65,7 +67,12 @@ export class SnapshotInstall {
     const found = await database.read();
     if (found === undefined) throw new DataDirectoryError(`${database.path} is empty`);
     const meta = await readMeta(found);
-    const target = { keyspace: this.#parts.newKeyspace(), membership: this.#parts.newMembership(), log };
+    const target = {
+      keyspace: this.#parts.newKeyspace(),
+      membership: this.#parts.newMembership(),
+      log,
+      shelf: this.#parts.shelf(),
+    };
     const { storedSize, compaction } = await restoreState(found, meta, target, () => this.#turn());
     this.#checkGoesOn();
     replica.install({ ...target, applied: { index, term } });

@@ -24,6 +24,7 @@ export interface TenantUsage {
   /** Memory of the slabs that hold revisions, and the part of it that can be read. */
   readonly slabAllocated: number;
   readonly slabLive: number;
+  readonly shelved: number;
   /** Bytes that count against the quota: live keys, their history and leases. */
   readonly quotaUsed: number;
   /** As etcd reports it: the setting where there is no bound. */
@@ -31,7 +32,7 @@ export interface TenantUsage {
 }
 
 export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): TenantUsage {
-  const { slabAllocated, slabLive } = store.sizes();
+  const { slabAllocated, slabLive, shelved } = store.sizes();
   return {
     keyCount: store.keyCount,
     revision: store.revision,
@@ -49,6 +50,7 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Ten
     operations: store.operations,
     slabAllocated,
     slabLive,
+    shelved,
     quotaUsed: quota.used,
     quotaLimit: quota.limit === Infinity ? quota.setting : quota.limit,
   };

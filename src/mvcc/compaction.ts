@@ -10,10 +10,9 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { survivesCompaction, TOMBSTONE } from "./history.ts";
+import { survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import { RevisionHash } from "./revision_hash.ts";
-import { recordSizeAt } from "./record.ts";
-import { MOVED } from "./slab.ts";
+import { SlabPacking } from "./slab_packing.ts";
 import type { StoreState } from "./state.ts";
 
 export type CompactionState = "running" | "waiting" | "done";
@@ -39,8 +38,7 @@ export class CompactionJob {
   #phase = SWEEP;
   // The next row to visit.
   #row = 1;
-  // Slabs to empty, by number.
-  #victims: Uint8Array = new Uint8Array(0);
+  #packing: SlabPacking | undefined = undefined;
 
   constructor(
     state: StoreState,
@@ -53,7 +51,7 @@ export class CompactionJob {
     this.#queue = queue;
     this.revision = revision;
     this.#previousRevision = previousRevision;
-    this.#hash = isHashed ? new RevisionHash(state.slabs) : undefined;
+    this.#hash = isHashed ? new RevisionHash(state.history) : undefined;
   }
 
   /**
@@ -151,49 +149,15 @@ export class CompactionJob {
   }
 
   #beginMove(left: number): number {
-    const slabs = this.#state.slabs;
-    this.#victims = new Uint8Array(slabs.count);
-    let hasVictims = false;
-    for (let number = 0; number < slabs.count; number++) {
-      if (!slabs.isMostlyDead(number)) continue;
-      this.#victims[number] = 1;
-      hasVictims = true;
-    }
-    this.#row = 1;
+    this.#packing = new SlabPacking(this.#state);
     this.#phase = MOVE;
-    if (!hasVictims) this.#finish();
+    if (this.#packing.isDone) this.#finish();
     return left;
   }
 
   #move(budget: number): number {
-    const { history, slabs } = this.#state;
-    const victims = this.#victims;
-    let left = budget;
-    for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
-      let position = chunk.seek(Math.max(0, this.#row - chunk.firstRow));
-      for (; position < chunk.count; position++) {
-        left -= 0.02;
-        const from = chunk.slabAt(position);
-        if (from < victims.length && victims[from] === 1 && !chunk.isRemoved(position)) {
-          const bytes = slabs.buffers[from];
-          const start = chunk.offsetAt(position);
-          const size = recordSizeAt(bytes, start);
-          slabs.reserve(size, MOVED);
-          slabs.buffers[slabs.slab].set(bytes.subarray(start, start + size), slabs.offset);
-          chunk.setPlace(position, slabs.slab, slabs.offset);
-          slabs.markDead(from, size);
-          // The number of a freed slab may be given to a new one.
-          if (slabs.buffers[from].length === 0) victims[from] = 0;
-          left -= 1 + size / 256;
-        }
-        if (left < 0) {
-          this.#row = chunk.rowAt(position) + 1;
-          return left;
-        }
-      }
-      this.#row = history.chunkEnd(chunk);
-    }
-    this.#finish();
+    const left = this.#packing!.step(budget);
+    if (this.#packing!.isDone) this.#finish();
     return left;
   }
 
@@ -201,6 +165,7 @@ export class CompactionJob {
     this.#phase = DONE;
     const state = this.#state;
     state.finishedCompactRevision = this.revision;
+    state.history.shelves.prune(this.revision);
     if (this.#hash === undefined) return;
     this.hash = this.#hash.crc;
     state.rememberHash({

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { TOMBSTONE } from "./history.ts";
+import { TOMBSTONE } from "./history_chunk.ts";
 import type { Pin } from "./pin.ts";
 import { RevisionHash } from "./revision_hash.ts";
 import type { StoreState } from "./state.ts";
@@ -33,7 +33,7 @@ export class HashJob {
     this.#state = state;
     this.#revision = revision;
     this.#compactRevision = state.compactRevision;
-    this.#hash = new RevisionHash(state.slabs);
+    this.#hash = new RevisionHash(state.history);
     this.#result = result;
     this.#pin = state.pins.add(state.compactRevision);
     // What etcd hashes where no key is alive is just that.

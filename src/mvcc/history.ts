@@ -15,172 +15,24 @@
  * row also names the first row of its key in its block of BLOCK_ROWS ids and in its chunk, and a search leaves a block or a
  * chunk with one hop. The two names share a word with the flags:
  *
- *     bit 0      4                11                      25
+ *     bit 0      5                12                      26
  *         flags  first in block   first in chunk (both as ids relative to the start)
  */
 
 import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { HISTORY_CHUNK_ROWS } from "../base/limits.ts";
-import { recordSizeAt, type RecordView } from "./record.ts";
+import { firstRows, HAS_LEASE, HistoryChunk, REMOVED } from "./history_chunk.ts";
+import { framedSize, recordSizeAt, RecordView, writeFrame } from "./record.ts";
+import { shelvedSize, shelvedValueSize, Shelves } from "./shelves.ts";
 import type { Slabs } from "./slab.ts";
 
-export const TOMBSTONE = 1;
-
-/**
- * Whether a compaction at `revision` keeps a row of that revision or before: the newest of its key there, unless it is a
- * tombstone from before.
- */
-export function survivesCompaction(revision: number, main: number, ends: number, flags: number): boolean {
-  return ends > revision && ((flags & TOMBSTONE) === 0 || main === revision);
-}
-export const HAS_LEASE = 2;
-/** The put that created the key: version 1. */
-export const CREATE = 4;
-const REMOVED = 8;
-
-/** Rows of a block, the smaller unit that a search through a key's history can skip. */
-const BLOCK_ROWS = 128;
-const BLOCK_FIRST_SHIFT = 4;
-const CHUNK_FIRST_SHIFT = 11;
-
-const ROW_SIZE = 3 * 8 + 4 * 4;
-
-export class HistoryChunk {
-  /** The smallest id that belongs here. */
-  readonly firstRow: number;
-  /** Positions in use, removed rows of a dense chunk included. */
-  count = 0;
-  /** Rows that are there. */
-  alive = 0;
-  /** Once packed, the id of each position minus `firstRow`, ascending. */
-  offsets: Uint16Array | undefined = undefined;
-  // Three numbers a row (main, ends, previous) and four words (slab, offset, sub, flags): the fields that a lookup
-  // reads together lie in one cache line. With a million keys, lookups get measurably faster.
-  readonly #numbers: Float64Array;
-  readonly #words: Uint32Array;
-
-  constructor(firstRow: number, capacity: number) {
-    this.firstRow = firstRow;
-    this.#numbers = new Float64Array(capacity * 3);
-    this.#words = new Uint32Array(capacity * 4);
-  }
-
-  mainAt(position: number): number {
-    return this.#numbers[position * 3];
-  }
-
-  endsAt(position: number): number {
-    return this.#numbers[position * 3 + 1];
-  }
-
-  previousAt(position: number): number {
-    return this.#numbers[position * 3 + 2];
-  }
-
-  slabAt(position: number): number {
-    return this.#words[position * 4];
-  }
-
-  offsetAt(position: number): number {
-    return this.#words[position * 4 + 1];
-  }
-
-  subAt(position: number): number {
-    return this.#words[position * 4 + 2];
-  }
-
-  flagsAt(position: number): number {
-    return this.#words[position * 4 + 3];
-  }
-
-  setEnds(position: number, main: number): void {
-    this.#numbers[position * 3 + 1] = main;
-  }
-
-  setFlags(position: number, flags: number): void {
-    this.#words[position * 4 + 3] = flags;
-  }
-
-  /** Where the record is. */
-  setPlace(position: number, slab: number, offset: number): void {
-    this.#words[position * 4] = slab;
-    this.#words[position * 4 + 1] = offset;
-  }
-
-  /** Adds a row at the end. */
-  push(main: number, sub: number, flags: number, previous: number, slab: number, offset: number): void {
-    const position = this.count++;
-    const numbers = this.#numbers;
-    const words = this.#words;
-    numbers[position * 3] = main;
-    numbers[position * 3 + 1] = Infinity;
-    numbers[position * 3 + 2] = previous;
-    words[position * 4] = slab;
-    words[position * 4 + 1] = offset;
-    words[position * 4 + 2] = sub;
-    words[position * 4 + 3] = flags;
-    this.alive++;
-  }
-
-  rowAt(position: number): number {
-    return this.firstRow + (this.offsets === undefined ? position : this.offsets[position]);
-  }
-
-  isRemoved(position: number): boolean {
-    return (this.flagsAt(position) & REMOVED) !== 0;
-  }
-
-  /** The first position with an id of at least firstRow + offset; `count` if there is none. */
-  seek(offset: number): number {
-    const offsets = this.offsets;
-    if (offsets === undefined) return offset < this.count ? offset : this.count;
-    let low = 0;
-    let high = this.count;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (offsets[middle] < offset) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-
-  /** A copy with the removed rows squeezed out. */
-  packed(): HistoryChunk {
-    const copy = new HistoryChunk(this.firstRow, this.alive);
-    const offsets = new Uint16Array(this.alive);
-    let to = 0;
-    for (let from = 0; from < this.count; from++) {
-      if (this.isRemoved(from)) continue;
-      offsets[to] = this.offsets === undefined ? from : this.offsets[from];
-      for (let i = 0; i < 3; i++) copy.#numbers[to * 3 + i] = this.#numbers[from * 3 + i];
-      for (let i = 0; i < 4; i++) copy.#words[to * 4 + i] = this.#words[from * 4 + i];
-      to++;
-    }
-    copy.offsets = offsets;
-    copy.count = to;
-    copy.alive = to;
-    return copy;
-  }
-
-  /** The first row of the same key in the row's block; the row itself if there is none before. It may be gone by now. */
-  firstInBlockAt(position: number): number {
-    const offset = this.rowAt(position) - this.firstRow;
-    return this.firstRow + offset - offset % BLOCK_ROWS + (this.flagsAt(position) >>> BLOCK_FIRST_SHIFT) % BLOCK_ROWS;
-  }
-
-  /** The first row of the same key in this chunk. */
-  firstInChunkAt(position: number): number {
-    return this.firstRow + (this.flagsAt(position) >>> CHUNK_FIRST_SHIFT);
-  }
-
-  get size(): number {
-    return (this.#words.length / 4) * (ROW_SIZE + (this.offsets === undefined ? 0 : 2));
-  }
-}
+/** For the frame of a shelved record, which its file does not have. */
+const frame = new Uint8Array(8);
 
 export class History {
   readonly slabs: Slabs;
+  readonly shelves: Shelves = new Shelves();
   /** The id the next row gets. */
   nextRow = 1;
   /** The main revision of the newest row, 0 before the first. */
@@ -197,6 +49,7 @@ export class History {
   readonly #chunks: (HistoryChunk | undefined)[] = [];
   #dropped = 0;
   #tail: HistoryChunk;
+  readonly #stub = new RecordView();
 
   constructor(slabs: Slabs) {
     this.slabs = slabs;
@@ -326,16 +179,73 @@ export class History {
     this.keySize = size;
   }
 
-  /** Reads a row's record. */
+  /** Reads a row's record, from its shelf if need be. */
   readRecord(row: number, view: RecordView): void {
     const position = this.get(row);
-    view.read(this.slabs.buffers[this.chunk.slabAt(position)], this.chunk.offsetAt(position));
+    const chunk = this.chunk;
+    if (!chunk.isShelved(position)) return this.readHeadAt(chunk, position, view);
+    const record = new Uint8Array(this.recordSize(chunk, position));
+    this.copyRecord(chunk, position, 0, record.length, record, 0);
+    view.read(record, 0);
+  }
+
+  /** Reads all of a row's record but the bytes of its value. That never needs the disk. */
+  readHead(row: number, view: RecordView): void {
+    const position = this.get(row);
+    this.readHeadAt(this.chunk, position, view);
+  }
+
+  readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void {
+    view.read(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
+    if (!chunk.isShelved(position)) return;
+    view.size = shelvedSize(view);
+    view.valueSize = shelvedValueSize(view);
+  }
+
+  recordSize(chunk: HistoryChunk, position: number): number {
+    if (!chunk.isShelved(position)) {
+      return recordSizeAt(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
+    }
+    this.readHeadAt(chunk, position, this.#stub);
+    return framedSize(this.#stub.size);
+  }
+
+  /** Copies the bytes [start, end) of a record. */
+  copyRecord(
+    chunk: HistoryChunk,
+    position: number,
+    start: number,
+    end: number,
+    target: Uint8Array,
+    offset: number,
+  ): void {
+    if (chunk.isShelved(position)) return this.#copyShelved(chunk, position, start, end, target, offset);
+    const first = chunk.offsetAt(position);
+    target.set(this.slabs.buffers[chunk.slabAt(position)].subarray(first + start, first + end), offset);
+  }
+
+  #copyShelved(
+    chunk: HistoryChunk,
+    position: number,
+    start: number,
+    end: number,
+    target: Uint8Array,
+    offset: number,
+  ): void {
+    this.readHeadAt(chunk, position, this.#stub);
+    const frameSize = writeFrame(frame, 0, this.#stub.size);
+    for (; start < Math.min(frameSize, end); start++) target[offset++] = frame[start];
+    if (start < end) {
+      this.shelves.copy(chunk.rowAt(position), this.#stub, start - frameSize, end - frameSize, target, offset);
+    }
   }
 
   /** Takes a row out and counts its record as dead. The caller has taken it out of the index. */
   remove(chunk: HistoryChunk, position: number): void {
     const slab = chunk.slabAt(position);
-    this.slabs.markDead(slab, recordSizeAt(this.slabs.buffers[slab], chunk.offsetAt(position)));
+    const size = recordSizeAt(this.slabs.buffers[slab], chunk.offsetAt(position));
+    if (chunk.isShelved(position)) this.shelves.size -= this.recordSize(chunk, position) - size;
+    this.slabs.markDead(slab, size);
     chunk.setFlags(position, chunk.flagsAt(position) | REMOVED);
     chunk.alive--;
     this.rowCount--;
@@ -432,16 +342,4 @@ export class History {
     this.#chunks.splice(0, empty);
     this.#dropped += empty;
   }
-}
-
-/** The bits that name the first rows of a key, for a row about to be pushed whose key was last written in `previous`. */
-function firstRows(tail: HistoryChunk, previous: number): number {
-  const offset = tail.count;
-  const before = previous - tail.firstRow;
-  if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);
-  // The newest chunk is never packed: a row's position is its offset.
-  const names = tail.flagsAt(before);
-  const firstInChunk = names >>> CHUNK_FIRST_SHIFT << CHUNK_FIRST_SHIFT;
-  if (offset - offset % BLOCK_ROWS > before) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | firstInChunk;
-  return (names >>> BLOCK_FIRST_SHIFT) << BLOCK_FIRST_SHIFT;
 }

@@ -1,13 +1,14 @@
 /**
  * The MVCC store: every revision of every key since the last compaction, in memory, each record once and in the bytes in
- * which it is served.
+ * which it is served. Only large values that are outdated leave memory, for a file that the caller reads (`shelves`).
  *
- * It knows nothing of leases (an id in a record is just a number), watchers, users, the log, files or time. It is
+ * It knows nothing of leases (an id in a record is just a number), watchers, users, the log, formats of files or time. It is
  * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
  * the store between two steps.
  *
  * Invariants
- * 1. A record is never changed. It moves between slabs only inside CompactionJob.step, and its row keeps its id.
+ * 1. A record is never changed. It moves between slabs or to a shelf only inside the step of a CompactionJob or a
+ *    ShelvingJob, and its row keeps its id. The newest record of a key is always in memory.
  * 2. Rows are in revision order: (main, sub) ascends with the row id. main <= R < ends says that a row is current at R.
  * 3. A read at R never sees a row with main > R, so a half applied transaction is invisible below its commit.
  * 4. Revisions from compactRevision to revision can be read; physical removal lags behind, and waits for pins.
@@ -19,8 +20,8 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
- * Read: types, record, slab, history, key_index, state, write_transaction, range_job (row_sort, page_counts), compaction
- * (revision_key, revision_hash), hash_job, revision_cursor, pin, store.
+ * Read: types, record, slab, history (history_chunk), key_index, state, write_transaction, range_job (row_sort, page_counts), compaction
+ * (revision_key, revision_hash, slab_packing), shelves, shelving_job, hash_job, revision_cursor, pin, store.
  */
 export * from "./types.ts";
 export { type CompactOptions, Store } from "./store.ts";
@@ -30,6 +31,7 @@ export { DeleteJob, WriteTransaction } from "./write_transaction.ts";
 export { RangeJob, type RangeState } from "./range_job.ts";
 export { CompactionJob, type CompactionState } from "./compaction.ts";
 export { HashJob, type HashState } from "./hash_job.ts";
+export { Places, type ShelfFile } from "./shelves.ts";
 export { Pin } from "./pin.ts";
 export { RevisionCursor } from "./revision_cursor.ts";
 export {

@@ -12,7 +12,7 @@
 
 import { assert } from "../base/assert.ts";
 import { compareBytes, isFromKey } from "../base/bytes.ts";
-import { CREATE, TOMBSTONE } from "./history.ts";
+import { CREATE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
 import type { Pin } from "./pin.ts";
 import { RowSort } from "./row_sort.ts";
@@ -236,10 +236,7 @@ export class RangeJob {
     const state = this.#state;
     if (this.form === RECORD_FULL) {
       const position = state.history.get(row);
-      const chunk = state.history.chunk;
-      const start = chunk.offsetAt(position) + from;
-      target.set(state.slabs.buffers[chunk.slabAt(position)].subarray(start, start + part), at);
-      return;
+      return state.history.copyRecord(state.history.chunk, position, from, from + part, target, at);
     }
     const record = new Uint8Array(size);
     state.copyRecord(row, this.form, record, 0);
@@ -355,7 +352,7 @@ export class RangeJob {
     if (query.maxModRevision !== 0 && mod > query.maxModRevision) return false;
     if (query.minModRevision !== 0 && mod < query.minModRevision) return false;
     if (query.maxCreateRevision === 0 && query.minCreateRevision === 0) return true;
-    this.#state.history.readRecord(row, this.#state.view);
+    this.#state.history.readHead(row, this.#state.view);
     const create = this.#state.view.createRevision;
     if (query.maxCreateRevision !== 0 && create > query.maxCreateRevision) return false;
     return query.minCreateRevision === 0 || create >= query.minCreateRevision;

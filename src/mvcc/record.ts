@@ -81,6 +81,28 @@ export function writePut(
   }
 }
 
+/** The size that the KeyValue of a record has with another value, which is not empty. */
+export function sizeWithValue(view: RecordView, value: Uint8Array): number {
+  return view.headEnd - view.start + framedSize(value.length) + view.end - view.leaseStart;
+}
+
+/** Writes that record. All other fields keep their bytes. */
+export function writeWithValue(target: Uint8Array, offset: number, view: RecordView, value: Uint8Array): void {
+  let at = writeFrame(target, offset, sizeWithValue(view, value));
+  target.set(view.bytes.subarray(view.start, view.headEnd), at);
+  at += view.headEnd - view.start;
+  target[at] = TAG_VALUE;
+  at = writeVarint(target, at + 1, value.length);
+  target.set(value, at);
+  target.set(view.bytes.subarray(view.leaseStart, view.end), at + value.length);
+}
+
+/** Writes what stands before a KeyValue of `size` bytes, and returns the offset after it. */
+export function writeFrame(target: Uint8Array, offset: number, size: number): number {
+  target[offset] = TAG_FRAME;
+  return writeVarint(target, offset + 1, size);
+}
+
 /** The size of the KeyValue of a tombstone. */
 export function tombstoneSize(keySize: number): number {
   return keySize === 0 ? 0 : 1 + varintSize(keySize) + keySize;
@@ -151,6 +173,9 @@ export class RecordView {
   headEnd = 0;
   valueStart = 0;
   valueEnd = 0;
+  /** Sizes of the KeyValue and of its value. They are right also where only a record's head was read. */
+  size = 0;
+  valueSize = 0;
   // The lease field with its tag, or nothing.
   leaseStart = 0;
   #position = 0;
@@ -206,6 +231,8 @@ export class RecordView {
       this.valueEnd = at;
     }
     this.leaseStart = at;
+    this.size = size;
+    this.valueSize = this.valueEnd - this.valueStart;
   }
 
   /** A copy of the key. */

@@ -4,10 +4,11 @@
  * as a pin keeps those rows, so two cursors opened alike give the same rows.
  */
 
-import type { HistoryChunk } from "./history.ts";
-import { survivesCompaction, TOMBSTONE } from "./history.ts";
-import { recordSizeAt } from "./record.ts";
+import type { HistoryChunk } from "./history_chunk.ts";
+import { survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
+import { framedSize } from "./record.ts";
 import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
+import { Places } from "./shelves.ts";
 import type { StoreState } from "./state.ts";
 
 /** What a page says about each of its rows. */
@@ -25,6 +26,7 @@ export class RevisionCursor {
   valueSize = 0;
   /** Bytes of the rows passed so far in a database: key, value, and what the file spends on each. */
   passedSize = 0;
+  readonly places: Places = new Places();
 
   constructor(state: StoreState, afterRevision: number, endRow: number, compactRevision: number) {
     this.#state = state;
@@ -35,7 +37,7 @@ export class RevisionCursor {
 
   /** Moves to the next row, the first time to the first one. False behind the last row. */
   next(): boolean {
-    const { history, slabs } = this.#state;
+    const { history, view } = this.#state;
     let from = this.#row + 1;
     for (let chunk = history.chunkFrom(from); chunk !== undefined; chunk = history.chunkFrom(from)) {
       // Packing replaces a chunk: the position is valid only in the same one.
@@ -49,10 +51,9 @@ export class RevisionCursor {
         this.#row = row;
         this.#chunk = chunk;
         this.#position = position;
-        const bytes = slabs.buffers[chunk.slabAt(position)];
-        const offset = chunk.offsetAt(position);
+        history.readHeadAt(chunk, position, view);
         this.keySize = (chunk.flagsAt(position) & TOMBSTONE) === 0 ? REVISION_KEY_SIZE : TOMBSTONE_KEY_SIZE;
-        this.valueSize = offset + recordSizeAt(bytes, offset) - keyValueStart(bytes, offset);
+        this.valueSize = view.size;
         this.passedSize += ELEMENT_SIZE + this.keySize + this.valueSize;
         return true;
       }
@@ -73,12 +74,15 @@ export class RevisionCursor {
 
   /** Copies the bytes [start, end) of the row's KeyValue. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void {
-    const { history, slabs } = this.#state;
+    const { history } = this.#state;
     const position = history.get(this.#row);
-    const chunk = history.chunk;
-    const bytes = slabs.buffers[chunk.slabAt(position)];
-    const first = keyValueStart(bytes, chunk.offsetAt(position));
-    target.set(bytes.subarray(first + start, first + end), offset);
+    const frameSize = framedSize(this.valueSize) - this.valueSize;
+    history.copyRecord(history.chunk, position, frameSize + start, frameSize + end, target, offset);
+  }
+
+  /** The row's KeyValue is written at this position of a file. */
+  onPlaced(position: number): void {
+    this.places.add(this.#row, position, this.valueSize);
   }
 
   #survives(chunk: HistoryChunk, position: number): boolean {
@@ -87,11 +91,4 @@ export class RevisionCursor {
     // A row that was overwritten since the cursor was opened still survives, because it ends after that revision.
     return main > revision || survivesCompaction(revision, main, chunk.endsAt(position), chunk.flagsAt(position));
   }
-}
-
-/** A KeyValue follows its record's tag and length. */
-function keyValueStart(bytes: Uint8Array, offset: number): number {
-  let at = offset + 1;
-  while (bytes[at] >= 0x80) at++;
-  return at + 1;
 }

@@ -18,6 +18,8 @@ export class RowSort {
   readonly #left = new RecordView();
   readonly #right = new RecordView();
   #prepared = 0;
+  /** Units that comparisons of values have taken in this step. */
+  #spent = 0;
 
   constructor(state: StoreState, rows: Float64Array, target: number, isDescending: boolean) {
     this.#state = state;
@@ -53,7 +55,10 @@ export class RowSort {
       this.#numbers[this.#prepared] = this.#numberOf(this.#rows[this.#prepared]);
     }
     // A comparison of values reads two slabs, one of numbers is sixteen times cheaper.
-    return this.#sort.step(Math.max(left, 1) * (this.#target === SORT_BY_VALUE ? 1 : 16));
+    if (this.#target !== SORT_BY_VALUE) return this.#sort.step(Math.max(left, 1) * 16);
+    // Large values count for more: thousands of comparisons of a megabyte each would stop the member for seconds.
+    for (this.#spent = 0; this.#spent <= left; this.#spent++) if (this.#sort.step(1)) return true;
+    return false;
   }
 
   /** The rows in order, once it is found. */
@@ -67,7 +72,7 @@ export class RowSort {
   #numberOf(row: number): number {
     const history = this.#state.history;
     if (this.#target === SORT_BY_MOD) return history.mainOf(row);
-    history.readRecord(row, this.#left);
+    history.readHead(row, this.#left);
     return this.#target === SORT_BY_CREATE ? this.#left.createRevision : this.#left.version;
   }
 
@@ -79,6 +84,7 @@ export class RowSort {
     history.readRecord(this.#rows[b], right);
     const leftSize = left.valueEnd - left.valueStart;
     const rightSize = right.valueEnd - right.valueStart;
+    this.#spent += (leftSize + rightSize) >> 8;
     const size = leftSize < rightSize ? leftSize : rightSize;
     for (let i = 0; i < size; i++) {
       const difference = left.bytes[left.valueStart + i] - right.bytes[right.valueStart + i];

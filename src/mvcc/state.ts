@@ -1,11 +1,12 @@
 /** The data that the parts of a store share. Other folders see only `Store`. */
 
 import { COMPACTION_HASHES_MAX } from "../base/limits.ts";
-import { CREATE, HAS_LEASE, History, TOMBSTONE } from "./history.ts";
+import { History } from "./history.ts";
+import { CREATE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
 import { PageCounts } from "./page_counts.ts";
 import { Pins } from "./pin.ts";
-import { deleteEventSize, framedSize, recordSizeAt, RecordView, writeDeleteEvent } from "./record.ts";
+import { deleteEventSize, framedSize, RecordView, writeDeleteEvent } from "./record.ts";
 import { type SlabPool, Slabs } from "./slab.ts";
 import {
   type KeyValueHash,
@@ -70,9 +71,9 @@ export class StoreState {
     const chunk = history.chunk;
     const bytes = this.slabs.buffers[chunk.slabAt(position)];
     const offset = chunk.offsetAt(position);
-    if (form === RECORD_FULL) return recordSizeAt(bytes, offset);
+    if (form === RECORD_FULL) return history.recordSize(chunk, position);
     if (form === RECORD_EVENT) {
-      if ((chunk.flagsAt(position) & TOMBSTONE) === 0) return recordSizeAt(bytes, offset);
+      if ((chunk.flagsAt(position) & TOMBSTONE) === 0) return history.recordSize(chunk, position);
       this.view.read(bytes, offset);
       return deleteEventSize(this.view, chunk.mainAt(position));
     }
@@ -90,8 +91,8 @@ export class StoreState {
     const start = chunk.offsetAt(position);
     const isTombstone = (chunk.flagsAt(position) & TOMBSTONE) !== 0;
     if (form === RECORD_FULL || (form === RECORD_EVENT && !isTombstone)) {
-      const size = recordSizeAt(bytes, start);
-      target.set(bytes.subarray(start, start + size), offset);
+      const size = history.recordSize(chunk, position);
+      history.copyRecord(chunk, position, 0, size, target, offset);
       return offset + size;
     }
     const view = this.view;

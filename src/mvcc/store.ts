@@ -3,11 +3,13 @@
 import { assert } from "../base/assert.ts";
 import { CompactionJob } from "./compaction.ts";
 import { HashJob } from "./hash_job.ts";
-import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history.ts";
+import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Pin } from "./pin.ts";
 import { RangeJob } from "./range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { checkKeyValue, framedSize, RecordView } from "./record.ts";
+import type { Places, ShelfFile } from "./shelves.ts";
+import { ShelvingJob } from "./shelving_job.ts";
 import { FRESH, SlabPool } from "./slab.ts";
 import { StoreState } from "./state.ts";
 import {
@@ -84,7 +86,8 @@ export class Store {
 
   /** Bytes that the records held, live and history, need in etcd's database: key, value and element header of each. */
   get storedSize(): number {
-    return this.#state.slabs.live + this.#state.history.rowCount * DATABASE_ROW_OVERHEAD;
+    const { slabs, history } = this.#state;
+    return slabs.live + history.shelves.size + history.rowCount * DATABASE_ROW_OVERHEAD;
   }
 
   sizes(): StoreSizes {
@@ -92,6 +95,7 @@ export class Store {
     return {
       slabAllocated: slabs.allocated,
       slabLive: slabs.live,
+      shelved: history.shelves.size,
       slabDead: slabs.dead,
       history: history.size,
       index: index.size,
@@ -125,6 +129,11 @@ export class Store {
   /** Points `view` at the fields of a row's record, until the store is next changed or a job of it stepped. */
   readRecord(row: number, view: RecordView): void {
     this.#state.history.readRecord(row, view);
+  }
+
+  /** The same without the bytes of the value, which may have to come from the disk. */
+  readHead(row: number, view: RecordView): void {
+    this.#state.history.readHead(row, view);
   }
 
   rowMain(row: number): number {
@@ -166,7 +175,7 @@ export class Store {
   /** The lease id of a row's record, 0n for none. */
   lease(row: number): bigint {
     if (!this.hasLease(row)) return 0n;
-    this.#state.history.readRecord(row, this.#state.view);
+    this.#state.history.readHead(row, this.#state.view);
     return this.#state.view.lease;
   }
 
@@ -353,6 +362,33 @@ export class Store {
     const oldest = this.#compactions.at(0);
     const removedUpTo = oldest?.hasBegun === true ? oldest.revision : finishedCompactRevision;
     return removedUpTo > revision ? undefined : pins.add(revision);
+  }
+
+  // --- shelves
+
+  get hasShelf(): boolean {
+    return this.#state.history.shelves.places !== undefined;
+  }
+
+  /** See Shelves.add. The store releases the file. */
+  addShelf(file: ShelfFile, places: Places, compactRevision: number): void {
+    const { history: { shelves }, finishedCompactRevision } = this.#state;
+    shelves.add(file, places, compactRevision);
+    shelves.prune(finishedCompactRevision);
+  }
+
+  extendShelf(places: Places): void {
+    this.#state.history.shelves.extend(places);
+  }
+
+  /** The job that lets outdated large values leave memory. */
+  shelve(): ShelvingJob {
+    return new ShelvingJob(this.#state);
+  }
+
+  /** For a store that another one has replaced: to read a shelved value throws CompactedError from now on. */
+  closeShelves(): void {
+    this.#state.history.shelves.close();
   }
 
   // --- restore

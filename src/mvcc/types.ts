@@ -65,6 +65,8 @@ export interface StoreSizes {
   readonly slabAllocated: number;
   /** Records that can still be read. */
   readonly slabLive: number;
+  /** Bytes of records that only the database file has. */
+  readonly shelved: number;
   /** Records removed by compaction whose slabs are not yet freed. */
   readonly slabDead: number;
   readonly history: number;

@@ -6,7 +6,7 @@
 
 import { assert } from "../base/assert.ts";
 import { compareBytes, isFromKey } from "../base/bytes.ts";
-import { HAS_LEASE, TOMBSTONE } from "./history.ts";
+import { HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
 import { RangeJob } from "./range_job.ts";
 import { framedSize, putSize, tombstoneSize, writePut, writeTombstone } from "./record.ts";

@@ -39,11 +39,18 @@ export interface Written {
   readonly isRewrite: boolean;
 }
 
+export interface HeldFile {
+  /** As `File.readNow`; undefined once it is released. */
+  readNow(target: Uint8Array, position: number): number | undefined;
+  release(): Promise<void>;
+}
+
 export class Database {
   readonly path: string;
   readonly #disk: Disk;
   readonly #directory: string;
   #file: SharedFile;
+  readonly #held = new Set<HeldFile>();
   #size = 0;
   #state: BoltDatabase | undefined;
   /** After a failure the contents of the file are unknown. The next checkpoint writes a new file. */
@@ -152,9 +159,24 @@ export class Database {
     return new DatabaseView(this.#file, this.#state.snapshot());
   }
 
-  /** Gives up the lock, once nobody reads any more. */
-  close(): Promise<void> {
-    return this.#file.release();
+  /** Keeps the present file open, whatever takes its place, until it is released or this database is closed. */
+  hold(): HeldFile {
+    const shared = this.#file;
+    const held: HeldFile = {
+      readNow: (target, position) => this.#held.has(held) ? shared.file.readNow(target, position) : undefined,
+      release: async () => {
+        if (this.#held.delete(held)) await shared.release();
+      },
+    };
+    shared.retain();
+    this.#held.add(held);
+    return held;
+  }
+
+  /** Gives up the lock, once nobody reads a view any more. */
+  async close(): Promise<void> {
+    for (const held of this.#held) await held.release();
+    await this.#file.release();
   }
 
   /**

@@ -26,7 +26,7 @@ export interface History {
   isTombstone(row: number): boolean;
   /** The row of an event's prev_kv, NO_ROW if there is none or the revision before the event's is compacted. */
   previousKvRow(row: number): number;
-  readRecord(row: number, view: RecordView): void;
+  readHead(row: number, view: RecordView): void;
   recordSize(row: number, form: RecordForm): number;
   /** The revision must be readable. */
   pin(revision: number): HistoryPin;

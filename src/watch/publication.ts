@@ -104,7 +104,7 @@ export class Publication {
     }
     const main = this.#main;
     while (left > 0) {
-      history.readRecord(row, this.#record);
+      history.readHead(row, this.#record);
       const found = index.find(this.#record, this.#after);
       for (let i = 0; i < found.length; i++) {
         const interest = found[i];

@@ -237,7 +237,7 @@ export class Sweep {
     const row = this.#row;
     this.#position = main;
     this.#floor = main + 1;
-    history.readRecord(row, this.#record);
+    history.readHead(row, this.#record);
     const found = index.find(this.#record, this.#after);
     this.#after = found.length < WATCH_FOUND_MAX ? undefined : found[found.length - 1];
     if (this.#after === undefined) this.#row = history.nextRow(row);

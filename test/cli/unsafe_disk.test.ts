@@ -9,6 +9,7 @@ function recordingDisk(calls: string[]): Disk {
     return Promise.resolve(result);
   };
   const file: File = {
+    readNow: () => 0,
     path: "f",
     read: () => record("read", 0),
     write: () => record("write", undefined),

@@ -480,10 +480,19 @@ class SimulatedFile implements File {
   read(target: Uint8Array, position: number): Promise<number> {
     return this.#inOrder(async () => {
       if (this.#disk.isDead) return await never();
-      const part = this.#inode.content.subarray(position, position + target.length);
-      target.set(part);
-      return part.length;
+      return this.#read(target, position);
     });
+  }
+
+  readNow(target: Uint8Array, position: number): number {
+    if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
+    return this.#read(target, position);
+  }
+
+  #read(target: Uint8Array, position: number): number {
+    const part = this.#inode.content.subarray(position, position + target.length);
+    target.set(part);
+    return part.length;
   }
 
   write(data: Uint8Array, position: number): Promise<void> {

@@ -1,3 +1,4 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { TURN_MS_MAX } from "../../src/base/limits.ts";
 import { utf8 } from "../../src/base/bytes.ts";
@@ -105,3 +106,21 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
   expect(server.budget.used).toBe(0);
   await server.stop();
 }, 60_000);
+
+test.each([
+  ["sorted", {
+    success: [{ request: { case: "requestRange", value: { ...ALL, limit: 1n, sortTarget: 4, sortOrder: 1 } } }],
+  }],
+  ["compared", { compare: [{ ...ALL, target: 3, targetUnion: { case: "value", value: new Uint8Array(1 << 20) } }] }],
+] as [string, MessageInitShape<typeof KV.method.txn.input>][])(
+  "large equal values are %s in many steps",
+  async (_name, txn) => {
+    const clock = new SimulatedClock({ readingMs: TURN_MS_MAX });
+    const server = await TestMember.start({ clock });
+    for (let i = 0; i < 30; i++) await server.call(KV.method.put, { key: keyOf(i), value: new Uint8Array(1 << 20) });
+    const call = watched(server.startCall(KV.method.txn, txn).response);
+    let turnCount = 0;
+    for (; !call.isAnswered(); turnCount++) await clock.turn();
+    expect([(await call.promise).succeeded, turnCount > 10]).toEqual([true, true]);
+  },
+);

@@ -108,6 +108,16 @@ class SystemFile implements File {
     );
   }
 
+  readNow(target: Uint8Array, position: number): number {
+    // The descriptor's number may belong to another file by now.
+    if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
+    try {
+      return fs.readSync(this.#fd, target, 0, target.length, position);
+    } catch (error) {
+      throw diskError(error, "read", this.path);
+    }
+  }
+
   write(data: Uint8Array, position: number): Promise<void> {
     return this.#inOrder(() => {
       this.#isDirty = true;

@@ -91,14 +91,14 @@ export class Reader {
 
   headOf(row: number): KeyHead {
     const { store } = this;
-    store.readRecord(row, record);
+    store.readHead(row, record);
     return {
       key: record.key(),
       createRevision: record.createRevision,
       modRevision: record.modRevision,
       version: record.version,
       lease: store.lease(row),
-      valueSize: record.valueEnd - record.valueStart,
+      valueSize: record.valueSize,
     };
   }
 

@@ -54,7 +54,8 @@ export function* search(reader: Reader, query: SearchQuery): Generator<SearchPro
     const matches: SearchMatch[] = [];
     let sizeLeft = SEARCH_SIZE_PER_STEP;
     for (const row of rows) {
-      reader.store.readRecord(row, record);
+      if (inValues) reader.store.readRecord(row, record);
+      else reader.store.readHead(row, record);
       from = successor(record.key());
       const match = matchOf(record, needle, inValues);
       searchedKeys++;

@@ -61,7 +61,7 @@ export function* measureSpace(reader: Reader, query: SpaceQuery): Generator<Spac
         return yield { countedRevisions, totalRevisions: countedRevisions, uses, total };
       }
       countedRevisions++;
-      store.readRecord(row, record);
+      store.readHead(row, record);
       const key = record.bytes.subarray(record.keyStart, record.keyEnd);
       if (!includes(readable, key)) continue;
       const end = measuredEnd(key, prefix.length, delimiter);

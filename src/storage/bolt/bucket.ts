@@ -14,6 +14,8 @@ export type RowVisitor = (
   keySize: number,
   valueStart: number,
   valueSize: number,
+  /** Where in the file the value begins; 0 in an inline bucket. */
+  position: number,
 ) => void;
 
 /** The rows of a bucket in the order of their keys. Nested buckets are passed over. */
@@ -211,6 +213,12 @@ export class Walk {
     this.#keySize = keySize;
   }
 
+  /** As `RowVisitor` is told it, of the present element. */
+  get valuePosition(): number {
+    const { page, start, valueStart } = this.node;
+    return page === 0 ? 0 : page * this.#pageSize + valueStart - start;
+  }
+
   #nextPage(): number {
     const root = this.#rootPage;
     this.#rootPage = NO_PAGE;
@@ -270,7 +278,9 @@ class Scan implements BoltScan {
     const { bytes, count } = node;
     for (let i = 0; i < count; i++) {
       walk.element(i);
-      if (!node.isBucket) visit(bytes, node.keyStart, node.keySize, node.valueStart, node.valueSize);
+      if (!node.isBucket) {
+        visit(bytes, node.keyStart, node.keySize, node.valueStart, node.valueSize, walk.valuePosition);
+      }
     }
   }
 }

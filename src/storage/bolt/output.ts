@@ -40,6 +40,11 @@ export class Output {
     return (this.#position + this.offset) / this.pageSize;
   }
 
+  /** Where in the file this byte of the buffer goes. */
+  positionOf(offset: number): number {
+    return this.#position + offset;
+  }
+
   /** Fills up the page that `offset` is in, so that the next one begins. */
   padPage(): void {
     const end = Math.ceil(this.offset / this.pageSize) * this.pageSize;

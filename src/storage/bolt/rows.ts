@@ -12,6 +12,8 @@ export interface RowCursor {
   copyKey(target: Uint8Array, offset: number): void;
   /** Copies the bytes [start, end) of the value to `target` at `offset`: a large value is asked for in pieces. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void;
+  /** Hears at which position of the file the value of the row begins, unless its bucket is inline. */
+  onPlaced?(position: number): void;
 }
 
 /** A bucket to be written. `open` is called twice, for sizes and for bytes; both must give the same rows. */
@@ -97,5 +99,9 @@ export class ContinuedCursor implements RowCursor {
 
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void {
     this.#present.copyValue(target, offset, start, end);
+  }
+
+  onPlaced(position: number): void {
+    this.#present.onPlaced?.(position);
   }
 }

@@ -32,13 +32,15 @@ export function opened(bytes: Uint8Array): Promise<BoltDatabase> {
 /** A file to read from, which shows each change of `bytes`. */
 function fileWith(bytes: Uint8Array): File {
   const isReadOnly = () => Promise.reject(new DiskError("EBADF", "write", PATH));
+  const readNow = (target: Uint8Array, position: number) => {
+    const part = bytes.subarray(position, position + target.length);
+    target.set(part);
+    return part.length;
+  };
   return {
     path: PATH,
-    read(target, position) {
-      const part = bytes.subarray(position, position + target.length);
-      target.set(part);
-      return Promise.resolve(part.length);
-    },
+    read: (target, position) => Promise.resolve(readNow(target, position)),
+    readNow,
     size: () => Promise.resolve(bytes.length),
     write: isReadOnly,
     syncData: isReadOnly,

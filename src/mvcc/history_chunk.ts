@@ -1,0 +1,173 @@
+/** The rows of HISTORY_CHUNK_ROWS consecutive ids, and their flags. history.ts explains both. */
+
+export const TOMBSTONE = 1;
+
+/**
+ * Whether a compaction at `revision` keeps a row of that revision or before: the newest of its key there, unless it is a
+ * tombstone from before.
+ */
+export function survivesCompaction(revision: number, main: number, ends: number, flags: number): boolean {
+  return ends > revision && ((flags & TOMBSTONE) === 0 || main === revision);
+}
+export const HAS_LEASE = 2;
+/** The put that created the key: version 1. */
+export const CREATE = 4;
+export const REMOVED = 8;
+/** The record in the slab is a stub: see shelves.ts. */
+export const SHELVED = 16;
+
+/** Rows of a block, the smaller unit that a search through a key's history can skip. */
+const BLOCK_ROWS = 128;
+const BLOCK_FIRST_SHIFT = 5;
+const CHUNK_FIRST_SHIFT = 12;
+
+const ROW_SIZE = 3 * 8 + 4 * 4;
+
+export class HistoryChunk {
+  /** The smallest id that belongs here. */
+  readonly firstRow: number;
+  /** Positions in use, removed rows of a dense chunk included. */
+  count = 0;
+  /** Rows that are there. */
+  alive = 0;
+  /** Once packed, the id of each position minus `firstRow`, ascending. */
+  offsets: Uint16Array | undefined = undefined;
+  // Three numbers a row (main, ends, previous) and four words (slab, offset, sub, flags): the fields that a lookup
+  // reads together lie in one cache line. With a million keys, lookups get measurably faster.
+  readonly #numbers: Float64Array;
+  readonly #words: Uint32Array;
+
+  constructor(firstRow: number, capacity: number) {
+    this.firstRow = firstRow;
+    this.#numbers = new Float64Array(capacity * 3);
+    this.#words = new Uint32Array(capacity * 4);
+  }
+
+  mainAt(position: number): number {
+    return this.#numbers[position * 3];
+  }
+
+  endsAt(position: number): number {
+    return this.#numbers[position * 3 + 1];
+  }
+
+  previousAt(position: number): number {
+    return this.#numbers[position * 3 + 2];
+  }
+
+  slabAt(position: number): number {
+    return this.#words[position * 4];
+  }
+
+  offsetAt(position: number): number {
+    return this.#words[position * 4 + 1];
+  }
+
+  subAt(position: number): number {
+    return this.#words[position * 4 + 2];
+  }
+
+  flagsAt(position: number): number {
+    return this.#words[position * 4 + 3];
+  }
+
+  setEnds(position: number, main: number): void {
+    this.#numbers[position * 3 + 1] = main;
+  }
+
+  setFlags(position: number, flags: number): void {
+    this.#words[position * 4 + 3] = flags;
+  }
+
+  /** Where the record is. */
+  setPlace(position: number, slab: number, offset: number): void {
+    this.#words[position * 4] = slab;
+    this.#words[position * 4 + 1] = offset;
+  }
+
+  /** Adds a row at the end. */
+  push(main: number, sub: number, flags: number, previous: number, slab: number, offset: number): void {
+    const position = this.count++;
+    const numbers = this.#numbers;
+    const words = this.#words;
+    numbers[position * 3] = main;
+    numbers[position * 3 + 1] = Infinity;
+    numbers[position * 3 + 2] = previous;
+    words[position * 4] = slab;
+    words[position * 4 + 1] = offset;
+    words[position * 4 + 2] = sub;
+    words[position * 4 + 3] = flags;
+    this.alive++;
+  }
+
+  rowAt(position: number): number {
+    return this.firstRow + (this.offsets === undefined ? position : this.offsets[position]);
+  }
+
+  isRemoved(position: number): boolean {
+    return (this.flagsAt(position) & REMOVED) !== 0;
+  }
+
+  isShelved(position: number): boolean {
+    return (this.flagsAt(position) & SHELVED) !== 0;
+  }
+
+  /** The first position with an id of at least firstRow + offset; `count` if there is none. */
+  seek(offset: number): number {
+    const offsets = this.offsets;
+    if (offsets === undefined) return offset < this.count ? offset : this.count;
+    let low = 0;
+    let high = this.count;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (offsets[middle] < offset) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** A copy with the removed rows squeezed out. */
+  packed(): HistoryChunk {
+    const copy = new HistoryChunk(this.firstRow, this.alive);
+    const offsets = new Uint16Array(this.alive);
+    let to = 0;
+    for (let from = 0; from < this.count; from++) {
+      if (this.isRemoved(from)) continue;
+      offsets[to] = this.offsets === undefined ? from : this.offsets[from];
+      for (let i = 0; i < 3; i++) copy.#numbers[to * 3 + i] = this.#numbers[from * 3 + i];
+      for (let i = 0; i < 4; i++) copy.#words[to * 4 + i] = this.#words[from * 4 + i];
+      to++;
+    }
+    copy.offsets = offsets;
+    copy.count = to;
+    copy.alive = to;
+    return copy;
+  }
+
+  /** The first row of the same key in the row's block; the row itself if there is none before. It may be gone by now. */
+  firstInBlockAt(position: number): number {
+    const offset = this.rowAt(position) - this.firstRow;
+    return this.firstRow + offset - offset % BLOCK_ROWS + (this.flagsAt(position) >>> BLOCK_FIRST_SHIFT) % BLOCK_ROWS;
+  }
+
+  /** The first row of the same key in this chunk. */
+  firstInChunkAt(position: number): number {
+    return this.firstRow + (this.flagsAt(position) >>> CHUNK_FIRST_SHIFT);
+  }
+
+  get size(): number {
+    return (this.#words.length / 4) * (ROW_SIZE + (this.offsets === undefined ? 0 : 2));
+  }
+}
+
+/** The bits that name the first rows of a key, for a row about to be pushed whose key was last written in `previous`. */
+export function firstRows(tail: HistoryChunk, previous: number): number {
+  const offset = tail.count;
+  const before = previous - tail.firstRow;
+  if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);
+  // The newest chunk is never packed: a row's position is its offset.
+  const names = tail.flagsAt(before);
+  const firstInChunk = names >>> CHUNK_FIRST_SHIFT << CHUNK_FIRST_SHIFT;
+  if (offset - offset % BLOCK_ROWS > before) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | firstInChunk;
+  return (names >>> BLOCK_FIRST_SHIFT) << BLOCK_FIRST_SHIFT;
+}

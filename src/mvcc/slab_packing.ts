@@ -1,0 +1,52 @@
+import { recordSizeAt } from "./record.ts";
+import { MOVED } from "./slab.ts";
+import type { StoreState } from "./state.ts";
+
+/** Copies the live records of mostly dead slabs together, so that those slabs can be freed. */
+export class SlabPacking {
+  isDone: boolean;
+  readonly #state: StoreState;
+  /** 1 for the slabs to empty, by number. */
+  readonly #victims: Uint8Array;
+  /** The next row to visit. */
+  #row = 1;
+
+  constructor(state: StoreState) {
+    this.#state = state;
+    this.#victims = new Uint8Array(state.slabs.count).map((_, number) => state.slabs.isMostlyDead(number) ? 1 : 0);
+    this.isDone = !this.#victims.includes(1);
+  }
+
+  /** Returns what is left of the budget. */
+  step(budget: number): number {
+    const { history, slabs } = this.#state;
+    const victims = this.#victims;
+    let left = budget;
+    for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
+      let position = chunk.seek(Math.max(0, this.#row - chunk.firstRow));
+      for (; position < chunk.count; position++) {
+        left -= 0.02;
+        const from = chunk.slabAt(position);
+        if (from < victims.length && victims[from] === 1 && !chunk.isRemoved(position)) {
+          const bytes = slabs.buffers[from];
+          const start = chunk.offsetAt(position);
+          const size = recordSizeAt(bytes, start);
+          slabs.reserve(size, MOVED);
+          slabs.buffers[slabs.slab].set(bytes.subarray(start, start + size), slabs.offset);
+          chunk.setPlace(position, slabs.slab, slabs.offset);
+          slabs.markDead(from, size);
+          // The number of a freed slab may be given to a new one.
+          if (slabs.buffers[from].length === 0) victims[from] = 0;
+          left -= 1 + size / 256;
+        }
+        if (left < 0) {
+          this.#row = chunk.rowAt(position) + 1;
+          return left;
+        }
+      }
+      this.#row = history.chunkEnd(chunk);
+    }
+    this.isDone = true;
+    return left;
+  }
+}
