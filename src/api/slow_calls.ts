@@ -30,6 +30,12 @@ export function withSlowCallWarning(methods: readonly Method[], options: SlowCal
 
 type Phases = readonly (readonly [name: string, ms: number])[];
 
+/** When a large answer was ready to be sent, and where the time had gone until then. */
+interface ReadyAnswer {
+  readonly atMs: number;
+  readonly phases: ReturnType<SlowCallOptions["phases"]>;
+}
+
 /** A call that notices when it is answered. */
 class TimedCall extends ForwardedUnaryCall {
   readonly #requestSize: number;
@@ -53,11 +59,16 @@ class TimedCall extends ForwardedUnaryCall {
     if (!isClosed) this.#answered(Code.OK, message.length);
   }
 
+  /** A large answer is sent while its client reads, so the call lasts until the body is closed. */
   override replyBody(body: MessageBody): void {
-    const { isClosed } = this.target;
+    if (this.isClosed) return this.target.replyBody(body);
     const { size } = body;
-    this.target.replyBody(body);
-    if (!isClosed) this.#answered(Code.OK, size);
+    const ready = { atMs: this.#options.clock.monotonicMs(), phases: this.#options.phases(this.#startMs) };
+    const close = (): void => {
+      body.close();
+      this.#answered(Code.OK, size, ready);
+    };
+    this.target.replyBody({ size, read: (target) => body.read(target), close });
   }
 
   override fail(code: Code, message: string, details?: Uint8Array): void {
@@ -66,14 +77,14 @@ class TimedCall extends ForwardedUnaryCall {
     if (!isClosed) this.#answered(code, 0);
   }
 
-  #answered(code: Code, responseSize: number): void {
+  #answered(code: Code, responseSize: number, ready?: ReadyAnswer): void {
     const { clock, warningMs, slowCalls } = this.#options;
     const head = this.#head;
     const nowMs = clock.monotonicMs();
     const durationMs = nowMs - this.#startMs;
     const isSlow = durationMs > warningMs();
     if (isSlow || this.#span !== undefined) {
-      const phases = Object.entries(this.#options.phases(this.#startMs) ?? {});
+      const phases = this.#phases(nowMs, ready);
       if (this.#span !== undefined) this.#endSpan(this.#span, phases, code, nowMs);
       if (isSlow) {
         this.#warn(this.target, phases, durationMs, responseSize);
@@ -83,6 +94,15 @@ class TimedCall extends ForwardedUnaryCall {
     }
     if (head !== undefined) slowCalls.heads.release(head);
     this.#head = undefined;
+  }
+
+  /** A small answer is handed to its connection at once. */
+  #phases(nowMs: number, ready: ReadyAnswer | undefined): Phases {
+    if (ready !== undefined) {
+      return Object.entries({ ...ready.phases ?? { apply: ready.atMs - this.#startMs }, sending: nowMs - ready.atMs });
+    }
+    const phases = this.#options.phases(this.#startMs);
+    return phases === undefined ? [] : Object.entries({ ...phases, sending: 0 });
   }
 
   #warn(call: Call, phases: Phases, durationMs: number, responseSize: number): void {

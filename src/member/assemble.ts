@@ -487,6 +487,7 @@ export class Rooms extends Ground {
   );
 
   readonly tenant: Tenant = new Tenant({
+    timeline: () => this.loop.timeline,
     access: this.options,
     crypto: this.options.crypto,
     log: this.#log,

@@ -23,12 +23,14 @@ import type { MemberError } from "./proposals.ts";
 import type { Replica } from "./replica.ts";
 import type { Requests } from "./requests.ts";
 import { READ_ONLY_TXN, type Statistics } from "./statistics.ts";
+import type { Timeline } from "./timeline.ts";
 
 export interface TenantReadsParts {
   readonly clock: Clock;
   readonly statistics: Statistics;
   readonly replica: Replica;
   readonly requests: Requests;
+  readonly timeline: () => Timeline;
   readonly runJob: (job: Job) => void;
 }
 
@@ -84,7 +86,7 @@ export class TenantReads {
       const nowMs = clock.monotonicMs();
       if (error === undefined) return this.#range(caller, call, kept, settle, sinceMs, nowMs);
       statistics.requestSeconds.observe(RaftOperation.RANGE, false, nowMs - sinceMs);
-      settle(undefined, undefined, error);
+      this.#answer(nowMs, settle, undefined, undefined, error);
     });
   }
 
@@ -113,14 +115,15 @@ export class TenantReads {
     const count = (hasSucceeded: boolean): void =>
       statistics.requestSeconds.observe(READ_ONLY_TXN, hasSucceeded, clock.monotonicMs() - sinceMs);
     const run = (error: MemberError | undefined): void => {
+      const startMs = clock.monotonicMs();
       if (error !== undefined) {
         count(false);
-        return settle(undefined, undefined, error);
+        return this.#answer(startMs, settle, undefined, undefined, error);
       }
       const held = new Reservation(call.budget);
       this.#runSteps(call, held, this.#txnSteps(caller, request, held), (outcome) => {
         count(outcome.error === undefined);
-        settle(outcome, held);
+        this.#answer(startMs, settle, outcome, held, undefined);
       });
     };
     if (isSerializable(request)) run(undefined);
@@ -139,18 +142,35 @@ export class TenantReads {
     const job = this.#open(caller, request, true);
     if (typeof job === "string") {
       this.#countRange(false, sinceMs, startMs);
-      return settle(undefined, undefined, job);
+      return this.#answer(startMs, settle, undefined, undefined, job);
     }
     // Most are small, done at once and copied: they hold nothing longer than this turn.
     if (job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= RESPONSE_COPY_SIZE_MAX) {
       this.#countRange(true, sinceMs, startMs);
-      return settle(job, undefined, undefined);
+      return this.#answer(startMs, settle, job, undefined, undefined);
     }
     const held = new Reservation(call.budget);
     this.#finish(call, job, held, (found, error) => {
       this.#countRange(found !== undefined, sinceMs, startMs);
-      settle(found, found && held, error);
+      this.#answer(startMs, settle, found, found && held, error);
     });
+  }
+
+  /** While a read is answered, the timeline knows its phases. */
+  #answer<Found, Reason>(
+    startMs: number,
+    settle: (found: Found, held: Reservation | undefined, error: Reason) => void,
+    found: Found,
+    held: Reservation | undefined,
+    error: Reason,
+  ): void {
+    const timeline = this.#parts.timeline();
+    timeline.readStartMs = startMs;
+    try {
+      settle(found, held, error);
+    } finally {
+      timeline.readStartMs = NaN;
+    }
   }
 
   #countRange(hasSucceeded: boolean, sinceMs: number, startMs: number): void {

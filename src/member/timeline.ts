@@ -1,15 +1,15 @@
 import type { Clock } from "../io/clock.ts";
 import type { TurnClock } from "./turn_clock.ts";
 
-/** Where the time of a write went, in milliseconds. */
+/** Where the time of a request went, in milliseconds. A read has only the last two. */
 export type Phases = {
   /** Until this member's log had it: waiting for a turn, for a leader, for the write before. */
   readonly queue: number;
   /** Written to the log, and synced. */
   readonly disk: number;
-  /** Until a quorum had it too. */
+  /** Until a quorum had it too. A read: until the leader was confirmed, and this member had caught up. */
   readonly raft: number;
-  /** Waiting for the entries before it, and applied. */
+  /** Waiting for the entries before it, and applied. A read: carried out. */
   readonly apply: number;
 };
 
@@ -28,6 +28,8 @@ export class Timeline {
   readonly #committed = new Marks();
   /** The entry whose request is being answered; 0: none. */
   answered = 0;
+  /** When the state was new enough for the read that is being answered; NaN: none is. */
+  readStartMs = NaN;
 
   /** The beginning of the turn is exact enough for what happens in it, and has been read already. */
   constructor(clock: Clock, turn: Pick<TurnClock, "startMs">) {
@@ -48,8 +50,12 @@ export class Timeline {
     this.#committed.add(index, this.#turn.startMs);
   }
 
-  /** Of the request that is being answered, and that came at `sinceMs`; undefined for one that wrote nothing. */
+  /** Of the request that is being answered, and that came at `sinceMs`; undefined for one that neither wrote nor read keys. */
   phases(sinceMs: number): Phases | undefined {
+    const { readStartMs } = this;
+    if (!Number.isNaN(readStartMs)) {
+      return { queue: 0, disk: 0, raft: readStartMs - sinceMs, apply: this.#clock.monotonicMs() - readStartMs };
+    }
     if (this.answered === 0) return undefined;
     const begun = this.#begun.timeOf(this.answered);
     const written = this.#written.timeOf(this.answered);

@@ -46,9 +46,13 @@ export class SlowCalls {
       timeMs: BigInt(Math.round(this.#clock.wallMs())),
       method: call.path,
       ...keys,
-      phases: phases.size === 0
-        ? undefined
-        : { queueMs: ms("queue"), diskMs: ms("disk"), quorumMs: ms("raft"), applyMs: ms("apply") },
+      phases: phases.size === 0 ? undefined : {
+        queueMs: ms("queue"),
+        diskMs: ms("disk"),
+        quorumMs: ms("raft"),
+        applyMs: ms("apply"),
+        sendingMs: ms("sending"),
+      },
       durationMs,
       requestSize: BigInt(requestSize),
       responseSize: BigInt(responseSize),

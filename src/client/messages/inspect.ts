@@ -208,6 +208,7 @@ export const Phases = schema("Phases", () => ({
   disk_ms: double(2),
   quorum_ms: double(3),
   apply_ms: double(4),
+  sending_ms: double(5),
 }));
 export type Phases = Of<typeof Phases>;
 

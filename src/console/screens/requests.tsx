@@ -110,7 +110,8 @@ const PHASES: readonly (readonly [name: keyof Phases, text: string, className: s
   ["queue_ms", "Waiting for its turn", "third"],
   ["disk_ms", "Written to the log and synced", "first"],
   ["quorum_ms", "Waiting for a quorum", "second"],
-  ["apply_ms", "Applied", "fourth"],
+  ["apply_ms", "Carried out", "fourth"],
+  ["sending_ms", "Sent to its client", "fifth"],
 ];
 
 function CallView({ call, onClose }: { readonly call: SlowCall; readonly onClose: () => void }) {

@@ -3,6 +3,7 @@ import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Inspect, type SlowCall } from "../../../src/gen/keelson/v1/inspect_pb.ts";
+import { startUnary, type UnaryMethod, wholeMessage } from "../../../src/io/rpc_local.ts";
 import { type Shown, TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
 
@@ -41,7 +42,7 @@ test("slow calls are told with the keys that they name, those of transactions to
   for (let i = 0; i < 5; i++) seen.push((await stream.next())!);
   expect(seen.map(line)).toEqual(["Put a/1", "Range a/1 a/9", "Txn b", "Txn c", "Range"]);
   expect(seen[0]).toMatchObject({ code: 0, requestSize: 1008n, phases: expect.objectContaining({ quorumMs: 0 }) });
-  expect(seen[1].phases).toBeUndefined();
+  expect(seen[1].phases).toMatchObject({ queueMs: 0, diskMs: 0, sendingMs: 0 });
   const next = stream.next();
   await member.call(KV.method.deleteRange, { key: utf8("d") });
   expect(line((await next)!)).toBe("DeleteRange d");
@@ -84,4 +85,20 @@ test("users are told of their own slow calls, and of those about keys that they 
     "Put b  root",
   ]);
   await member.stop();
+});
+
+test("a read whose client takes its time is slow, and its phases say that the time went into sending", async () => {
+  const member = await TestMember.start({ warningUnaryMs: 300 });
+  const key = utf8("a");
+  await member.call(KV.method.put, { key, value: new Uint8Array(500_000) });
+  const range = member.methods.get("/etcdserverpb.KV/Range") as UnaryMethod;
+  const body = await member.clock.run(startUnary(range, Uint8Array.of(0x0a, 1, ...key)).response);
+  await member.clock.advance(2000);
+  wholeMessage(body);
+  const seen = await member.stream(slowCalls, {}).next();
+  expect(seen).toMatchObject({
+    key,
+    durationMs: 2000,
+    phases: expect.objectContaining({ applyMs: 0, sendingMs: 2000 }),
+  });
 });
