@@ -128,6 +128,8 @@ export interface Group {
   readonly rows: string[];
   /** Groups that fill a large store run once, whatever the rounds. */
   readonly once: boolean;
+  /** etcd has nothing to compare with. */
+  readonly isOursAlone?: true;
   /** More flags for the server, whose client port is `port`; files for it go into `directory`. */
   flags?(directory: string, port: number): Promise<string[]>;
   run(server: Server, scale: Scale, wanted: (row: string) => boolean): Promise<Record<string, Figures>>;

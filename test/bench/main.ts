@@ -97,6 +97,7 @@ async function runGroup(
   for (let round = 0; round < rounds; round++) {
     const order: ServerKind[] = round % 2 === 0 ? ["etcd", "subject"] : ["subject", "etcd"];
     for (const kind of order) {
+      if (kind === "etcd" && "isOursAlone" in group) continue;
       console.error(`round ${round + 1} of ${rounds}, ${kind}: ${group.rows.filter(wanted).join(", ")}`);
       const startMs = performance.now();
       try {

@@ -5,6 +5,7 @@ import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
 import { COMMAND_GROUPS, COMMAND_ROWS } from "./command_rows.ts";
 import { CONSOLE_GROUPS, CONSOLE_ROWS } from "./console_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
+import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
 import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { STORAGE_GROUPS, STORAGE_ROWS } from "./storage_rows.ts";
@@ -16,6 +17,7 @@ export const ROWS: Row[] = [
   ...COMMAND_ROWS,
   ...MEMORY_ROWS,
   ...TLS_ROWS,
+  ...FRONT_ROWS,
   ...ACCESS_ROWS,
   ...STORAGE_ROWS,
   ...BACKUP_ROWS,
@@ -27,6 +29,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...COMMAND_GROUPS,
   ...MEMORY_GROUPS,
   ...TLS_GROUPS,
+  ...FRONT_GROUPS,
   ...ACCESS_GROUPS,
   ...STORAGE_GROUPS,
   ...BACKUP_GROUPS,
