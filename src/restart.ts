@@ -26,14 +26,16 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
 /** Set by the first start, so that there is no third. */
 const MARK = "KEELSON_RESTARTED";
 
-if (isExecutable() && isServer(process.argv.slice(2)) && process.env[MARK] === undefined) restart();
+if (process.versions["bun"] !== undefined && isServer(process.argv.slice(2)) && process.env[MARK] === undefined) {
+  restart();
+}
 delete process.env[MARK];
 // Set to 0 for another program, it would make connections insecure that do not say otherwise. Only flags may do that.
 delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
 
-/** Made by `bun build --compile`; run from its sources, a server has the options of whoever runs it. */
+/** Made by `bun build --compile`. */
 function isExecutable(): boolean {
-  return process.versions["bun"] !== undefined && Bun.main.startsWith("/$bunfs/");
+  return Bun.main.startsWith("/$bunfs/");
 }
 
 /** Commands that are over in a moment do not gain by it: those of the tools, and what only prints. */
@@ -46,10 +48,11 @@ function isServer(args: readonly string[]): boolean {
 /** Returns only where the system cannot do it: the server then runs as it is, a little slower at first. */
 function restart(): void {
   const environment = { ...RUNTIME_OPTIONS, ...process.env, [MARK]: "1" } as NodeJS.ProcessEnv;
+  const program = isExecutable() ? [] : [...process.execArgv, Bun.main];
   // Only there was it tried.
   if (process.platform !== "linux") return;
   try {
-    process.execve?.(process.execPath, [process.argv0, ...process.argv.slice(2)], environment);
+    process.execve?.(process.execPath, [process.argv0, ...program, ...process.argv.slice(2)], environment);
   } catch {
     // The file was replaced or removed since this process began.
   }
