@@ -49,8 +49,12 @@ class TimedCall extends ForwardedUnaryCall {
     this.#requestSize = request.length;
     this.#head = options.slowCalls.heads.keep(call.path, request);
     this.#options = options;
-    this.#startMs = options.clock.monotonicMs();
+    this.#startMs = call.startMs ?? options.clock.monotonicMs();
     this.#span = options.tracer?.begin(call.path, call.metadata, this.#startMs);
+  }
+
+  override get startMs(): number {
+    return this.#startMs;
   }
 
   override reply(message: Uint8Array): void {

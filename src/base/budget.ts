@@ -279,14 +279,14 @@ export class BudgetShare implements MemoryBudget {
 
   /** Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no room, and nothing is counted. */
   tryBeginCall(cost: number): boolean {
-    if (!this.tryReserve(cost)) return false;
+    if (cost > 0 && !this.tryReserve(cost)) return false;
     this.#countCalls(1);
     return true;
   }
 
   endCall(cost: number): void {
     this.#countCalls(-1);
-    this.release(cost);
+    if (cost > 0) this.release(cost);
   }
 
   /** From now on all that the connection holds counts for this user; undefined: for nobody but its address. */

@@ -933,8 +933,6 @@ export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
 export const RELAY_ANSWER_WINDOW_SIZE = 256 * 1024;
 /** What a message counts in those windows beside its bytes. */
 export const RELAY_MESSAGE_COST = 64;
-/** What a call counts on the core thread beside its metadata. Its front counts the rest. */
-export const RELAY_CALL_COST = 256;
 /** Metadata up to this size belongs to what any connection and any call costs. */
 export const RELAY_METADATA_FREE_SIZE = 512;
 /** Bytes of large answers that a front fetches at once for one connection, and the least for one answer. */

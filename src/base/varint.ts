@@ -333,6 +333,8 @@ export class WireWriter {
   /** The buffer: `[0, position)` is what was written. It is replaced when it grows. */
   bytes: Uint8Array;
   position = 0;
+  /** The last view. A writer that is used again mostly writes as much again, and a new view takes 45 ns. */
+  #view: Uint8Array | undefined = undefined;
 
   constructor(initialSize = 256) {
     this.bytes = new Uint8Array(initialSize);
@@ -343,9 +345,17 @@ export class WireWriter {
     this.position = 0;
   }
 
+  /** As `reset`, and lets go of the memory. */
+  dropBuffer(): void {
+    this.bytes = new Uint8Array(0);
+    this.#view = undefined;
+    this.position = 0;
+  }
+
   /** What was written, as a view: valid until the next write or reset. */
   view(): Uint8Array {
-    return this.bytes.subarray(0, this.position);
+    if (this.#view?.length !== this.position) this.#view = this.bytes.subarray(0, this.position);
+    return this.#view;
   }
 
   /** What was written, as a copy. */
@@ -360,6 +370,7 @@ export class WireWriter {
     const grown = new Uint8Array(Math.max(needed, this.bytes.length * 2));
     grown.set(this.bytes.subarray(0, this.position));
     this.bytes = grown;
+    this.#view = undefined;
   }
 
   tag(field: number, wireType: number): void {

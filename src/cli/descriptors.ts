@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import {
   DESCRIPTORS_RESERVED_FRACTION,
   DESCRIPTORS_RESERVED_MIN,
+  FRONT_DESCRIPTORS,
   PEER_CONNECTIONS_MAX,
   PEER_DESCRIPTORS_FRACTION,
 } from "../base/limits.ts";
@@ -20,14 +21,15 @@ export function descriptorLimit(): number {
 }
 
 /** Connections that leave enough for the member's own files. Throws a ConfigError, in etcd's words, where none would. */
-export function connectionsFor(limit: number): number {
-  if (limit <= DESCRIPTORS_RESERVED_MIN) {
+export function connectionsFor(limit: number, frontCount = 0): number {
+  const reservedMin = DESCRIPTORS_RESERVED_MIN + frontCount * FRONT_DESCRIPTORS;
+  if (limit <= reservedMin) {
     throw new ConfigError(
       `file descriptor limit of etcd process is too low; please set higher (limit ${limit}, recommended-limit more than ` +
-        `${DESCRIPTORS_RESERVED_MIN}: \`ulimit -n\`)`,
+        `${reservedMin}: \`ulimit -n\`)`,
     );
   }
-  return limit - Math.max(DESCRIPTORS_RESERVED_MIN, Math.floor(limit * DESCRIPTORS_RESERVED_FRACTION));
+  return limit - Math.max(reservedMin, Math.floor(limit * DESCRIPTORS_RESERVED_FRACTION));
 }
 
 /** Connections that other members may have, out of those that clients do not get. */

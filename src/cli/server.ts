@@ -3,7 +3,7 @@
 import process from "node:process";
 import { ApiFigures, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
 import { Budget } from "../base/budget.ts";
-import { AUDIT_STOP_MS, FRONT_DESCRIPTORS, WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
+import { AUDIT_STOP_MS, WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer, OwnCentral } from "../http/mod.ts";
 import type { Method } from "../io/rpc.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy, systemNetwork } from "../io/system/mod.ts";
@@ -164,7 +164,7 @@ function openFront(
   onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
 ): Promise<ClientPort> {
   const { frontThreads: count, sharesPorts } = config;
-  const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit() - count * FRONT_DESCRIPTORS), log);
+  const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit(), count), log);
   const where = { urls: config.listenClientUrls, httpUrls: config.listenClientHttpUrls, security };
   if (count > 0) return Fronts.open({ ...where, count, sharesPorts, budget: settings, log, onHandshakeRefused });
   const budget = new Budget(settings.bytesMax, settings.limits);

@@ -62,6 +62,8 @@ export interface Call {
   readonly certificate: Uint8Array | undefined;
   /** Milliseconds on the monotonic clock (`performance.now()`), Infinity without a deadline. */
   readonly deadlineMs: number;
+  /** When its handler was called, on the same clock, if somebody has read that anyway: a reading is 2 % of a get. */
+  readonly startMs?: number;
   /** Memory held for the call counts here: the share of the client's connection. */
   readonly budget: MemoryBudget;
   /** True once the call was answered, cancelled, timed out or its connection went away. Answers to it are then dropped. */

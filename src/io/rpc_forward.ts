@@ -28,6 +28,9 @@ abstract class ForwardedCall<Target extends Call> implements Call {
   get deadlineMs(): number {
     return this.target.deadlineMs;
   }
+  get startMs(): number | undefined {
+    return this.target.startMs;
+  }
   get budget(): MemoryBudget {
     return this.target.budget;
   }

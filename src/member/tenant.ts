@@ -167,7 +167,7 @@ export class Tenant {
     const { clock, headers } = this.#parts;
     const stream = new WatchStream(this.#keyspace.watchHub, {
       ...options,
-      header: headers.cached(),
+      header: headers.bytes,
       progressIntervalMs: this.#jitter(options.progressIntervalMs),
       now: clock.monotonicMs(),
     });

@@ -35,7 +35,7 @@ export interface TenantReadsParts {
 }
 
 /** The parts of a waiting call that a read needs: the budget for its answer, and whether anybody still wants it. */
-export type WaitingCall = Pick<Call, "budget" | "isClosed">;
+export type WaitingCall = Pick<Call, "budget" | "isClosed" | "startMs">;
 
 /** "answer_too_large": the client already holds as much as it may. */
 export type ReadError = ApplyError | MemberError;
@@ -77,7 +77,7 @@ export class TenantReads {
   /** See Tenant.range. */
   range(caller: Caller, call: WaitingCall, request: RangeRequest, settle: RangeSettle): void {
     const { requests, clock, statistics } = this.#parts;
-    const sinceMs = clock.monotonicMs();
+    const sinceMs = call.startMs ?? clock.monotonicMs();
     if (request.serializable || requests.canReadNow) {
       return this.#range(caller, call, request, settle, sinceMs, sinceMs);
     }

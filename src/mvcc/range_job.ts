@@ -339,8 +339,8 @@ export class RangeJob {
     if (!this.#isCountKnown) this.count++;
     if (this.#query.countOnly || (this.#hasFilters && !this.#passesFilters(row))) return;
     if (this.#collected === this.#rows.length) {
-      const grown = new Float64Array(Math.max(INITIAL_ROWS, this.#rows.length * 2));
-      grown.set(this.#rows);
+      const grown = new Float64Array(this.#rangeEnd.length === 0 ? 1 : Math.max(INITIAL_ROWS, this.#rows.length * 2));
+      if (this.#collected > 0) grown.set(this.#rows);
       this.#rows = grown;
     }
     this.#rows[this.#collected++] = row;

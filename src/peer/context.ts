@@ -29,7 +29,7 @@ export interface PeerContext {
 
 /** Empties the shared writer for the next message. */
 export function emptyWriter({ writer }: PeerContext): WireWriter {
-  if (writer.bytes.length > PEER_WRITER_SIZE_MAX) writer.bytes = new Uint8Array(0);
+  if (writer.bytes.length > PEER_WRITER_SIZE_MAX) writer.dropBuffer();
   writer.reset();
   return writer;
 }

@@ -43,6 +43,10 @@ export class Output {
   #scratch = new Uint8Array(SCRATCH_SIZE);
   // Of the scratch buffer, by size.
   #views: (Uint8Array | undefined)[] = [];
+  /** What the message in that buffer was made of, and its size. */
+  #header: Uint8Array | undefined = undefined;
+  #events: Uint8Array | undefined = undefined;
+  #size = 0;
 
   get isOverfull(): boolean {
     return this.queuedSize >= WATCH_QUEUED_SIZE_MAX;
@@ -70,16 +74,22 @@ export class Output {
     return this.hasReady;
   }
 
-  /** The one copy of an event's bytes for each watcher: straight into the buffer that the transport reads. */
+  /** Puts a watcher's message together in the buffer that the transport reads. */
   assemble(header: Uint8Array, id: number | bigint, events: Uint8Array): Uint8Array {
     const size = header.length + watchIdSize(id) + events.length;
+    // Watchers of one key follow each other, and their messages differ only in the id.
+    const isSame = events === this.#events && header === this.#header && size === this.#size;
     if (size > this.#scratch.length) {
       this.#scratch = new Uint8Array(Math.max(size, this.#scratch.length * 2));
       this.#views = [];
     }
     const scratch = this.#scratch;
-    scratch.set(header);
-    scratch.set(events, writeWatchId(id, scratch, header.length));
+    const eventsStart = writeWatchId(id, scratch, header.length);
+    if (!isSame) {
+      scratch.set(this.#header = header);
+      scratch.set(this.#events = events, eventsStart);
+      this.#size = size;
+    }
     if (size >= WATCH_VIEWS_MAX) return scratch.subarray(0, size);
     return this.#views[size] ??= scratch.subarray(0, size);
   }

@@ -12,7 +12,7 @@ import { varint64Size, varintSize, WireWriter, writeVarint, writeVarint64 } from
 
 /**
  * Supplies the header field of a response: tag 0x0a, size and ResponseHeader with this revision (0: left out). The bytes
- * are copied before the next call.
+ * never change: the same array means the same header.
  */
 export type HeaderWriter = (revision: number) => Uint8Array;
 

@@ -2,12 +2,7 @@
 import type { Budget } from "../../base/budget.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { IdMap } from "../../base/id_map.ts";
-import {
-  RELAY_ANSWERS_SIZE_MAX,
-  RELAY_CALL_COST,
-  RELAY_PIECES_SIZE,
-  RELAY_REQUESTS_SIZE_MAX,
-} from "../../base/limits.ts";
+import { RELAY_ANSWERS_SIZE_MAX, RELAY_PIECES_SIZE, RELAY_REQUESTS_SIZE_MAX } from "../../base/limits.ts";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ReadTurns } from "../../io/read_turns.ts";
@@ -76,6 +71,7 @@ class CoreLane extends Lane implements CallLane {
   readonly calls = new IdMap<CoreCall>();
   metadata = NO_METADATA;
   certificate: Uint8Array | undefined = undefined;
+  nowMs = 0;
   readonly #relay: CoreRelay;
   readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody }>();
   #lastBodyId = 0;
@@ -102,7 +98,7 @@ class CoreLane extends Lane implements CallLane {
     this.#readCount = this.link.readCount;
     if (this.#reading === "at once" && !turns.hasTimeFor(this.#readSize)) this.#readInTurn();
     if (this.#reading !== "at once") return this.keepUnread(bytes, start, end);
-    this.#startMs = clock.monotonicMs();
+    this.#startMs = this.nowMs = clock.monotonicMs();
     super.receive(bytes, view, start, end);
     turns.count(this.#startMs);
   }
@@ -133,7 +129,7 @@ class CoreLane extends Lane implements CallLane {
     this.#reading = "in turn";
     turns.wait(() => {
       this.#reading = "at once";
-      this.#startMs = clock.monotonicMs();
+      this.#startMs = this.nowMs = clock.monotonicMs();
       this.takeUnread();
       turns.count(this.#startMs);
     });
@@ -141,21 +137,23 @@ class CoreLane extends Lane implements CallLane {
 
   protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { clock, turns, methods } = this.#relay.parts;
-    if (kind >= ToCore.CALL) this.#call(methods[kind - ToCore.CALL], id, this.#startMs + number, bytes);
+    if (kind >= ToCore.CALL) this.#call(methods[kind - ToCore.CALL], id, this.nowMs + number, bytes);
     else this.#takeOther(kind, id, number, bytes);
     this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
     if (this.#takenSize >= RELAY_REQUESTS_SIZE_MAX * REPORTED_FRACTION) {
       this.send(ToFront.TAKEN, 0, this.#takenSize);
       this.#takenSize = 0;
     }
+    this.nowMs = clock.monotonicMs();
     if (this.unsent.size > RELAY_ANSWERS_SIZE_MAX) this.#reading = "after answers";
-    else if (clock.monotonicMs() - this.#startMs > turns.shareMs) this.#readInTurn();
+    else if (this.nowMs - this.#startMs > turns.shareMs) this.#readInTurn();
     return this.#reading === "at once";
   }
 
   #call(method: Method, id: number, deadlineMs: number, request: Uint8Array): void {
     this.#relay.callCount++;
-    const cost = RELAY_CALL_COST + this.#metadataCost;
+    // The front counts what the call itself takes.
+    const cost = this.#metadataCost;
     if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(NO_BUFFER_SPACE));
     if (method.kind === "unary") new CoreUnaryCall(this, id, method, deadlineMs, cost).start(method, request);
     else new CoreStreamCall(this, id, method, deadlineMs, cost).start(method, request);

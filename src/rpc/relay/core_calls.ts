@@ -21,6 +21,8 @@ import { costOf, encodeStatus, NO_BUFFER_SPACE, REPORTED_FRACTION, ToCore, ToFro
 /** A lane, with what it knows of the caller of its next call. */
 export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate"> {
   readonly calls: IdMap<CoreCall>;
+  /** The monotonic clock, as it was read before the present record. */
+  readonly nowMs: number;
   sendBody(callId: number, body: MessageBody): void;
 }
 
@@ -36,6 +38,7 @@ export abstract class CoreCall implements Call {
   readonly metadata: Metadata;
   readonly certificate: Uint8Array | undefined;
   readonly deadlineMs: number;
+  readonly startMs: number;
   isClosed = false;
   protected readonly lane: CallLane;
   protected readonly figures: CallFigures;
@@ -52,6 +55,7 @@ export abstract class CoreCall implements Call {
     this.metadata = lane.metadata;
     this.certificate = lane.certificate;
     this.deadlineMs = deadlineMs;
+    this.startMs = lane.nowMs;
     this.cost = cost;
     this.figures = method.figures ?? UNCOUNTED;
     this.#begun = this.figures.begin();
