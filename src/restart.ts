@@ -21,17 +21,32 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
    */
   BUN_JSC_heapGrowthMaxIncrease: "0.5",
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
+  /**
+   * With that growth and the default, a third, every second collection is a full one, which stops the member for 10 ms. With
+   * this one comes only after the old objects have grown by 30 %.
+   */
+  BUN_JSC_minEdenToOldGenerationRatio: "0.28",
+  /**
+   * Despite its name: young objects are collected after so many bytes were allocated. Otherwise garbage grows with the data,
+   * since the collector counts slabs as heap: hostile clients made a member hold 400 MB where its budget counted 110.
+   */
+  BUN_JSC_gcMaxHeapSize: "8000000",
 };
 
 /** Set by the first start, so that there is no third. */
 const MARK = "KEELSON_RESTARTED";
 
-if (process.versions["bun"] !== undefined && isServer(process.argv.slice(2)) && process.env[MARK] === undefined) {
+if (isProgram() && isServer(process.argv.slice(2)) && process.env[MARK] === undefined) {
   restart();
 }
 delete process.env[MARK];
 // Set to 0 for another program, it would make connections insecure that do not say otherwise. Only flags may do that.
 delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+
+/** Keelson itself on Bun, and no test that imports this file. */
+function isProgram(): boolean {
+  return process.versions["bun"] !== undefined && (isExecutable() || Bun.main === `${import.meta.dir}/main.ts`);
+}
 
 /** Made by `bun build --compile`. */
 function isExecutable(): boolean {
