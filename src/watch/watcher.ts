@@ -21,32 +21,31 @@ export const WatcherState = {
 } as const;
 export type WatcherState = typeof WatcherState[keyof typeof WatcherState];
 
-/** One watcher. There may be very many: nothing here is per event, and no field is an object of its own. */
+/** The bits of a watcher: four flags, then its state, its level and its selection, a byte each. */
+const WANTS_FRAGMENTS = 1, WANTS_PROGRESS = 2, IS_PROGRESS_DUE = 4, IS_ABORTED = 8;
+const STATE_SHIFT = 4, LEVEL_SHIFT = 12, SELECTION_SHIFT = 20;
+
+/**
+ * One watcher. There may be very many: nothing here is per event, and no field is an object of its own. It takes 80 bytes
+ * instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes room inside
+ * an object for what the constructor assigns, and puts class fields beyond the sixth into a second allocation.
+ */
 export class Watcher {
-  readonly client: Client;
-  readonly interest: Interest;
+  declare readonly client: Client;
+  declare readonly interest: Interest;
   /** A number where that is exact and not negative, else a bigint. */
-  readonly id: number | bigint;
-  readonly selection: number;
-  readonly wantsFragments: boolean;
-  readonly wantsProgress: boolean;
+  declare readonly id: number | bigint;
   /** Bytes that it takes, its key included, nearly. */
-  readonly cost: number;
-  /** Nothing was sent since the last tick of the progress interval. */
-  isProgressDue = true;
-  /** What is queued for it must not be sent: compaction has taken a response, or its client may not watch this any more. */
-  isAborted = false;
+  declare readonly cost: number;
   /**
    * The watcher has had, or does not want, all events below this revision. The publication or sweep that serves it
    * knows how much further it has come.
    */
-  minRevision: number;
-  state: WatcherState = WatcherState.CLOSED;
-  /** While it is late or swept: by which sweep (see CatchUp). */
-  level = 0;
+  declare minRevision: number;
   // Neighbours in the one list it is in.
-  next: Watcher | undefined = undefined;
-  previous: Watcher | undefined = undefined;
+  declare next: Watcher | undefined;
+  declare previous: Watcher | undefined;
+  declare private bits: number;
 
   constructor(
     client: Client,
@@ -61,11 +60,55 @@ export class Watcher {
     this.client = client;
     this.interest = interest;
     this.id = id;
-    this.selection = selection;
-    this.wantsFragments = wantsFragments;
-    this.wantsProgress = wantsProgress;
     this.cost = cost;
     this.minRevision = minRevision;
+    this.next = undefined;
+    this.previous = undefined;
+    this.bits = (wantsFragments ? WANTS_FRAGMENTS : 0) | (wantsProgress ? WANTS_PROGRESS : 0) | IS_PROGRESS_DUE |
+      WatcherState.CLOSED << STATE_SHIFT | selection << SELECTION_SHIFT;
+  }
+
+  get selection(): number {
+    return this.bits >> SELECTION_SHIFT;
+  }
+
+  get wantsFragments(): boolean {
+    return (this.bits & WANTS_FRAGMENTS) !== 0;
+  }
+
+  get wantsProgress(): boolean {
+    return (this.bits & WANTS_PROGRESS) !== 0;
+  }
+
+  /** Nothing was sent since the last tick of the progress interval. */
+  get isProgressDue(): boolean {
+    return (this.bits & IS_PROGRESS_DUE) !== 0;
+  }
+  set isProgressDue(isDue: boolean) {
+    this.bits = this.bits & ~IS_PROGRESS_DUE | (isDue ? IS_PROGRESS_DUE : 0);
+  }
+
+  /** What is queued for it must not be sent: compaction has taken a response, or its client may not watch this any more. */
+  get isAborted(): boolean {
+    return (this.bits & IS_ABORTED) !== 0;
+  }
+  set isAborted(isAborted: boolean) {
+    this.bits = this.bits & ~IS_ABORTED | (isAborted ? IS_ABORTED : 0);
+  }
+
+  get state(): WatcherState {
+    return (this.bits >> STATE_SHIFT & 0xff) as WatcherState;
+  }
+  set state(state: WatcherState) {
+    this.bits = this.bits & ~(0xff << STATE_SHIFT) | state << STATE_SHIFT;
+  }
+
+  /** While it is late or swept: by which sweep (see CatchUp). */
+  get level(): number {
+    return this.bits >> LEVEL_SHIFT & 0xff;
+  }
+  set level(level: number) {
+    this.bits = this.bits & ~(0xff << LEVEL_SHIFT) | level << LEVEL_SHIFT;
   }
 }
 
