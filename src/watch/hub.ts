@@ -188,7 +188,7 @@ export class WatchHub {
     const minRevision = isSynced ? Math.max(startRevision, revision + 1) : startRevision;
     const cost = watcherCost(key, typeof range === "string" ? EMPTY_BYTES : range);
     const watcher = new Watcher(client, interest, id, selection, wantsFragments, wantsProgress, cost, minRevision);
-    client.watchers.set(id, watcher);
+    client.watchers.add(watcher);
     client.watchersCost += cost;
     if (wantsProgress) client.progressCount++;
     if (startRevision > revision) client.addWaiting(watcher, startRevision);

@@ -22,7 +22,7 @@
  * Not here: a limit on watchers, and anything that waits. One takes some 250 bytes, and its key or range as much again if it
  * is the only one there; `api/watch` counts that against its client's share of the buffered bytes.
  *
- * Read: history, selection, event, row_runs, batch, response, large_response, outbox, watcher, interest_index, registry,
+ * Read: history, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids, watcher, interest_index, registry,
  * publication, sweep, catch_up, hub, stream.
  */
 export { type History } from "./history.ts";

@@ -123,7 +123,8 @@ export class WatchStream {
   /** Cancels, in steps, all watchers for whose keys `whyNot` has a reason. What is queued for them is not sent any more. */
   *cancelWhere(whyNot: (key: Uint8Array, rangeEnd: Uint8Array) => string | undefined): Generator<undefined, void> {
     let count = 0;
-    for (const [id, watcher] of this.#client.watchers) {
+    for (const watcher of this.#client.watchers.values()) {
+      const { id } = watcher;
       if (this.#isClosed) return;
       const range = this.#hub.rangeOf(watcher);
       const cancelReason = range && whyNot(range.key, range.rangeEnd);

@@ -3,6 +3,7 @@
 import { WATCHER_COST } from "../base/limits.ts";
 import type { Batch } from "./batch.ts";
 import type { Outbox } from "./outbox.ts";
+import { WatcherIds } from "./watcher_ids.ts";
 
 /** Where a watcher stands. */
 export const WatcherState = {
@@ -151,7 +152,7 @@ export class WatcherList {
 /** One stream's watchers and the outbox that they share. */
 export class Client {
   readonly outbox: Outbox<Watcher>;
-  readonly watchers = new Map<number | bigint, Watcher>();
+  readonly watchers = new WatcherIds<Watcher>();
   /** Bytes that they take, nearly. */
   watchersCost = 0;
   /** Watchers that found the outbox full. */
