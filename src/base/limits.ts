@@ -83,6 +83,12 @@ export const READ_TURN_MS = 5;
 export const READ_AT_ONCE_SIZE = 1024;
 /** Milliseconds for which clients that send much are not read at all while what was sent before is still being carried out. */
 export const READ_BUSY_WAIT_MS = 50;
+/** A connection floods when one read brings so many frames: more than 1,200 calls. An honest client waits for answers before. */
+export const HTTP2_FLOOD_FRAMES = 2400;
+/** For so many milliseconds after a small read, floods get only this part of the share, with a pause after each. */
+export const READ_FLOOD_CALM_MS = 100;
+export const READ_FLOOD_PAUSE_MS = 0.5;
+export const READ_FLOOD_FRACTION = 1 / 6;
 /**
  * Frames that cost the server work and serve no call (PING, SETTINGS, PRIORITY, empty DATA, our own errors): a connection
  * starts with this credit, regains so much a second, for each call, and 1 for each DATA frame either way (grpc-go pings
@@ -145,6 +151,8 @@ export const JOB_STEP_BUDGET = 4096;
  * millisecond.
  */
 export const TXN_STEP_OPERATIONS = 512;
+/** Bytes that a comparison or an operation of a read-only transaction takes until it is answered. A client sends it in ten. */
+export const TXN_OPERATION_COST = 1536;
 
 /**
  * Longer transactions may have so many operations that they take several steps. Shorter ones have at most 8,000, all of them
@@ -255,6 +263,8 @@ export const LONG_QUESTIONS_MAX = 16;
 
 /** Milliseconds after which a turn of the member's loop stops taking up more work and lets others run. */
 export const TURN_MS_MAX = 3;
+/** The part of that after which it begins no further step of a job. A put needs several turns, and waits for the jobs of each. */
+export const TURN_JOBS_FRACTION = 1 / 6;
 
 /**
  * Log: bytes of one physical write. A larger append is split, each part durable before the next begins; so an
@@ -358,8 +368,10 @@ export const PAGE_COUNT_KEY_SIZE_MAX = 4096;
 export const COMPACTION_HASHES_MAX = 10;
 /** Smaller pieces of a request to Connect are joined to blocks of this size: kept by itself, each takes far more than its bytes. */
 export const CONNECT_REQUEST_BLOCK_SIZE = 4 * 1024;
-/** Times a message counts against the buffered bytes on its way through Connect or the gateway: read, decoded and encoded again. */
-export const CONNECT_COPIES = 3;
+/** Times a message counts against the buffered bytes on its way through Connect or the gateway: read, converted, encoded and framed. */
+export const CONNECT_COPIES = 4;
+/** Bytes that the library's chain of generators takes for each direction of an open stream. */
+export const CONNECT_STREAM_COST = 56 * 1024;
 
 /** Renewals of one keep-alive stream that wait for an answer; with more, the stream is not read. */
 export const LEASE_RENEWALS_MAX = 1024;
@@ -372,6 +384,10 @@ export const LEASE_KEYS_PER_STEP = 2048;
 export const LEASES_PER_STEP = 4096;
 /** Nesting of a JSON request (Go's decoder: 10,000), so that reading it cannot exhaust the stack; deeper is malformed. */
 export const GATEWAY_JSON_DEPTH_MAX = 3001;
+/** Values in one request of JSON, at the gateway and over Connect. It is read in one turn, 30 ms for so many. */
+export const JSON_VALUES_MAX = 100_000;
+/** Answers up to this size are turned into JSON at once, larger ones piece by piece. */
+export const JSON_AT_ONCE_SIZE = 16 * 1024;
 /** Size of a JSON request body, or of one message of a stream of them; more is answered RESOURCE_EXHAUSTED. (etcd reads on.) */
 export const GATEWAY_BODY_SIZE_MAX = 16 * 1024 * 1024;
 /** First allocation for a WebSocket message that arrives in pieces; it doubles as bytes really arrive. */
@@ -385,7 +401,7 @@ export const WATCH_FRAGMENT_OVERHEAD = 512 * 1024;
 /** Watch: bytes waiting in one stream's outbox. Above it, the watchers of the stream fall behind and catch up from history. */
 export const WATCH_OUTBOX_SIZE_MAX = 1 << 20;
 /** Watch: bytes waiting in all outboxes. Above it, every stream is given one response at a time. */
-export const WATCH_QUEUED_SIZE_MAX = 256 << 20;
+export const WATCH_QUEUED_SIZE_MAX = 64 << 20;
 /** What a watcher counts against its client's share of the buffered bytes, beside its keys; one for which there is no room is refused. */
 export const WATCHER_COST = 512;
 /** Watch: distinct revisions in one response of a watcher that catches up (etcd's figure); the rest goes into the next one. */
@@ -424,7 +440,7 @@ export const TLS_REFRESH_MS = 1000;
 /** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */
 export const HTTP_READ_SIZE = 1024;
 /** Milliseconds spent on the input of such a connection in a turn of the event loop; the rest follows in later turns. */
-export const HTTP_TURN_READ_MS = 0.5;
+export const HTTP_TURN_READ_MS = 0.2;
 /** Milliseconds for an answer to a client that has closed its half of such a connection. Then it counts as gone. */
 export const HTTP_LAST_ANSWER_MS = 100;
 /** What each request of such a connection that is served, or waits behind another, counts in its share of the budget. */
@@ -450,7 +466,7 @@ export const PIECED_ANSWER_COST = 4 * JSON_PIECE_SIZE;
 /** Milliseconds without the client taking anything of such an answer, after which it is given up and its rows are released. */
 export const PIECED_ANSWER_STALL_MS = 5 * 60 * 1000;
 /** Milliseconds of one turn of the event loop spent on such pieces, of all answers together; the rest follows in later turns. */
-export const PIECED_ANSWER_TURN_MS = 2;
+export const PIECED_ANSWER_TURN_MS = 0.5;
 /** Milliseconds in which a client takes nothing of what its HTTP/1.1 connection has to send; then the connection is dropped. */
 export const HTTP_WRITE_STALL_MS = 60_000;
 
@@ -735,7 +751,7 @@ export const REQUESTER_KNOWN_SIZE_MAX = 64;
 // metrics: what one scrape may cost, and how much is told apart by labels.
 
 /** Milliseconds of a turn that writing the page may take; then others get theirs. */
-export const SCRAPE_TURN_MS_MAX = 2;
+export const SCRAPE_TURN_MS_MAX = 0.5;
 /** Versions that clients say they have, and the length of one, that are counted by name; all others are counted together. */
 export const CLIENT_VERSIONS_MAX = 32;
 export const CLIENT_VERSION_SIZE_MAX = 64;

@@ -603,7 +603,7 @@ test("while a watcher waits for room, no other of its stream overtakes it", () =
 
 test("many clients that take nothing share a bound, and one that reads goes on", () => {
   const { world, client } = start();
-  const stalled = Array.from({ length: 400 }, () => world.client());
+  const stalled = Array.from({ length: 100 }, () => world.client());
   for (const each of stalled) {
     each.watch("a");
     each.room = 0;

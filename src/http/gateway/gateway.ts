@@ -16,7 +16,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../../io/rpc_local.ts";
-import { answerStream, encoded, jsonPieces, messageToJson } from "../../rpc/connect/mod.ts";
+import { answerStream, encoded, jsonInTurns, jsonPieces, paceStream } from "../../rpc/connect/mod.ts";
 import {
   errorHeaders,
   errorResponse,
@@ -191,6 +191,7 @@ async function stream(
       reservation.give(held);
       held = 0;
       try {
+        await paceStream();
         const message = await call.receive();
         if (message !== undefined) {
           controller.enqueue(await line(message));
@@ -231,7 +232,7 @@ async function forward(
       for (;;) {
         const value = chunk.done ? values.last() : values.next();
         if (value === undefined) break;
-        const message = toBinary(descriptor.input, messageFromJson(descriptor.input, value, maxRequestSize));
+        const message = toBinary(descriptor.input, messageFromJson(descriptor.input, value));
         if (message.length > maxRequestSize) {
           call.cancel(tooLarge(message.length, maxRequestSize));
           return;
@@ -276,7 +277,7 @@ async function wholeRequest(
     if (message === undefined) {
       if (!done) values.feed(chunk);
       const json = done ? values.last() : values.next();
-      if (json !== undefined) message = messageFromJson(descriptor.input, json, maxRequestSize);
+      if (json !== undefined) message = messageFromJson(descriptor.input, json);
     }
     if (done) break;
   }
@@ -288,7 +289,9 @@ async function wholeRequest(
 /** Converts a message, and counts it and its JSON. The caller releases both. */
 async function heldJson({ output }: DescMethod, message: LocalMessage, reservation: Reservation): Promise<string> {
   const size = message instanceof Uint8Array ? message.length : message.size;
-  if (reservation.tryHold(CONNECT_COPIES * size)) return messageToJson(output, await gatherMessage(message), "proto");
+  if (reservation.tryHold(CONNECT_COPIES * size)) {
+    return await jsonInTurns(output, await gatherMessage(message), "proto");
+  }
   if (!(message instanceof Uint8Array)) message.close();
   throw TOO_MANY_BYTES;
 }

@@ -9,7 +9,6 @@
 import { Buffer } from "node:buffer";
 import { create, type DescField, type DescMessage, type Message, ScalarType } from "@bufbuild/protobuf";
 import { utf8Text } from "../../base/bytes.ts";
-import { tooLarge } from "./answers.ts";
 import { goQuoted, runeCount } from "./json_values.ts";
 
 /** JSON that is not this message. The text is what protojson says. */
@@ -20,12 +19,9 @@ export class JsonMessageError extends Error {
   }
 }
 
-/**
- * Reads a whole value. Throws JsonMessageError; or RpcError, as soon as the message can only be larger than `sizeMax` bytes: five
- * million empty ones in a list of 16 MB would take seconds and half a gigabyte before that is noticed.
- */
-export function messageFromJson(descriptor: DescMessage, json: Uint8Array, sizeMax: number): Message {
-  return new Reader(json, sizeMax).message(descriptor);
+/** Reads a whole value. Throws JsonMessageError. */
+export function messageFromJson(descriptor: DescMessage, json: Uint8Array): Message {
+  return new Reader(json).message(descriptor);
 }
 
 interface Token {
@@ -54,14 +50,10 @@ const ABSENT = Symbol("absent");
 
 class Reader {
   readonly #bytes: Uint8Array;
-  readonly #sizeMax: number;
   #position = 0;
-  /** Bytes that the messages in lists take at least: one for the field, one for the length. */
-  #sizeMin = 0;
 
-  constructor(bytes: Uint8Array, sizeMax: number) {
+  constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#sizeMax = sizeMax;
   }
 
   message(descriptor: DescMessage): Message {
@@ -129,8 +121,6 @@ class Reader {
         this.#position++;
         continue;
       }
-      if (field.listKind === "message") this.#sizeMin += 2;
-      if (this.#sizeMin > this.#sizeMax) throw tooLarge(this.#sizeMin, this.#sizeMax);
       const value = field.listKind === "message" ? this.message(field.message) : this.#scalar(field);
       if (value !== ABSENT) list.push(value);
     }

@@ -3,7 +3,8 @@
  * follows a value is not looked at) and with the texts of its errors.
  */
 
-import { GATEWAY_JSON_DEPTH_MAX } from "../../base/limits.ts";
+import { GATEWAY_JSON_DEPTH_MAX, JSON_VALUES_MAX } from "../../base/limits.ts";
+import { TOO_MANY_VALUES } from "../../rpc/connect/mod.ts";
 
 /** The input is not JSON. The text is that of Go's decoder. */
 export class JsonSyntaxError extends Error {
@@ -49,6 +50,8 @@ export class JsonValues {
   #position = 0;
   #state = VALUE;
   #enclosing: number[] = [];
+  /** Values inside the one being read. */
+  #valueCount = 0;
   #hexLeft = 0;
   #word = "";
   #wordIndex = 0;
@@ -75,7 +78,7 @@ export class JsonValues {
     this.#start = 0;
   }
 
-  /** The next complete value, undefined until there is one. Throws JsonSyntaxError, from then on each time. */
+  /** The next complete value, undefined until there is one. Throws JsonSyntaxError, from then on each time; or TOO_MANY_VALUES. */
   next(): Uint8Array | undefined {
     if (this.#error !== undefined) throw this.#error;
     while (this.#position < this.#length) {
@@ -122,6 +125,7 @@ export class JsonValues {
     let start = this.#start;
     while (isSpace(this.#buffer[start])) start++;
     const value = this.#buffer.subarray(start, end);
+    this.#valueCount = 0;
     this.#start = end;
     this.#position = end;
     this.#state = VALUE;
@@ -221,6 +225,7 @@ export class JsonValues {
   }
 
   #beginValue(byte: number): boolean {
+    if (++this.#valueCount > JSON_VALUES_MAX) throw TOO_MANY_VALUES;
     if (byte === 0x7b) {
       this.#enclose(OBJECT_KEY, byte);
       this.#state = KEY_OR_CLOSE;

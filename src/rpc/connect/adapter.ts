@@ -1,9 +1,10 @@
 /** One `Method` as an implementation for the Connect router. */
 
-import { create, type DescMethod, fromBinary, type Message, toBinary } from "@bufbuild/protobuf";
+import { type DescMethod, fromBinary, type Message, toBinary } from "@bufbuild/protobuf";
 import { Code as ConnectCode, ConnectError, type HandlerContext } from "@connectrpc/connect";
 import type { MemoryBudget } from "../../base/budget.ts";
-import { CONNECT_COPIES, PIECED_ANSWER_COST, WHOLE_ANSWER_SIZE_MAX } from "../../base/limits.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { CONNECT_COPIES, CONNECT_STREAM_COST, PIECED_ANSWER_COST, WHOLE_ANSWER_SIZE_MAX } from "../../base/limits.ts";
 import type { Reservation } from "../../base/reservation.ts";
 import { StatusSchema } from "../../gen/google/rpc/status_pb.ts";
 import { retryAfterHeader, retryAfterMs, tryLater } from "../../io/retry_info.ts";
@@ -17,6 +18,8 @@ import {
   startUnary,
   statusOf,
 } from "../../io/rpc_local.ts";
+import { paceStream } from "./answer_stream.ts";
+import { binaryAnswer, type CallInput, jsonAnswer } from "./raw_messages.ts";
 
 /** Facts about a call that Connect does not pass on to the handler. */
 export interface CallInfo {
@@ -26,6 +29,7 @@ export interface CallInfo {
   readonly reservation: Reservation;
   /** Ends open streams when the server stops. Unary calls are still answered. */
   readonly stopSignal: AbortSignal;
+  readonly input: CallInput;
   /** A large answer that bypasses the library. The library then sends an empty message in its place. */
   largeAnswer: MessageBody | undefined;
 }
@@ -43,7 +47,7 @@ export function implementationOf(
   if (method.kind === "unary") {
     return async (request: Message, context: HandlerContext): Promise<Message> => {
       const info = infoOf(context);
-      const call = startUnary(method, toBinary(input, request), optionsOf(context, info));
+      const call = startUnary(method, requestOf(input, request, info), optionsOf(context, info));
       const unlink = cancelWith(context.signal, call);
       try {
         const message = await call.response;
@@ -53,10 +57,10 @@ export function implementationOf(
             throw TOO_MANY_BYTES;
           }
           info.largeAnswer = message;
-          return create(output);
+          return binaryAnswer(EMPTY_BYTES);
         }
         hold(info.reservation, message);
-        return fromBinary(output, await gatherMessage(message));
+        return await answerOf(output, message, info);
       } catch (reason) {
         throw connectErrorOf(reason);
       } finally {
@@ -68,7 +72,7 @@ export function implementationOf(
   if (method.kind === "server_streaming") {
     return async function* (request: Message, context: HandlerContext): AsyncGenerator<Message> {
       const info = infoOf(context);
-      const call = startStream(method, toBinary(input, request), optionsOf(context, info));
+      const call = startStream(method, requestOf(input, request, info), optionsOf(context, info));
       yield* responses(call, context, info, output);
     };
   }
@@ -77,7 +81,7 @@ export function implementationOf(
     return async function* (requests: AsyncIterable<Message>, context: HandlerContext): AsyncGenerator<Message> {
       const info = infoOf(context);
       const call = startStream(method, undefined, optionsOf(context, info));
-      void forward(requests, call, input);
+      void forward(requests, call, input, info);
       yield* responses(call, context, info, output);
     };
   }
@@ -85,10 +89,19 @@ export function implementationOf(
   return async (requests: AsyncIterable<Message>, context: HandlerContext): Promise<Message> => {
     const info = infoOf(context);
     const call = startStream(method, undefined, optionsOf(context, info));
-    void forward(requests, call, input);
+    void forward(requests, call, input, info);
     for await (const message of responses(call, context, info, output)) return message;
     throw new ConnectError("the method ended without an answer", ConnectCode.Internal);
   };
+}
+
+function requestOf(input: DescMethod["input"], parsed: Message, info: CallInfo): Uint8Array {
+  return info.input.messages.shift() ?? toBinary(input, parsed);
+}
+
+async function answerOf(output: DescMethod["output"], message: LocalMessage, info: CallInfo): Promise<Message> {
+  const bytes = await gatherMessage(message);
+  return info.input.isJson ? await jsonAnswer(output, bytes) : binaryAnswer(bytes);
 }
 
 /** gRPC-Web sends the size of a message before its JSON, so that JSON has to be complete first. */
@@ -101,10 +114,13 @@ async function forward(
   requests: AsyncIterable<Message>,
   call: LocalStreamCall,
   input: DescMethod["input"],
+  info: CallInfo,
 ): Promise<void> {
   try {
+    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
     for await (const request of requests) {
-      if (!call.write(toBinary(input, request))) await call.writable();
+      if (!call.write(requestOf(input, request, info))) await call.writable();
+      info.input.release();
       if (call.isClosed) return;
     }
     call.halfClose();
@@ -122,12 +138,14 @@ async function* responses(
   const unlinkClient = cancelWith(context.signal, call);
   const unlinkStop = cancelWith(info.stopSignal, call);
   try {
+    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
     for (;;) {
+      await paceStream();
       const message = await call.receive();
       if (message === undefined) return;
       const held = hold(info.reservation, message);
       try {
-        yield fromBinary(output, await gatherMessage(message));
+        yield await answerOf(output, message, info);
       } finally {
         info.reservation.give(held);
       }

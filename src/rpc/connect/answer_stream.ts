@@ -1,8 +1,15 @@
 /** Response bodies that are made while the client reads them. */
 
 import { setImmediate } from "node:timers";
-import { JSON_PIECE_SIZE, PIECED_ANSWER_STALL_MS, PIECED_ANSWER_TURN_MS } from "../../base/limits.ts";
+import type { DescMessage } from "@bufbuild/protobuf";
+import {
+  JSON_AT_ONCE_SIZE,
+  JSON_PIECE_SIZE,
+  PIECED_ANSWER_STALL_MS,
+  PIECED_ANSWER_TURN_MS,
+} from "../../base/limits.ts";
 import type { MessageBody } from "../../io/rpc.ts";
+import { type JsonNames, jsonPieces, messageToJson } from "./json_writer.ts";
 
 /** Bytes of an answer, or a promise that says when there are more. */
 export type Piece = Uint8Array | Promise<void>;
@@ -65,6 +72,35 @@ export function* messagePieces(body: MessageBody): Generator<Piece> {
     left -= piece.length;
     yield piece;
   }
+}
+
+/** The JSON of a whole message, of a large one in several turns. */
+export async function jsonInTurns(descriptor: DescMessage, message: Uint8Array, names: JsonNames): Promise<string> {
+  if (message.length <= JSON_AT_ONCE_SIZE) return messageToJson(descriptor, message, names);
+  let position = 0;
+  const read = (target: Uint8Array): number => {
+    const part = message.subarray(position, position + target.length);
+    target.set(part);
+    position += part.length;
+    return part.length;
+  };
+  const pieces = jsonPieces(descriptor, { size: message.length, read, close() {} }, names);
+  let text = "";
+  for (let next; !(next = await inTurn(() => pieces.next())).done;) text += next.value;
+  return text;
+}
+
+/** When the first message of a stream was sent in this turn, and the end of the turn. */
+let streaming: { readonly sinceMs: number; readonly over: Promise<void> } | undefined;
+
+/**
+ * To be awaited before each message of a stream. Messages follow each other as promises, which nothing interrupts: thousands
+ * of small ones that have queued up would be converted and written in one turn.
+ */
+export function paceStream(): Promise<void> | undefined {
+  const nowMs = performance.now();
+  streaming ??= { sinceMs: nowMs, over: new Promise((resolve) => setImmediate(() => resolve(streaming = undefined))) };
+  return nowMs - streaming.sinceMs < PIECED_ANSWER_TURN_MS ? undefined : streaming.over;
 }
 
 /** Functions that make the next pieces of all answers. */

@@ -22,45 +22,60 @@ export function messageToJson(descriptor: DescMessage, message: Uint8Array, name
 }
 
 /**
- * JSON of a large message, in pieces of about JSON_PIECE_SIZE. The fields of the message itself (not of those inside) are
+ * JSON of a large message, in pieces of about JSON_PIECE_SIZE. The fields of the message itself, and of large ones inside, are
  * printed as they come, and ours write them in the order of their definition. Closing the body is the caller's.
  * A promise in the place of a piece says when the body has more.
  */
-export function* jsonPieces(
-  descriptor: DescMessage,
-  body: MessageBody,
-  names: JsonNames,
-): Generator<string | Promise<void>> {
-  const plan = planOf(descriptor, names);
-  const window = new BodyWindow(body);
-  let text = "{";
-  let isFirst = true;
-  let list: FieldPlan | undefined;
-  for (let size = window.nextField(); size !== 0; size = window.nextField()) {
-    if (size === NOT_YET) {
-      yield body.whenReadable!();
-      continue;
-    }
-    const source = new Source(window.bytes);
-    source.reader.reset(window.bytes, window.start, window.start + size);
-    const tag = source.reader.nextTag();
+export function* jsonPieces(descriptor: DescMessage, body: MessageBody, names: JsonNames): Generator<TextPiece> {
+  yield yield* objectPieces(planOf(descriptor, names), new BodyWindow(body), body.size, "");
+}
+
+type TextPiece = string | Promise<void>;
+
+/** Prints the message in the next `size` bytes behind `text`. Returns the end, which is too short for a piece. */
+function* objectPieces(
+  plan: MessagePlan,
+  window: BodyWindow,
+  size: number,
+  text: string,
+): Generator<TextPiece, string> {
+  text += "{";
+  let last: FieldPlan | undefined;
+  for (let left = size; left > 0;) {
+    while (!window.fill(Math.min(left, FIELD_HEAD_SIZE_MAX))) yield window.body.whenReadable!();
+    const { tag, headSize, fieldSize } = window.nextField();
     const field = plan.get(tag >>> 3);
-    if (field !== undefined && field === list) {
-      text += `,${elementsText(field, tag, source)}`;
-    } else if (field !== undefined) {
-      const value = field.isList ? `[${elementsText(field, tag, source)}` : valueText(field, source);
-      if (!field.omitsZero || value !== field.zero) {
-        text += `${closing(list)}${isFirst ? "" : ","}${field.key}${value}`;
-        list = field.isList ? field : undefined;
-        isFirst = false;
-      }
+    left -= fieldSize;
+    if (field?.message !== undefined && fieldSize > JSON_PIECE_SIZE) {
+      // A transaction's answer may hold a range of all keys.
+      window.start += headSize;
+      text = yield* objectPieces(
+        planOf(field.message, field.names),
+        window,
+        fieldSize - headSize,
+        text + opening(field, last),
+      );
+      last = field;
+    } else {
+      while (!window.fill(fieldSize)) yield window.body.whenReadable!();
+      const source = window.take(fieldSize);
+      if (field === undefined) continue;
+      const value = field.isList ? elementsText(field, tag, source) : valueText(field, source);
+      if (field.omitsZero && value === field.zero) continue;
+      text += opening(field, last) + value;
+      last = field;
     }
-    window.start += size;
     if (text.length < JSON_PIECE_SIZE) continue;
     yield text;
     text = "";
   }
-  yield `${text}${closing(list)}}`;
+  return `${text}${closing(last)}}`;
+}
+
+/** What stands before a value of `field`, after one of `last`. */
+function opening(field: FieldPlan, last: FieldPlan | undefined): string {
+  if (field === last && field.isList) return ",";
+  return `${closing(last)}${last === undefined ? "" : ","}${field.key}${field.isList ? "[" : ""}`;
 }
 
 interface FieldPlan {
@@ -151,16 +166,9 @@ function objectText(plan: MessagePlan, source: Source, start: number, end: numbe
       reader.end = outerEnd;
       return sorted;
     }
-    if (field.isList) {
-      const elements = elementsText(field, tag, source);
-      if (last === field) text += `,${elements}`;
-      else text += `${closing(last)}${text.length > 1 ? "," : ""}${field.key}[${elements}`;
-      last = field;
-      continue;
-    }
-    const value = valueText(field, source);
+    const value = field.isList ? elementsText(field, tag, source) : valueText(field, source);
     if (field.omitsZero && value === field.zero) continue;
-    text += `${closing(last)}${text.length > 1 ? "," : ""}${field.key}${value}`;
+    text += opening(field, last) + value;
     last = field;
   }
   reader.end = outerEnd;
@@ -229,6 +237,11 @@ function valueText(field: FieldPlan, source: Source): string {
       return JSON.stringify(sliceText(source, "utf8"));
     case ScalarType.BYTES:
       return `"${sliceText(source, "base64")}"`;
+    case ScalarType.FLOAT:
+    case ScalarType.DOUBLE: {
+      const value = field.kind === ScalarType.FLOAT ? reader.float() : reader.double();
+      return Number.isFinite(value) ? String(value) : `"${value}"`;
+    }
     case ScalarType.INT32:
       return String(reader.int32());
     case ScalarType.UINT32:
@@ -260,53 +273,55 @@ function sliceText(source: Source, encoding: "utf8" | "base64"): string {
   return size === 0 ? "" : source.buffer.toString(encoding, start, start + size);
 }
 
-/** In the place of a size: the bytes are still on another thread. */
-const NOT_YET = -1;
+/** The longest tag, and the longest length or number. */
+const FIELD_HEAD_SIZE_MAX = 5 + 10;
 
-/** The part of a body that was read but not converted. It grows to the size of the largest field. */
+/** The part of a body that was read but not converted. It grows to the size of the largest value. */
 class BodyWindow {
-  bytes: Uint8Array = new Uint8Array(JSON_PIECE_SIZE);
+  readonly body: MessageBody;
   /** Where the next field starts. */
   start = 0;
+  #bytes: Uint8Array = new Uint8Array(JSON_PIECE_SIZE);
+  #source = new Source(this.#bytes);
   #end = 0;
   #left: number;
-  readonly #body: MessageBody;
 
   constructor(body: MessageBody) {
-    this.#body = body;
+    this.body = body;
     this.#left = body.size;
   }
 
-  /** Makes the next field of the message whole in `bytes` and returns its size, 0 after the last. */
-  nextField(): number {
-    // The longest tag and the longest length or value.
-    if (!this.#fill(5 + 10)) return NOT_YET;
-    if (this.start === this.#end) return 0;
-    const reader = new WireReader(this.bytes, this.start, this.#end);
+  /** Looks at the head of the next field, which must be at hand. */
+  nextField(): { tag: number; headSize: number; fieldSize: number } {
+    const reader = new WireReader(this.#bytes, this.start, this.#end);
     const tag = reader.nextTag();
-    if ((tag & 7) !== WIRE_BYTES) {
-      reader.skip(tag);
-      return reader.position - this.start;
-    }
-    const length = reader.uint64();
-    const size = reader.position - this.start + length;
-    if (!this.#fill(size)) return NOT_YET;
-    if (this.#end - this.start < size) throw new WireError("unexpected end of message");
-    return size;
+    let length = 0;
+    if ((tag & 7) === WIRE_BYTES) length = reader.uint64();
+    else reader.skip(tag);
+    const headSize = reader.position - this.start;
+    return { tag, headSize, fieldSize: headSize + length };
   }
 
-  /** Reads until at least `size` bytes are available, or the body ends. False: it has no more for now. */
-  #fill(size: number): boolean {
-    if (this.#end - this.start >= size || this.#left === 0) return true;
-    if (this.start + size > this.bytes.length) {
-      const target = size > this.bytes.length ? new Uint8Array(2 * size) : this.bytes;
-      target.set(this.bytes.subarray(this.start, this.#end));
-      this.bytes = target;
+  /** The next field, which must be at hand, with its tag read. */
+  take(size: number): Source {
+    this.#source.reader.reset(this.#bytes, this.start, this.start += size);
+    this.#source.reader.nextTag();
+    return this.#source;
+  }
+
+  /** Reads until at least `size` bytes are at hand. False: the body has no more for now. */
+  fill(size: number): boolean {
+    if (this.#end - this.start + this.#left < size) throw new WireError("unexpected end of message");
+    if (this.start + size > this.#bytes.length) {
+      const target = size > this.#bytes.length ? new Uint8Array(2 * size) : this.#bytes;
+      target.set(this.#bytes.subarray(this.start, this.#end));
+      this.#bytes = target;
+      this.#source = new Source(target);
       this.#end -= this.start;
       this.start = 0;
     }
-    while (this.#end - this.start < size && this.#left > 0) {
-      const read = this.#body.read(this.bytes.subarray(this.#end, this.#end + this.#left));
+    while (this.#end - this.start < size) {
+      const read = this.body.read(this.#bytes.subarray(this.#end, this.#end + this.#left));
       if (read === 0) return false;
       this.#end += read;
       this.#left -= read;

@@ -12,7 +12,7 @@
  *
  * Absent on purpose: native gRPC, which has its own engine (a fetch response cannot carry its trailers).
  *
- * Files, in reading order: `router` (requests to calls), `adapter` (one method), `large_answer` and `answer_stream` (what goes
+ * Files, in reading order: `router` (requests to calls), `adapter` (one method), `raw_messages`, `large_answer` and `answer_stream` (what goes
  * round the library), `json_writer`.
  */
 
@@ -23,5 +23,6 @@ export {
   type DoorInfo,
   type DoorRequest,
 } from "./router.ts";
-export { answerStream, encoded } from "./answer_stream.ts";
-export { jsonPieces, messageToJson } from "./json_writer.ts";
+export { answerStream, encoded, jsonInTurns, paceStream } from "./answer_stream.ts";
+export { TOO_MANY_VALUES } from "./raw_messages.ts";
+export { jsonPieces } from "./json_writer.ts";

@@ -12,6 +12,7 @@ import { tryLater } from "../../io/retry_info.ts";
 import type { Method } from "../../io/rpc.ts";
 import { type CallInfo, connectErrorOf, implementationOf } from "./adapter.ts";
 import { largeResponse } from "./large_answer.ts";
+import { type CallInput, isJson, JSON_OPTIONS, withoutMessages, withRawAnswers } from "./raw_messages.ts";
 
 export interface ConnectDoorOptions {
   readonly methods: readonly Method[];
@@ -43,15 +44,7 @@ export interface ConnectDoor {
 }
 
 const TOO_MANY_BYTES = tryLater("keelson: too many bytes are buffered, try again");
-const NO_BUDGET: MemoryBudget = { tryReserve: () => false, release: () => {} };
-const NO_CALL: CallInfo = {
-  peer: "",
-  budget: NO_BUDGET,
-  reservation: new Reservation(NO_BUDGET),
-  stopSignal: AbortSignal.abort(),
-  largeAnswer: undefined,
-};
-const CALL_INFO = createContextKey<CallInfo>(NO_CALL, { description: "peer and budget of a call" });
+const CALL_INFO = createContextKey<CallInfo | undefined>(undefined, { description: "peer and budget of a call" });
 
 /** Throws if a method has no descriptor: its service was then built without its definition. */
 export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
@@ -65,13 +58,14 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
     grpcWeb: true,
     connect: true,
     acceptCompression: [compressionGzip],
+    jsonOptions: JSON_OPTIONS,
     readMaxBytes: options.maxRequestSize,
   });
   for (const method of options.methods) {
     const descriptor = descriptors.get(method.path);
     if (descriptor === undefined) throw new Error(`no descriptor for ${method.path}`);
-    const implementation = implementationOf(method, descriptor, (context) => context.values.get(CALL_INFO));
-    router.rpc(descriptor, implementation as never);
+    const implementation = implementationOf(method, descriptor, (context) => context.values.get(CALL_INFO)!);
+    router.rpc(withRawAnswers(descriptor), implementation as never);
   }
   const handlers = new Map<string, UniversalHandler>();
   for (const handler of router.handlers) handlers.set(handler.requestPath, handler);
@@ -81,17 +75,28 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
     async handle(path, request, info) {
       const { peer, budget } = info;
       const reservation = new Reservation(budget);
-      const call: CallInfo = { peer, budget, reservation, stopSignal: options.stopSignal, largeAnswer: undefined };
+      const input = callInput(request.headers, reservation);
+      const call: CallInfo = {
+        peer,
+        budget,
+        reservation,
+        stopSignal: options.stopSignal,
+        input,
+        largeAnswer: undefined,
+      };
       const contextValues = createContextValues().set(CALL_INFO, call);
       const handler = handlers.get(path)!;
+      const chunks = countedChunks(chunksOf(request.body), input);
+      const body = isStreamOfRequests(handler.method) ? chunks : inBlocks(chunks);
+      // The library would allocate what the client announces, before any byte has come or is counted.
+      const header = new Headers(request.headers);
+      header.delete("content-length");
       const universal: UniversalServerRequest = {
         httpVersion: info.httpVersion,
         method: request.method,
         url: request.url,
-        header: request.headers,
-        body: isStreamOfRequests(handler.method)
-          ? chunksOf(request.body)
-          : inBlocks(countedChunks(chunksOf(request.body), reservation)),
+        header,
+        body: input.isJson ? body : withoutMessages(body, request.headers, options.maxRequestSize, input),
         signal: request.signal,
         contextValues,
       };
@@ -99,11 +104,27 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
         const answer = await handler(universal);
         return call.largeAnswer === undefined
           ? responseOf(answer, reservation)
-          : await largeResponse(handler.method.output, answer, call.largeAnswer, reservation);
+          : await largeResponse(descriptors.get(path)!.output, answer, call.largeAnswer, reservation);
       } catch (reason) {
         reservation.end();
         throw reason;
       }
+    },
+  };
+}
+
+function callInput(headers: Headers, reservation: Reservation): CallInput {
+  let heldSize = 0;
+  return {
+    isJson: isJson(headers),
+    messages: [],
+    hold(size) {
+      if (!reservation.tryHold(size)) throw connectErrorOf(TOO_MANY_BYTES);
+      heldSize += size;
+    },
+    release() {
+      reservation.give(heldSize);
+      heldSize = 0;
     },
   };
 }
@@ -126,16 +147,10 @@ async function* chunksOf(body: ReadableStream<Uint8Array> | null): AsyncGenerato
   }
 }
 
-/**
- * Counts the chunks of a single message while the library puts it together. Messages of a stream are not counted,
- * because each is released once it was handed over.
- */
-async function* countedChunks(
-  chunks: AsyncIterable<Uint8Array>,
-  reservation: Reservation,
-): AsyncGenerator<Uint8Array> {
+/** Counts chunks while their message is put together. */
+async function* countedChunks(chunks: AsyncIterable<Uint8Array>, input: CallInput): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
-    if (!reservation.tryHold(chunk.length)) throw connectErrorOf(TOO_MANY_BYTES);
+    input.hold(chunk.length);
     yield chunk;
   }
 }

@@ -21,13 +21,20 @@ test("every request of the table is answered as etcd 3.7.1 answered it", async (
   expect(differences).toEqual([]);
 }, 30_000);
 
-test("a list of more messages than fit into a request is refused at the first that does not", async () => {
-  // The last one would be refused for itself.
-  const body = `{"success":[${"{},".repeat(1_100_000)}{"requestPut":7}]}`;
-  const answer = await fetch(`${server.url}/v3/kv/txn`, { method: "POST", body });
-  const text = "grpc: received message larger than max (2097154 vs. 2097152)";
-  expect([answer.status, await answer.text()]).toEqual([429, `{"code":8,"message":"${text}"}`]);
-}, 30_000);
+test.each(["/v3/kv/txn", "/etcdserverpb.KV/Txn"])(
+  "%s refuses JSON of too many values before it reads them",
+  async (path) => {
+    // The last one would be refused for itself.
+    const body = `{"success":[${"{},".repeat(100_000)}{"requestPut":7}]}`;
+    const answer = await fetch(server.url + path, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body,
+    });
+    expect([answer.status, await answer.text()]).toEqual([429, expect.stringContaining("may have 100000 values")]);
+  },
+  30_000,
+);
 
 test("a number is read in a time that grows with its length, not with its square", async () => {
   // Squared, this would take minutes.

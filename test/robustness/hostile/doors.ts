@@ -84,7 +84,10 @@ export const DOORS: readonly Door[] = [
 ];
 
 function http2({ name, method }: CostlyRequest, fields: Fields, body: Uint8Array): Conversation {
-  const block = headerBlock(requestFields(pathOf(method), fields));
+  // Under any other name Connect would refuse the request before it reaches its method.
+  const block = headerBlock(
+    requestFields(pathOf(method), fields).map((field) => field[0] === ":authority" ? [field[0], "localhost"] : field),
+  );
   return {
     name,
     isHttp2: true,

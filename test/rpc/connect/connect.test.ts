@@ -1,6 +1,7 @@
+import { connect } from "node:http2";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Code as ConnectCode, ConnectError, createClient, type Transport } from "@connectrpc/connect";
-import { createConnectTransport as createNodeTransport } from "@connectrpc/connect-node";
+import { compressionGzip, createConnectTransport as createNodeTransport } from "@connectrpc/connect-node";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:test";
 import { KV, PutRequestSchema, RangeResponseSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
@@ -367,4 +368,46 @@ test("a request arrives whole in whatever pieces it comes", async () => {
   expect(await connection.until((text) => text.includes("\r\n\r\n"))).toStartWith("HTTP/1.1 200");
   expect(key).toBe(sent);
   connection.socket.destroy();
+});
+
+test("a request in protobuf reaches its handler byte for byte, and the answer its client: nobody parses them between", async () => {
+  // Fields out of order, one of them twice.
+  const body = Uint8Array.of(0x12, 1, 7, 0x0a, 0, 0x0a, 0);
+  onPut = (call, request) => call.reply(request);
+  const headers = { "content-type": "application/proto" };
+  const answer = await fetch(`${server.url}/etcdserverpb.KV/Put`, { method: "POST", headers, body });
+  expect(await answer.bytes()).toEqual(body);
+});
+
+test("compressed requests are unpacked, alone and in a stream", async () => {
+  const options = {
+    baseUrl: server.url,
+    httpVersion: "2",
+    sendCompression: compressionGzip,
+    compressMinBytes: 1,
+  } as const;
+  const transport = createNodeTransport(options);
+  onPut = (call, request) => call.fail(Code.ABORTED, String(fromBinary(PutRequestSchema, request).value.length));
+  expect((await errorOf(createClient(KV, transport).put({ value: new Uint8Array(9000) }))).rawMessage).toBe("9000");
+  async function* requests() {
+    for (const watchId of [1n, 2n]) yield { requestUnion: { case: "createRequest", value: { watchId } } } as const;
+  }
+  expect(await Array.fromAsync(createClient(Watch, transport).watch(requests()), ({ watchId }) => watchId)).toEqual([
+    1n,
+    2n,
+  ]);
+});
+
+test("a message of a stream counts while it is not complete", async () => {
+  const session = connect(server.url);
+  const headers = {
+    ":method": "POST",
+    ":path": "/etcdserverpb.Watch/Watch",
+    "content-type": "application/connect+proto",
+  };
+  // More than the stream's window, which the engine could hold; it announces 1,966,080 bytes.
+  session.request(headers).on("error", () => {}).write(new Uint8Array(1_800_000).fill(30, 2, 3));
+  await until(() => server.budget.used > 1_800_000);
+  session.destroy();
+  await until(() => server.budget.used < 100_000);
 });

@@ -8,11 +8,16 @@ import {
 } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
-import { CompareSchema, RangeResponseSchema, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import {
+  CompareSchema,
+  RangeResponseSchema,
+  TxnRequestSchema,
+  TxnResponseSchema,
+} from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { StatusResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { WatchCreateRequestSchema, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import type { MessageBody } from "../../../src/io/rpc.ts";
-import { jsonPieces, messageToJson } from "../../../src/rpc/connect/mod.ts";
+import { jsonPieces, messageToJson } from "../../../src/rpc/connect/json_writer.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -105,4 +110,17 @@ test("fields are printed in the order of their definition, the last of a repeate
 test("a body that ends too early is an error, not an endless read", () => {
   const wire = toBinary(RangeResponseSchema, create(RangeResponseSchema, { kvs: [{ key: bytes("key") }] }));
   expect(() => [...jsonPieces(RangeResponseSchema, bodyOf(wire.subarray(0, wire.length - 1)), "json")]).toThrow();
+});
+
+test("large ranges inside a transaction come in pieces, too", () => {
+  const kvs = Array.from({ length: 9000 }, (_, i) => ({ key: bytes(`key ${i}`), value: bytes("v".repeat(i % 97)) }));
+  const range = { response: { case: "responseRange", value: { kvs, count: 9000n } } } as const;
+  const nested = { response: { case: "responseTxn" as const, value: { responses: [range, {}] } } };
+  const wire = toBinary(
+    TxnResponseSchema,
+    create(TxnResponseSchema, { succeeded: true, responses: [range, nested, {}] }),
+  );
+  const pieces = [...jsonPieces(TxnResponseSchema, bodyOf(wire), "proto")] as string[];
+  expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(100_000);
+  expect(pieces.join("")).toBe(messageToJson(TxnResponseSchema, wire, "proto"));
 });

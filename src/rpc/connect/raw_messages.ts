@@ -1,0 +1,115 @@
+/**
+ * Keeps the library from turning protobuf into objects and back. Methods take and give bytes, and the detour takes 0.6 s of
+ * one turn for a message of two megabytes in tiny fields. The library still does the protocols: headers, envelopes,
+ * compression, errors.
+ *
+ * - A request in protobuf is taken out of the body, and the library reads an empty message in its place.
+ * - A request in JSON is read by the library, unless it has too many values.
+ * - Every answer is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON the real text
+ *   is its value, and the encoder of texts takes the quotes off again.
+ */
+import { create, type DescMessage, type DescMethod, fromBinary, type Message, toJsonString } from "@bufbuild/protobuf";
+import { StringValueSchema } from "@bufbuild/protobuf/wkt";
+import { Code as ConnectCode, ConnectError, type ConnectRouterOptions } from "@connectrpc/connect";
+import {
+  compressedFlag,
+  encodeEnvelope,
+  pipe,
+  readAllBytes,
+  transformSplitEnvelope,
+} from "@connectrpc/connect/protocol";
+import { compressionGzip } from "@connectrpc/connect-node";
+import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { JSON_AT_ONCE_SIZE, JSON_VALUES_MAX } from "../../base/limits.ts";
+import { WireReader } from "../../base/varint.ts";
+import { Code, RpcError } from "../../io/rpc.ts";
+import { jsonInTurns } from "./answer_stream.ts";
+
+export const TOO_MANY_VALUES = new RpcError(
+  Code.RESOURCE_EXHAUSTED,
+  `keelson: a request in JSON may have ${JSON_VALUES_MAX} values; divide it, or send it as protobuf`,
+);
+
+const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
+const decoder = new TextDecoder();
+
+/** The library knows both options, though the router's type does not have them. */
+export const JSON_OPTIONS = {
+  textEncoder: { encode: (quoted: string) => utf8(JSON.parse(quoted)) },
+  textDecoder: {
+    decode(json: Uint8Array): string {
+      // One of these stands before each value. Keys and values are base64, which has none of them.
+      let count = 0;
+      for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;
+      if (count > JSON_VALUES_MAX) throw new ConnectError(TOO_MANY_VALUES.message, ConnectCode.ResourceExhausted);
+      return decoder.decode(json);
+    },
+  },
+} as ConnectRouterOptions["jsonOptions"];
+
+/** The method as the library is to see it. */
+export function withRawAnswers(descriptor: DescMethod): DescMethod {
+  return { ...descriptor, output: StringValueSchema };
+}
+
+/** Whether a request's messages, and so its answers, are JSON. The library refuses types that are neither. */
+export function isJson(headers: Headers): boolean {
+  return /^[^;]*json/i.test(headers.get("content-type") ?? "");
+}
+
+/** What the library sends as these very bytes. */
+export function binaryAnswer(bytes: Uint8Array): Message {
+  const answer = create(StringValueSchema);
+  if (bytes.length === 0) return answer;
+  const reader = new WireReader(bytes), tag = reader.nextTag();
+  answer.$unknown = [{ no: tag >>> 3, wireType: tag & 7, data: bytes.subarray(reader.position) }];
+  return answer;
+}
+
+/** What the library sends as the JSON of these bytes. Our own writer knows no maps, which only small messages have. */
+export async function jsonAnswer(output: DescMessage, bytes: Uint8Array): Promise<Message> {
+  const isSmall = bytes.length <= JSON_AT_ONCE_SIZE;
+  const value = isSmall ? toJsonString(output, fromBinary(output, bytes)) : await jsonInTurns(output, bytes, "json");
+  return create(StringValueSchema, { value });
+}
+
+/** What a client has sent, on its way through the library. */
+export interface CallInput {
+  readonly isJson: boolean;
+  /** Requests in protobuf for which the library has not handed over its empty ones yet. */
+  readonly messages: Uint8Array[];
+  /** Counts bytes in the client's budget. Throws if there is no room. */
+  hold(size: number): void;
+  /** A message of a stream was handed over: nothing counts any more. */
+  release(): void;
+}
+
+/** The body of a request in protobuf with empty messages. The real ones are added to `messages` before. */
+export async function* withoutMessages(
+  body: AsyncIterable<Uint8Array>,
+  headers: Headers,
+  sizeMax: number,
+  { messages, hold }: CallInput,
+): AsyncGenerator<Uint8Array> {
+  const unpack = async (packed: Uint8Array) => {
+    const bytes = await compressionGzip.decompress(packed, sizeMax);
+    hold(bytes.length);
+    return bytes;
+  };
+  // Handlers count on `slice` making a copy, which that of node's Buffer does not.
+  const add = ({ buffer, byteOffset, length }: Uint8Array) => messages.push(new Uint8Array(buffer, byteOffset, length));
+  const type = headers.get("content-type")!.toLowerCase();
+  if (type.startsWith("application/proto")) {
+    const bytes = await readAllBytes(body, sizeMax);
+    add(headers.get("content-encoding") === "gzip" ? await unpack(bytes) : bytes);
+    return;
+  }
+  const isGzip = headers.get(type.includes("grpc-web") ? "grpc-encoding" : "connect-content-encoding") === "gzip";
+  for await (const { flags, data } of pipe(body, transformSplitEnvelope(sizeMax))) {
+    if (flags !== 0 && !(flags === compressedFlag && isGzip)) {
+      throw new ConnectError(`protocol error: a message has the flags ${flags}`, ConnectCode.Internal);
+    }
+    add(flags === 0 ? data : await unpack(data));
+    yield encodeEnvelope(0, EMPTY_BYTES);
+  }
+}
