@@ -1,4 +1,5 @@
 import type { Histogram } from "../base/histogram.ts";
+import { TURN_JOBS_FRACTION } from "../base/limits.ts";
 import { type ConfState, type Message, NO_MEMBER, type Snapshot } from "../raft/mod.ts";
 import type { WalSnapshot } from "../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
@@ -43,6 +44,8 @@ export class Loop {
   readonly #messages: RaftMessages;
   readonly #turn: TurnClock;
   #isScheduled = false;
+  /** Not in the turn that follows an append at once: its answers would wait for the jobs. */
+  #areJobsDue = false;
   #isStopped = false;
   #hasFailed = false;
 
@@ -127,6 +130,7 @@ export class Loop {
 
   readonly #scheduledTurn = (): void => {
     this.#isScheduled = false;
+    this.#areJobsDue = true;
     this.#takeTurn();
   };
 
@@ -153,14 +157,17 @@ export class Loop {
     this.#apply();
     reads.release(replica.appliedIndex);
     const isBehind = serveWatchers();
+    // Another turn follows the last step, too: a job may have queued something for watchers.
+    const hadJobs = this.jobs.hasWork;
     // At least one step of a job, however long an entry takes: reads at older revisions do not wait for it.
-    this.jobs.run(this.#isTimeUp);
-    return isBehind || this.jobs.hasWork || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
+    if (this.#areJobsDue) this.jobs.run(this.#isJobsTimeUp);
+    this.#areJobsDue = false;
+    return isBehind || hadJobs || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
   }
 
-  readonly #isTimeUp = (): boolean => this.#turn.isPast();
+  readonly #isJobsTimeUp = (): boolean => this.#turn.isPast(TURN_JOBS_FRACTION);
 
-  /** Entries leave half of a turn to the jobs, if there are any. */
+  /** While there are jobs, entries take only half as long, so that the jobs get their steps often enough. */
   readonly #isApplyTimeUp = (): boolean => this.#turn.isPast(this.jobs.hasWork ? 1 / 2 : 1);
 
   #takeReady(): void {

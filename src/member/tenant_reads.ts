@@ -11,7 +11,7 @@ import {
   type Steps,
 } from "../apply/mod.ts";
 import type { Requester } from "../auth/mod.ts";
-import { RESPONSE_COPY_SIZE_MAX } from "../base/limits.ts";
+import { RESPONSE_COPY_SIZE_MAX, TXN_OPERATION_COST } from "../base/limits.ts";
 import { Reservation } from "../base/reservation.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Call } from "../io/rpc.ts";
@@ -114,13 +114,17 @@ export class TenantReads {
     const sinceMs = clock.monotonicMs();
     const count = (hasSucceeded: boolean): void =>
       statistics.requestSeconds.observe(READ_ONLY_TXN, hasSucceeded, clock.monotonicMs() - sinceMs);
+    const held = new Reservation(call.budget);
+    if (!held.tryHold(TXN_OPERATION_COST * operationCount(request))) {
+      return settle(failed("answer_too_large"), undefined);
+    }
     const run = (error: MemberError | undefined): void => {
       const startMs = clock.monotonicMs();
       if (error !== undefined) {
         count(false);
+        held.end();
         return this.#answer(startMs, settle, undefined, undefined, error);
       }
-      const held = new Reservation(call.budget);
       this.#runSteps(call, held, this.#txnSteps(caller, request, held), (outcome) => {
         count(outcome.error === undefined);
         this.#answer(startMs, settle, outcome, held, undefined);
@@ -250,4 +254,12 @@ export class TenantReads {
 /** A request's bytes belong to its call, whose buffer is used again after this turn. */
 function keep(request: RangeRequest): RangeRequest {
   return { ...request, key: request.key.slice(), rangeEnd: request.rangeEnd.slice() };
+}
+
+function operationCount({ compare, success, failure }: TxnRequest): number {
+  let count = compare.length;
+  for (const operations of [success, failure]) {
+    for (const operation of operations) count += operation.kind === "txn" ? 1 + operationCount(operation.txn) : 1;
+  }
+  return count;
 }

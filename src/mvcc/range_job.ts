@@ -42,6 +42,7 @@ const MEASURE = 4;
 const DONE = 5;
 
 const INITIAL_ROWS = 16;
+const LONG_LIST_ROWS = 2048;
 const NO_ROWS = new Float64Array(0);
 
 export class RangeJob {
@@ -226,8 +227,14 @@ export class RangeJob {
     this.#isClosed = true;
     this.#state.openRangeCount--;
     this.#pin.release();
-    this.#rows = NO_ROWS;
+    this.#replaceRows(NO_ROWS);
     this.rowCount = 0;
+  }
+
+  /** A long list gives its memory back now. It has grown old, and the collector would leave it for a full collection. */
+  #replaceRows(rows: Float64Array): void {
+    if (this.#rows.length >= LONG_LIST_ROWS) (this.#rows.buffer as ArrayBuffer).transfer(0);
+    this.#rows = rows;
   }
 
   // Copies a part of a record that does not fit as a whole. The stored form is copied from its place; the other forms
@@ -341,7 +348,7 @@ export class RangeJob {
     if (this.#collected === this.#rows.length) {
       const grown = new Float64Array(this.#rangeEnd.length === 0 ? 1 : Math.max(INITIAL_ROWS, this.#rows.length * 2));
       if (this.#collected > 0) grown.set(this.#rows);
-      this.#rows = grown;
+      this.#replaceRows(grown);
     }
     this.#rows[this.#collected++] = row;
   }

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
-import { TURN_MS_MAX } from "../../src/base/limits.ts";
+import { TURN_MS_MAX, TXN_OPERATION_COST } from "../../src/base/limits.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
@@ -124,3 +124,18 @@ test.each([
     expect([(await call.promise).succeeded, turnCount > 10]).toEqual([true, true]);
   },
 );
+
+test("a read-only transaction counts with all its operations from its first step on", async () => {
+  const server = await TestMember.start();
+  await putKeys(server, 10_000);
+  const sorted = {
+    request: { case: "requestRange", value: { ...ALL, limit: 1n, sortTarget: 4, sortOrder: 1 } },
+  } as const;
+  const heldWith = async (count: number) => {
+    const { response } = server.startCall(KV.method.txn, { success: [sorted], failure: new Array(count).fill(sorted) });
+    const { used } = server.budget;
+    await server.clock.run(response);
+    return used;
+  };
+  expect(await heldWith(100) - await heldWith(0)).toBe(100 * TXN_OPERATION_COST);
+});

@@ -152,7 +152,9 @@ export class Http2Connection implements ByteStreamListener {
 
   #readLater(): void {
     this.#socket.pause();
-    this.#shared.reads.wait(() => this.#readDeferred());
+    const read = () => this.#readDeferred();
+    if (this.#reader.isFlood) this.#shared.reads.waitAsFlood(read);
+    else this.#shared.reads.wait(read);
   }
 
   #readDeferred(): void {

@@ -1,5 +1,6 @@
 import type { BudgetShare } from "../../base/budget.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { HTTP2_FLOOD_FRAMES } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ConnectionError } from "./connection_error.ts";
 import type { FrameHandler } from "./frame_handler.ts";
@@ -20,6 +21,7 @@ export class FrameReader {
   #restSize = 0;
   /** Bytes of the buffer of which the rest is a part. */
   #heldSize = 0;
+  #isFlood: boolean | undefined = undefined;
   #isStopped = false;
 
   constructor(handler: FrameHandler, clock: Clock, budget: BudgetShare, turns: ReadTurns) {
@@ -57,9 +59,22 @@ export class FrameReader {
     this.#restSize = rest.length - position;
   }
 
+  /** Whether the input that waits had more frames than an honest client sends at once. */
+  get isFlood(): boolean {
+    if (this.#isFlood !== undefined) return this.#isFlood;
+    const rest = this.#rest;
+    let count = 0;
+    // A length that is too large is refused when its frame is read.
+    for (let at = 0; at + FRAME_HEADER_SIZE <= this.#restSize; count++) {
+      at += FRAME_HEADER_SIZE + (rest[at + 1] << 8 | rest[at + 2]);
+    }
+    return this.#isFlood = count > HTTP2_FLOOD_FRAMES;
+  }
+
   /** Keeps input for later. */
   keep(bytes: Uint8Array, position: number): void {
     const size = bytes.length - position;
+    this.#isFlood = undefined;
     this.#makeRoom(this.#restSize + size);
     this.#rest.set(position === 0 ? bytes : bytes.subarray(position), this.#restSize);
     this.#restSize += size;
