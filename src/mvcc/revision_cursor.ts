@@ -4,6 +4,7 @@
  * as a pin keeps those rows, so two cursors opened alike give the same rows.
  */
 
+import { SHELVED_VALUE_SIZE_MIN } from "../base/limits.ts";
 import type { HistoryChunk } from "./history_chunk.ts";
 import { survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import { framedSize } from "./record.ts";
@@ -78,6 +79,11 @@ export class RevisionCursor {
     const position = history.get(this.#row);
     const frameSize = framedSize(this.valueSize) - this.valueSize;
     history.copyRecord(history.chunk, position, frameSize + start, frameSize + end, target, offset);
+  }
+
+  /** The row may be shelved, and then the new file is the only place from which it can be read. */
+  get needsPlace(): boolean {
+    return this.valueSize >= SHELVED_VALUE_SIZE_MIN;
   }
 
   /** The row's KeyValue is written at this position of a file. */

@@ -12,6 +12,8 @@ export interface RowCursor {
   copyKey(target: Uint8Array, offset: number): void;
   /** Copies the bytes [start, end) of the value to `target` at `offset`: a large value is asked for in pieces. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void;
+  /** Whether `onPlaced` must hear of this row. Its bucket is not written inline then. */
+  readonly needsPlace?: boolean;
   /** Hears at which position of the file the value of the row begins, unless its bucket is inline. */
   onPlaced?(position: number): void;
 }
@@ -99,6 +101,10 @@ export class ContinuedCursor implements RowCursor {
 
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void {
     this.#present.copyValue(target, offset, start, end);
+  }
+
+  get needsPlace(): boolean | undefined {
+    return this.#present.needsPlace;
   }
 
   onPlaced(position: number): void {

@@ -89,6 +89,7 @@ export class Tree implements BranchWriter {
   #used = PAGE_HEADER_SIZE;
   #firstKeySize = 0;
   #rowsSize = 0;
+  #mayBeInline: boolean;
 
   // The second pass.
   #nextLeaf = 0;
@@ -103,6 +104,7 @@ export class Tree implements BranchWriter {
   constructor(options: TreeOptions) {
     this.#options = options;
     this.#pageSize = options.pageSize;
+    this.#mayBeInline = options.mayBeInline;
     this.#cursor = options.open();
     this.#branches = new Branches(options.pageSize, this, options.levels());
     this.#lastKey = options.lastKey;
@@ -128,6 +130,7 @@ export class Tree implements BranchWriter {
       assert(PAGE_HEADER_SIZE + size <= BOLT_NODE_SIZE_MAX, "a row is not larger than what can be read");
       if (this.#count > 0 && !this.#hasRoom(size)) this.#closeLeaf();
       if (this.#count === 0) this.#firstKeySize = keySize;
+      if (cursor.needsPlace) this.#mayBeInline = false;
       this.#count++;
       this.#used += size;
       this.#rowsSize += size;
@@ -154,7 +157,7 @@ export class Tree implements BranchWriter {
 
   #finishPlan(): void {
     const isOnlyLeaf = this.#leaves.length === 0 && this.#options.levels().length === 0;
-    this.isInline = isOnlyLeaf && this.#options.mayBeInline && this.#used <= this.#pageSize / 4;
+    this.isInline = isOnlyLeaf && this.#mayBeInline && this.#used <= this.#pageSize / 4;
     if (this.isInline) return;
     if (this.#count > 0 || isOnlyLeaf) this.#closeLeaf();
     this.#branches.finish();
