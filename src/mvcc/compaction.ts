@@ -33,7 +33,7 @@ export class CompactionJob {
   readonly #queue: CompactionJob[];
   /** The compact revision before this one. */
   readonly #previousRevision: number;
-  readonly #hash: RevisionHash | undefined;
+  #hash: RevisionHash | undefined;
   #hasLiveKeys = false;
   #phase = SWEEP;
   // The next row to visit.
@@ -91,6 +91,8 @@ export class CompactionJob {
 
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
+    // Another store has replaced this one. Its old values cannot be read any more, and nobody will ask for its hash.
+    if (history.shelves.isClosed) this.#hash = undefined;
     const removedMax = this.removedCount + removalsMax;
     let left = budget;
     for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {

@@ -67,6 +67,23 @@ export class Shelves {
     return this.#shelves[0]?.places;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** What stands for the value in the stub of this record; undefined if the newest file has other bytes at its position. */
+  stubValue({ bytes, start, end, valueSize }: RecordView, position: number): Uint8Array | undefined {
+    const words = [end - start, valueSize];
+    for (let at = start; at < end; at += SHELVED_BLOCK_SIZE) {
+      const stored = block.subarray(0, Math.min(SHELVED_BLOCK_SIZE, end - at));
+      this.#shelves[0].file.read(stored, position + at - start);
+      const checksum = updateCrc32c(0, bytes, at, at + stored.length);
+      if (checksum !== updateCrc32c(0, stored)) return undefined;
+      words.push(checksum);
+    }
+    return new Uint8Array(4 * words.length).map((_, i) => words[i >> 2] >>> 8 * (i & 3));
+  }
+
   /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
   add(file: ShelfFile, places: Places, compactRevision: number): void {
     for (const shelf of this.#shelves) shelf.neededUntil = Math.min(shelf.neededUntil, compactRevision);
@@ -108,15 +125,6 @@ export class Shelves {
       target.set(bytes.subarray(first - from, end - from), offset + first - start);
     }
   }
-}
-
-/** What stands for the value in the stub of this record. */
-export function stubValue({ bytes, start, end, valueSize }: RecordView): Uint8Array {
-  const words = [end - start, valueSize];
-  for (let at = start; at < end; at += SHELVED_BLOCK_SIZE) {
-    words.push(updateCrc32c(0, bytes, at, Math.min(end, at + SHELVED_BLOCK_SIZE)));
-  }
-  return new Uint8Array(4 * words.length).map((_, i) => words[i >> 2] >>> 8 * (i & 3));
 }
 
 /** The size of the KeyValue for which a stub stands. */

@@ -1,7 +1,7 @@
 import { SHELVED_VALUE_SIZE_MIN } from "../base/limits.ts";
 import { SHELVED } from "./history_chunk.ts";
 import { framedSize, recordSizeAt, sizeWithValue, writeWithValue } from "./record.ts";
-import { type Places, stubValue } from "./shelves.ts";
+import type { Places } from "./shelves.ts";
 import { MOVED } from "./slab.ts";
 import { SlabPacking } from "./slab_packing.ts";
 import type { StoreState } from "./state.ts";
@@ -27,22 +27,24 @@ export class ShelvingJob {
     let left = budget;
     for (; this.#next < places.rows.length; this.#next++) {
       if (left < 0) return false;
-      left -= 0.2 + this.#shelve(places.rows[this.#next]) / 256;
+      left -= 0.2 + this.#shelve(places.rows[this.#next], places.positions[this.#next]) / 256;
     }
     this.#packing ??= new SlabPacking(this.#state);
     if (!this.#packing.isDone) this.#packing.step(left);
     return this.#packing.isDone;
   }
 
-  /** Returns the size of the record, or 0 if it stays as it is. */
-  #shelve(row: number): number {
+  /** Returns the bytes that it has looked at. */
+  #shelve(row: number, filePosition: number): number {
     const { history, slabs, view } = this.#state;
     const position = history.find(row);
     const { chunk } = history;
     if (position < 0 || chunk.endsAt(position) === Infinity || chunk.isShelved(position)) return 0;
     history.readHead(row, view);
     if (view.valueSize < SHELVED_VALUE_SIZE_MIN) return 0;
-    const value = stubValue(view);
+    const value = history.shelves.stubValue(view, filePosition);
+    // One of the two copies is damaged. Both stay, so that the corruption checks can find out which, and repair it.
+    if (value === undefined) return view.size;
     const stubSize = sizeWithValue(view, value);
     const slab = chunk.slabAt(position), size = recordSizeAt(view.bytes, chunk.offsetAt(position));
     slabs.reserve(framedSize(stubSize), MOVED);

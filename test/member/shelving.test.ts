@@ -16,6 +16,16 @@ const SIZES = [10, 1023, 1024, 3000, 8175, 8192, 70_000, 1_200_000];
 const ROUNDS = 4;
 const LAST_REVISION = 1 + ROUNDS * SIZES.length;
 
+async function checkpoint({ clock, member }: TestMember): Promise<void> {
+  await clock.run(member.openSnapshot().then((snapshot) => snapshot.close()));
+  await clock.advance(200);
+}
+
+async function spoilDatabase({ disk }: TestMember): Promise<void> {
+  const file = await disk.open("data/member/snap/db", { write: true });
+  await file.write(Uint8Array.of(255), 600_000);
+}
+
 /** Each round overwrites every key, and is appended to the database. */
 async function filled(keepsOldValues: boolean): Promise<TestMember> {
   const server = await TestMember.start({ member: { keepsOldValues } });
@@ -25,8 +35,7 @@ async function filled(keepsOldValues: boolean): Promise<TestMember> {
       const value = new Uint8Array(size).map((_, at) => (at * (round + 1) + 97 * i) % 251);
       await server.call(KV.method.put, { key: utf8(`k${i}`), value, lease: i % 2 === 0 ? 7n : 0n });
     }
-    await server.clock.run(server.member.openSnapshot().then((snapshot) => snapshot.close()));
-    await server.clock.advance(200);
+    await checkpoint(server);
   }
   return server;
 }
@@ -81,10 +90,30 @@ test("a slow reader gets its values out of the old file, in any pieces, after th
 
 test("a value that has changed on the disk is not served: the member ends, and names the file", async () => {
   const server = await filled(false);
-  const file = await server.disk.open("data/member/snap/db", { write: true });
-  await file.write(Uint8Array.of(255), 600_000);
+  await spoilDatabase(server);
   await server.errorOf(KV.method.range, { ...ALL, revision: 9n });
   expect(server.fatal[0].message).toMatch(
     /^cannot read an old value at byte \d+ of .*snap\/db: it is not what was written/,
   );
+});
+
+test("a value whose copy in the file differs stays in memory", async () => {
+  const server = await TestMember.start();
+  const key = utf8("k"), value = new Uint8Array(1_000_000).fill(1);
+  await server.call(KV.method.put, { key, value });
+  // The next checkpoint reads the last leaf, and would find damage there.
+  await server.call(KV.method.put, { key: utf8("last"), value });
+  await checkpoint(server);
+  await spoilDatabase(server);
+  await server.call(KV.method.put, { key });
+  await checkpoint(server);
+  expect((await server.call(KV.method.range, { key, revision: 2n })).kvs[0].value).toEqual(value);
+});
+
+test("a compaction finishes on a store that a snapshot has replaced", async () => {
+  const server = await filled(false);
+  const { store } = server.member.keyspace;
+  store.closeShelves();
+  await server.call(KV.method.compact, { revision: 18n, physical: true });
+  expect([server.fatal, store.compactionHashes]).toEqual([[], []]);
 });
