@@ -1,5 +1,5 @@
 import type { AuthError } from "../auth/mod.ts";
-import { TXN_STEP_OPERATIONS } from "../base/limits.ts";
+import { JOB_STEP_BUDGET, TXN_STEP_OPERATIONS } from "../base/limits.ts";
 import type { CompactionJob } from "../mvcc/mod.ts";
 import type { Part } from "../wire/mod.ts";
 
@@ -58,11 +58,17 @@ export function runThrough<T>(steps: Steps<T>): T {
 /** Says when steps that go through a transaction's operations should let others have their turn. */
 export class Pace {
   #count = 0;
+  #spent = 0;
+
+  /** Counts work in the units of jobs. Hundreds of operations that each stay just below a step would take seconds. */
+  spend(units: number): void {
+    this.#spent += units;
+  }
 
   /** To be asked once for each operation. */
   isOver(): boolean {
-    if (++this.#count < TXN_STEP_OPERATIONS) return false;
-    this.#count = 0;
+    if (++this.#count < TXN_STEP_OPERATIONS && this.#spent < JOB_STEP_BUDGET) return false;
+    this.#count = this.#spent = 0;
     return true;
   }
 }

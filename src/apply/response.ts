@@ -144,6 +144,7 @@ class PartWriter {
         this.#header(0);
         if (!(yield* this.txnBody(operation.txn, answer, pace))) return false;
       } else this.#operation(operation);
+      pace.spend(Math.min(operation.size, RESPONSE_COPY_SIZE_MAX) >> 8);
       if (!pace.isOver()) continue;
       yield;
       if (answer.isOver) return false;

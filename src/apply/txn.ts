@@ -157,12 +157,12 @@ interface Choice {
 
 /** False: ended likewise. */
 function* choose(choice: Choice, request: TxnRequest): Steps<boolean> {
-  const { store, view, choices, answer, pace } = choice;
+  const { store, view, choices, pace } = choice;
   let holds: boolean | undefined = true;
   for (const compare of request.compare) {
     holds = compare.rangeEnd.length === 0
-      ? compareRow(store, compare, store.getRow(compare.key, view.revision))
-      : yield* compareRange(store, view, compare, answer);
+      ? compareRow(choice, compare, store.getRow(compare.key, view.revision))
+      : yield* compareRange(choice, compare);
     if (holds === undefined) return false;
     if (!holds) break;
     if (pace.isOver()) yield;
@@ -177,29 +177,24 @@ function* choose(choice: Choice, request: TxnRequest): Steps<boolean> {
 
 const record = new RecordView();
 
-function* compareRange(
-  store: Store,
-  view: View,
-  compare: Compare,
-  answer: Reservation | undefined,
-): Steps<boolean | undefined> {
+function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefined> {
+  const { view, answer, pace } = choice;
   const job = view.openRange(rangeOf(compare.key, compare.rangeEnd));
   if (typeof job === "string") return undefined;
   answer?.keep(job);
-  if (!(yield* finish(job, answer))) return undefined;
-  let holds = true;
-  if (job.rowCount === 0) holds = compareRow(store, compare, NO_ROW);
-  for (let i = 0, spent = 0; i < job.rowCount && holds; i++) {
-    holds = compareRow(store, compare, job.row(i));
-    // Thousands of large values in one step would stop the member for seconds.
-    spent += 1 + (compare.target === CompareTarget.VALUE ? record.valueSize >> 8 : 0);
-    if (spent < JOB_STEP_BUDGET) continue;
-    spent = 0;
-    yield;
+  try {
+    if (!(yield* finish(job, answer))) return undefined;
+    pace.spend(job.spent);
+    let holds = job.rowCount > 0 || compareRow(choice, compare, NO_ROW);
+    for (let i = 0; i < job.rowCount && holds; i++) {
+      holds = compareRow(choice, compare, job.row(i));
+      if (pace.isOver()) yield;
+    }
+    answer?.give(job.heldSize);
+    return holds;
+  } finally {
+    job.close();
   }
-  answer?.give(job.heldSize);
-  job.close();
-  return holds;
 }
 
 /** Runs the job of a comparison to its end. False: a compaction has overtaken it, or there is no room for what it holds. */
@@ -218,7 +213,7 @@ function* finish(job: RangeJob, answer: Reservation | undefined): Steps<boolean>
 }
 
 /** A missing key compares as one whose numbers are all 0, except that no comparison of its value holds. */
-function compareRow(store: Store, compare: Compare, row: number): boolean {
+function compareRow({ store, pace }: Choice, compare: Compare, row: number): boolean {
   const exists = row !== NO_ROW;
   if (exists) store.readHead(row, record);
   const isUnion = compare.union === compare.target;
@@ -227,6 +222,7 @@ function compareRow(store: Store, compare: Compare, row: number): boolean {
     case CompareTarget.VALUE:
       if (!exists) return false;
       store.readRecord(row, record);
+      pace.spend(record.valueSize >> 8);
       return isResult(compare, compareBytes(record.value(), isUnion ? compare.value : EMPTY_BYTES));
     case CompareTarget.CREATE:
       return isResult(compare, (exists ? record.createRevision : 0) - revision);
@@ -345,6 +341,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
         if (answer === undefined || answer.isOver) break;
         const job = view.openRange(operation.range);
         if (typeof job === "string" || (yield* finishRange(job, answer)) === "compacted") return undefined;
+        pace.spend(job.spent);
         operations.push(rangeResult(job, view.revision === 0 ? job.headerRevision : view.revision));
         break;
       }
@@ -355,12 +352,15 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
           ? yield* previousRecords(write, put.key, EMPTY_BYTES, answer)
           : undefined;
         putIn(keyspace, write, put);
+        // A value that is kept is copied, and may be far larger than the request.
+        if (put.ignoreValue) pace.spend(JOB_STEP_BUDGET);
         operations.push(putResult(write.revision, prevKv));
         break;
       }
       case "delete": {
         assert(write !== undefined, "a transaction with a deletion is written");
         const deleted = yield* deleteSteps(keyspace, write, operation.delete, answer);
+        if (operation.delete.rangeEnd.length > 0) pace.spend(JOB_STEP_BUDGET);
         operations.push(deleteResult(write.revision, deleted));
         break;
       }

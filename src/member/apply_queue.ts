@@ -110,6 +110,8 @@ export class ApplyQueue {
   clear(): void {
     this.#pages.clear();
     this.#position = 0;
+    // The entry releases its pins, which would keep the old database file open.
+    this.#running?.steps.return(undefined as never);
     this.#running = undefined;
   }
 

@@ -61,6 +61,8 @@ export class RangeJob {
   rowCount = 0;
   /** Bytes of the framed records together. Only when done. */
   size = 0;
+  /** Units that the last step took. Only when done. */
+  spent = 0;
 
   readonly #state: StoreState;
   readonly #query: RangeQuery;
@@ -157,6 +159,7 @@ export class RangeJob {
           break;
       }
     }
+    this.spent = budget - left;
     return "done";
   }
 

@@ -3,7 +3,13 @@ import { describe, expect, test } from "bun:test";
 import { type Outcome, readTxn, type Steps } from "../../src/apply/mod.ts";
 import { concatBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Reservation } from "../../src/base/reservation.ts";
-import { TxnRequestSchema, TxnResponseSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  RangeRequest_SortTarget,
+  TxnRequestSchema,
+  TxnResponseSchema,
+} from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { decodeTxnRequest, type Part } from "../../src/wire/mod.ts";
 import { World } from "./world.ts";
 
@@ -82,4 +88,18 @@ describe("a transaction that only reads", () => {
     });
     expect(outcome.error).toBe("compacted");
   });
+});
+
+test("operations that each stay below a step do not add up to one long step", () => {
+  const world = new World();
+  const value = "v".repeat(300_000), all = { key: utf8("a"), rangeEnd: utf8("c") };
+  for (const key of ["a", "b"]) world.put(key, value);
+  const compare = { ...all, target: Compare_CompareTarget.VALUE, result: Compare_CompareResult.NOT_EQUAL };
+  const sorted = { ...all, limit: 1n, keysOnly: true, sortTarget: RangeRequest_SortTarget.VALUE };
+  const range = { request: { case: "requestRange", value: sorted } };
+  for (const txn of [{ compare: Array(100).fill(compare) }, { success: Array(100).fill(range) }]) {
+    const request = decodeTxnRequest(toBinary(TxnRequestSchema, create(TxnRequestSchema, txn)));
+    const steps = readTxn(world.keyspace, request, new Reservation(world.budget.share("client")));
+    expect(run(steps, () => {}).stepCount).toBeGreaterThan(40);
+  }
 });

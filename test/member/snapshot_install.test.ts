@@ -42,6 +42,7 @@ test("a snapshot replaces the state while an entry is half applied and a checkpo
   const leader = await cluster.untilLeader();
   const [follower] = cluster.others(leader);
   const { running } = follower;
+  const replaced = running.keyspace.store;
   await carryOut(cluster, leader, KEYS);
   await untilEqual(cluster);
   // The follower is sent the long transaction, and then nothing more: not even that it is committed.
@@ -72,5 +73,6 @@ test("a snapshot replaces the state while an entry is half applied and a checkpo
   await untilEqual(cluster);
   expect(await read(cluster, follower, "key")).toBe("149");
   expect(await read(cluster, follower, "last")).toBe("done");
+  expect(replaced.pinCount).toBe(0);
   await cluster.stopAll();
 }, 60_000);
