@@ -447,6 +447,7 @@ export class Rooms extends Ground {
   });
 
   readonly #rebuild: StateRebuild = new StateRebuild({
+    options: this.options,
     clock: this.#clock,
     log: this.#log,
     raft: this.#raft,
@@ -618,7 +619,7 @@ export class Rooms extends Ground {
 
   /** A snapshot has replaced the state, in which a compaction may have been scheduled. */
   #onInstalled(compaction: CompactionJob | undefined): void {
-    this.shelving.tick();
+    this.shelving.onStoreReplaced();
     this.publication.onInstalled();
     this.ownMembership.update();
     this.tenant.onAccessChanged();

@@ -158,7 +158,7 @@ export class Lifecycle {
     appliedWaits.expire(nowMs);
     tokenWaits.expire(nowMs);
     checkpointer.consider(nowMs);
-    this.#rooms.shelving.tick();
+    this.#rooms.shelving.tick(nowMs);
   }
 
   #startDuties(): void {

@@ -10,11 +10,14 @@ import { BoltDatabase } from "../storage/bolt/mod.ts";
 import type { DataDirectory } from "../storage/data_directory.ts";
 import type { Checkpointer } from "./checkpointer.ts";
 import type { Judgement } from "./majority.ts";
+import type { MemberOptions } from "./options.ts";
 import type { Replica } from "./replica.ts";
 import { ReplayedState } from "./replayed_state.ts";
 import { readMeta, restoreState } from "./restore.ts";
+import { heldShelf } from "./shelving.ts";
 
 export interface StateRebuildParts {
+  readonly options: MemberOptions;
   readonly clock: Clock;
   readonly log: Logger;
   readonly raft: Raft;
@@ -88,12 +91,14 @@ export class StateRebuild {
     const { clock, log, replica, judge } = this.#parts;
     const startMs = clock.monotonicMs();
     this.#isRunning = true;
+    let store: Store | undefined;
     try {
       log.info("fetching the database of a member that agrees with the majority", { "from": idText(from) });
       const index = await this.#fetch(from);
       this.#checkGoesOn();
       if (index === undefined) throw new Error(`the database of member ${idText(from)} did not arrive`);
       const built = await this.#load(index);
+      store = built.keyspace.store;
       const judgement = await judge(async () => {
         await this.#follow(built, () => true);
         return built.keyspace.store;
@@ -109,6 +114,7 @@ export class StateRebuild {
         "took": formatDuration(clock.monotonicMs() - startMs),
       });
     } finally {
+      if (store !== replica.keyspace.store) store?.closeShelves();
       this.#isRunning = false;
     }
   }
@@ -140,18 +146,23 @@ export class StateRebuild {
   }
 
   async #load(index: number): Promise<Built> {
-    const { clock, log, directory, newKeyspace, newMembership } = this.#parts;
+    const { options, clock, log, directory, newKeyspace, newMembership } = this.#parts;
     const file = await directory.snapshots.openReceived(index);
+    // Old values stay in the file: a member that runs in some amount of memory may have no room for all of them.
+    const held = directory.database.adopt(file);
+    const shelf = options.keepsOldValues ? undefined : heldShelf(held, file.path, options);
     try {
       const database = await BoltDatabase.open(file);
       const meta = await readMeta(database);
       if (meta.index !== index) throw new Error(`the database holds the state after entry ${meta.index}, not ${index}`);
       const target = { keyspace: newKeyspace(), membership: newMembership(), log };
-      const { compaction } = await restoreState(database, meta, target, () => this.#turn());
+      const { compaction } = await restoreState(database, meta, { ...target, shelf }, () => this.#turn());
       const replay = new ReplayedState({ ...target, nowMs: () => clock.monotonicMs() }, compaction);
+      if (shelf === undefined) await held.release();
       return { ...target, index, replay };
-    } finally {
-      await file.close();
+    } catch (error) {
+      await held.release();
+      throw error;
     }
   }
 

@@ -11,6 +11,7 @@
 import { assert } from "../base/assert.ts";
 import { updateCrc32c } from "../base/crc32c.ts";
 import { SHELVED_BLOCK_SIZE, SHELVED_VALUE_SIZE_MIN } from "../base/limits.ts";
+import type { Pins } from "./pin.ts";
 import type { RecordView } from "./record.ts";
 import { CompactedError } from "./types.ts";
 
@@ -49,6 +50,8 @@ export class Places {
 interface Shelf {
   readonly file: ShelfFile;
   readonly places: Places;
+  /** The file lacks the rows that a compaction at this revision removes; -1: none. */
+  readonly compactRevision: number;
   /** Once a compaction at this revision has finished, a newer shelf has all rows of this one that are left. */
   neededUntil: number;
 }
@@ -86,8 +89,11 @@ export class Shelves {
 
   /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
   add(file: ShelfFile, places: Places, compactRevision: number): void {
-    for (const shelf of this.#shelves) shelf.neededUntil = Math.min(shelf.neededUntil, compactRevision);
-    this.#shelves.unshift({ file, places, neededUntil: Infinity });
+    for (const shelf of this.#shelves) {
+      const isNeeded = this.size > 0 && shelf.compactRevision !== compactRevision;
+      shelf.neededUntil = isNeeded ? Math.min(shelf.neededUntil, compactRevision) : -Infinity;
+    }
+    this.#shelves.unshift({ file, places, compactRevision, neededUntil: Infinity });
   }
 
   /** Later rows were appended to the newest file. */
@@ -102,6 +108,16 @@ export class Shelves {
     const isNeeded = ({ neededUntil }: Shelf) => neededUntil > finishedCompactRevision;
     for (const shelf of this.#shelves) if (!isNeeded(shelf)) shelf.file.release();
     this.#shelves = this.#shelves.filter(isNeeded);
+  }
+
+  /** See Store.retire. The function keeps nothing else of the store in memory. */
+  retire(pins: Pins): () => boolean {
+    if (this.size === 0) this.close();
+    return () => {
+      pins.breakIdle(Infinity);
+      if (pins.count === 0) this.close();
+      return this.#isClosed;
+    };
   }
 
   /** From now on shelved values count as compacted. */

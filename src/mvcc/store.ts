@@ -386,7 +386,15 @@ export class Store {
     return new ShelvingJob(this.#state);
   }
 
-  /** For a store that another one has replaced: to read a shelved value throws CompactedError from now on. */
+  /**
+   * For a store that another one has replaced. Call the result now and then until it returns true: it ends answers that
+   * nobody reads, and closes the shelves once no read is left.
+   */
+  retire(): () => boolean {
+    return this.#state.history.shelves.retire(this.#state.pins);
+  }
+
+  /** To read a shelved value throws CompactedError from now on. */
   closeShelves(): void {
     this.#state.history.shelves.close();
   }

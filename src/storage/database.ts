@@ -161,14 +161,22 @@ export class Database {
 
   /** Keeps the present file open, whatever takes its place, until it is released or this database is closed. */
   hold(): HeldFile {
-    const shared = this.#file;
+    this.#file.retain();
+    return this.#hold(this.#file);
+  }
+
+  /** The same for another file, which is closed then. */
+  adopt(file: File): HeldFile {
+    return this.#hold(new SharedFile(file));
+  }
+
+  #hold(shared: SharedFile): HeldFile {
     const held: HeldFile = {
       readNow: (target, position) => this.#held.has(held) ? shared.file.readNow(target, position) : undefined,
       release: async () => {
         if (this.#held.delete(held)) await shared.release();
       },
     };
-    shared.retain();
     this.#held.add(held);
     return held;
   }

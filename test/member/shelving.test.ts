@@ -6,6 +6,7 @@ import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { RECORD_FULL } from "../../src/mvcc/mod.ts";
+import { Places, type ShelfFile, Shelves } from "../../src/mvcc/shelves.ts";
 import { TestMember } from "../harness/member.ts";
 import { open } from "../mvcc/support.ts";
 
@@ -116,4 +117,14 @@ test("a compaction finishes on a store that a snapshot has replaced", async () =
   store.closeShelves();
   await server.call(KV.method.compact, { revision: 18n, physical: true });
   expect([server.fatal, store.compactionHashes]).toEqual([[], []]);
+});
+
+test("of the files that were written while a compaction waits, only the first and the newest stay open", () => {
+  const shelves = new Shelves(), released: number[] = [];
+  shelves.size = 1;
+  for (const [number, compactRevision] of [5, 9, 9, 9].entries()) {
+    shelves.add({ release: () => void released.push(number) } as ShelfFile, new Places(), compactRevision);
+    shelves.prune(5);
+  }
+  expect(released).toEqual([1, 2]);
 });
