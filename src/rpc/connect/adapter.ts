@@ -120,7 +120,6 @@ async function forward(
     if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
     for await (const request of requests) {
       if (!call.write(requestOf(input, request, info))) await call.writable();
-      info.input.release();
       if (call.isClosed) return;
     }
     call.halfClose();

@@ -1,7 +1,7 @@
 /**
  * Keeps the library from turning protobuf into objects and back. Methods take and give bytes, and the detour takes 0.6 s of
  * one turn for a message of two megabytes in tiny fields. The library still does the protocols: headers, envelopes,
- * compression, errors.
+ * compression of answers, errors.
  *
  * - A request in protobuf is taken out of the body, and the library reads an empty message in its place.
  * - A request in JSON is read by the library, unless it has too many values.
@@ -20,16 +20,18 @@ import {
 } from "@connectrpc/connect/protocol";
 import { compressionGzip } from "@connectrpc/connect-node";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import { JSON_AT_ONCE_SIZE, JSON_VALUES_MAX } from "../../base/limits.ts";
+import { HTTP_READ_SIZE, JSON_AT_ONCE_SIZE, JSON_VALUES_MAX } from "../../base/limits.ts";
 import { WireReader } from "../../base/varint.ts";
 import { Code, RpcError } from "../../io/rpc.ts";
-import { jsonInTurns } from "./answer_stream.ts";
+import { jsonInTurns, paceStream } from "./answer_stream.ts";
 
 export const TOO_MANY_VALUES = new RpcError(
   Code.RESOURCE_EXHAUSTED,
   `keelson: a request in JSON may have ${JSON_VALUES_MAX} values; divide it, or send it as protobuf`,
 );
 
+/** Flags and length before a message. */
+const ENVELOPE_SIZE = 5;
 const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
 const decoder = new TextDecoder();
 
@@ -76,40 +78,64 @@ export async function jsonAnswer(output: DescMessage, bytes: Uint8Array): Promis
 /** What a client has sent, on its way through the library. */
 export interface CallInput {
   readonly isJson: boolean;
+  /** The method takes a stream of requests. */
+  readonly isStream: boolean;
   /** Requests in protobuf for which the library has not handed over its empty ones yet. */
   readonly messages: Uint8Array[];
   /** Counts bytes in the client's budget. Throws if there is no room. */
   hold(size: number): void;
-  /** A message of a stream was handed over: nothing counts any more. */
-  release(): void;
+  /** So many bytes were handed over, and count no longer. */
+  release(size: number): void;
 }
 
-/** The body of a request in protobuf with empty messages. The real ones are added to `messages` before. */
-export async function* withoutMessages(
+/** The last message that waits to be unpacked. */
+let unpacking: Promise<unknown> = Promise.resolve();
+
+/** One message at a time: what comes out is counted only afterwards, and may be a thousand times what was sent. */
+function unpack(packed: Uint8Array, sizeMax: number, input: CallInput): Promise<Uint8Array> {
+  const unpacked = unpacking.then(async () => {
+    const bytes = await compressionGzip.decompress(packed, sizeMax);
+    input.hold(bytes.length);
+    return bytes;
+  });
+  unpacking = unpacked.then(() => {}, () => {});
+  return unpacked;
+}
+
+/** The body of a request as the library is to read it: unpacked, and in protobuf with empty messages. */
+export async function* libraryBody(
   body: AsyncIterable<Uint8Array>,
   headers: Headers,
   sizeMax: number,
-  { messages, hold }: CallInput,
+  input: CallInput,
 ): AsyncGenerator<Uint8Array> {
-  const unpack = async (packed: Uint8Array) => {
-    const bytes = await compressionGzip.decompress(packed, sizeMax);
-    hold(bytes.length);
-    return bytes;
+  const standIn = (message: Uint8Array) => {
+    if (input.isJson) return message;
+    // Handlers count on `slice` making a copy, which that of node's Buffer does not.
+    input.messages.push(new Uint8Array(message.buffer, message.byteOffset, message.length));
+    return EMPTY_BYTES;
   };
-  // Handlers count on `slice` making a copy, which that of node's Buffer does not.
-  const add = ({ buffer, byteOffset, length }: Uint8Array) => messages.push(new Uint8Array(buffer, byteOffset, length));
   const type = headers.get("content-type")!.toLowerCase();
-  if (type.startsWith("application/proto")) {
+  if (/^application\/(proto|json)/.test(type)) {
     const bytes = await readAllBytes(body, sizeMax);
-    add(headers.get("content-encoding") === "gzip" ? await unpack(bytes) : bytes);
-    return;
+    return yield standIn(headers.get("content-encoding") === "gzip" ? await unpack(bytes, sizeMax, input) : bytes);
   }
   const isGzip = headers.get(type.includes("grpc-web") ? "grpc-encoding" : "connect-content-encoding") === "gzip";
-  for await (const { flags, data } of pipe(body, transformSplitEnvelope(sizeMax))) {
+  for await (const { flags, data } of pipe(inSlices(body), transformSplitEnvelope(sizeMax))) {
     if (flags !== 0 && !(flags === compressedFlag && isGzip)) {
       throw new ConnectError(`protocol error: a message has the flags ${flags}`, ConnectCode.Internal);
     }
-    add(flags === 0 ? data : await unpack(data));
-    yield encodeEnvelope(0, EMPTY_BYTES);
+    const message = flags === 0 ? data : await unpack(data, sizeMax, input);
+    yield encodeEnvelope(0, standIn(message));
+    if (!input.isStream) continue;
+    input.release(ENVELOPE_SIZE + data.length + (flags === 0 ? 0 : message.length));
+    await paceStream();
+  }
+}
+
+/** The library makes an object of every envelope in a chunk at once, and an empty one takes five bytes. */
+async function* inSlices(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += HTTP_READ_SIZE) yield chunk.subarray(at, at + HTTP_READ_SIZE);
   }
 }

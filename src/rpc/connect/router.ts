@@ -12,7 +12,7 @@ import { tryLater } from "../../io/retry_info.ts";
 import type { Method } from "../../io/rpc.ts";
 import { type CallInfo, connectErrorOf, implementationOf } from "./adapter.ts";
 import { largeResponse } from "./large_answer.ts";
-import { type CallInput, isJson, JSON_OPTIONS, withoutMessages, withRawAnswers } from "./raw_messages.ts";
+import { type CallInput, isJson, JSON_OPTIONS, libraryBody, withRawAnswers } from "./raw_messages.ts";
 
 export interface ConnectDoorOptions {
   readonly methods: readonly Method[];
@@ -75,7 +75,8 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
     async handle(path, request, info) {
       const { peer, budget } = info;
       const reservation = new Reservation(budget);
-      const input = callInput(request.headers, reservation);
+      const handler = handlers.get(path)!;
+      const input = callInput(handler.method, request.headers, reservation);
       const call: CallInfo = {
         peer,
         budget,
@@ -85,18 +86,18 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
         largeAnswer: undefined,
       };
       const contextValues = createContextValues().set(CALL_INFO, call);
-      const handler = handlers.get(path)!;
       const chunks = countedChunks(chunksOf(request.body), input);
-      const body = isStreamOfRequests(handler.method) ? chunks : inBlocks(chunks);
+      const body = input.isStream ? chunks : inBlocks(chunks);
       // The library would allocate what the client announces, before any byte has come or is counted.
       const header = new Headers(request.headers);
       header.delete("content-length");
+      if (header.get("content-encoding") === "gzip") header.delete("content-encoding");
       const universal: UniversalServerRequest = {
         httpVersion: info.httpVersion,
         method: request.method,
         url: request.url,
         header,
-        body: input.isJson ? body : withoutMessages(body, request.headers, options.maxRequestSize, input),
+        body: libraryBody(body, request.headers, options.maxRequestSize, input),
         signal: request.signal,
         contextValues,
       };
@@ -113,24 +114,16 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
   };
 }
 
-function callInput(headers: Headers, reservation: Reservation): CallInput {
-  let heldSize = 0;
+function callInput({ methodKind }: DescMethod, headers: Headers, reservation: Reservation): CallInput {
   return {
     isJson: isJson(headers),
+    isStream: methodKind === "client_streaming" || methodKind === "bidi_streaming",
     messages: [],
     hold(size) {
       if (!reservation.tryHold(size)) throw connectErrorOf(TOO_MANY_BYTES);
-      heldSize += size;
     },
-    release() {
-      reservation.give(heldSize);
-      heldSize = 0;
-    },
+    release: (size) => reservation.give(size),
   };
-}
-
-function isStreamOfRequests({ methodKind }: DescMethod): boolean {
-  return methodKind === "client_streaming" || methodKind === "bidi_streaming";
 }
 
 async function* chunksOf(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {

@@ -411,3 +411,18 @@ test("a message of a stream counts while it is not complete", async () => {
   session.destroy();
   await until(() => server.budget.used < 100_000);
 });
+
+test("what a request in JSON unpacks to counts in the budget", async () => {
+  let heldSize = 0;
+  onPut = (call) => {
+    heldSize = server.budget.used;
+    call.reply(new Uint8Array());
+  };
+  const response = await fetch(`${server.url}/etcdserverpb.KV/Put`, {
+    method: "POST",
+    headers: { "content-type": "application/json", "content-encoding": "gzip" },
+    body: Bun.gzipSync(JSON.stringify({ value: "A".repeat(60_000) })),
+  });
+  expect(await response.json()).toEqual({});
+  expect(heldSize).toBeGreaterThan(60_000);
+});
