@@ -81,7 +81,7 @@ export class OwnCentral implements Central {
       const { code, message, details } = statusOf(reason);
       // etcd's status for a wrong password is that of any bad request.
       const isWrong = message.includes("authentication failed");
-      if (!isWrong) this.#attempts.succeeded(keys);
+      if (!isWrong) this.#attempts.withdraw(keys);
       throw new RpcError(isWrong ? Code.UNAUTHENTICATED : code, message, details);
     }
     this.#attempts.succeeded(keys);

@@ -41,6 +41,16 @@ export class LoginAttempts {
     }
   }
 
+  /** The last attempt was refused before its password was looked at. Earlier failures still count. */
+  withdraw(keys: readonly string[]): void {
+    for (const key of keys) {
+      const failures = this.#failures.get(key);
+      if (failures !== undefined && --failures.count < LOGIN_FREE_FAILURES) {
+        failures.untilMs = this.#clock.monotonicMs();
+      }
+    }
+  }
+
   succeeded(keys: readonly string[]): void {
     for (const key of keys) this.#failures.delete(key);
   }
