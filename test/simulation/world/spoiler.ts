@@ -126,12 +126,12 @@ export class Spoiler {
     if (process?.isRunning) {
       const { member } = process;
       if (this.#quarantined === undefined && member!.statistics.quarantineCount === 0) this.#flip(process);
-      // Members that are far behind get a leader's data, and this one's would spoil them: the observer holds it back.
-      const successor = process.observer.raft && successorOf(process.observer.raft, () => true);
-      if (successor !== undefined && member!.isLeader) {
-        process.time.run(0, () => member!.moveLeader(successor, () => {}));
-      }
     }
+    // Members that are far behind get a leader's data, and this one's would spoil them: the observer holds it back. Without
+    // them the leader may have no quorum, and so never finish its start.
+    const raft = process?.observer.raft;
+    const successor = raft?.role === "leader" ? successorOf(raft, () => true) : undefined;
+    if (successor !== undefined) process!.time.run(0, () => raft!.transferLeader(successor));
     const question = { method: "POST", path: "/keelson/v1/repair", contentType: "", body: EMPTY_BYTES } as const;
     void this.#ask(peerUrlOf(machine.name), question, ANSWER_MS_MAX);
     world.scheduler.after(REPEAT_INTERVAL_MS, () => this.#repeat(machine));
