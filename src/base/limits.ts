@@ -940,6 +940,8 @@ export const RELAY_RING_SIZE = 1024 * 1024;
 export const RELAY_BATCH_SIZE = 64 * 1024;
 /** Bytes that one connection puts into a full ring before the next one has its turn. */
 export const RELAY_SLICE_SIZE = 16 * 1024;
+/** Connections that wait for a full ring, each with a copy of a message, before the watches of others are held back. */
+export const RELAY_WAITING_LANES_MAX = 4;
 /** Bytes of a connection's requests that may wait for the core thread. Beyond them its front stops reading the socket. */
 export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
 /** Bytes of a connection's answers that may wait for the ring. Beyond them the core thread takes none of its requests. */

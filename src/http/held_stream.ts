@@ -17,6 +17,7 @@ class HeldStream implements ByteStream, FrontClient {
   readonly #onClosed: () => void;
   #isPaused = false;
   #isHeld = false;
+  #onReleased: (() => void) | undefined;
 
   /** `onClosed` runs after the listener has heard of the end. */
   constructor(stream: ByteStream, onClosed: () => void) {
@@ -60,6 +61,11 @@ class HeldStream implements ByteStream, FrontClient {
     if (!this.#isHeld) this.#stream.resume();
   }
 
+  isHeldUntil(onReleased: () => void): boolean {
+    if (this.#isHeld) this.#onReleased = onReleased;
+    return this.#isHeld;
+  }
+
   hold(): void {
     this.#isHeld = true;
     this.#stream.pause();
@@ -67,6 +73,8 @@ class HeldStream implements ByteStream, FrontClient {
 
   release(): void {
     this.#isHeld = false;
+    this.#onReleased?.();
+    this.#onReleased = undefined;
     if (!this.#isPaused) this.#stream.resume();
   }
 }

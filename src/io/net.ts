@@ -39,6 +39,8 @@ export interface ByteStream {
   /** Stops and restarts `onData`. */
   pause(): void;
   resume(): void;
+  /** True: another party holds the input back. The listener keeps what it has read already until `onReleased`. */
+  isHeldUntil?(onReleased: () => void): boolean;
 }
 
 /** What a TLS handshake has established about a stream. */

@@ -113,6 +113,8 @@ export interface StreamCall extends Call {
   send(message: Uint8Array): boolean;
   /** As `send`, for a large message; further sends queue behind it. */
   sendBody(body: MessageBody): boolean;
+  /** Asked before a message is made. True: the whole connection is behind, so hold back until `onDrain`. */
+  mustWait?(): boolean;
   /** The queue has fallen below the low-water mark after a send returned false. */
   onDrain(listener: () => void): void;
   /** Bytes accepted by `send` and not yet handed to the connection. */

@@ -86,6 +86,10 @@ export class ForwardedStreamCall extends ForwardedCall<StreamCall> implements St
     return this.target.sendBody(body);
   }
 
+  mustWait(): boolean {
+    return this.target.mustWait?.() ?? false;
+  }
+
   onDrain(listener: () => void): void {
     this.target.onDrain(listener);
   }

@@ -158,7 +158,7 @@ export class Http2Connection implements ByteStreamListener {
   }
 
   #readDeferred(): void {
-    if (this.#state === ENDED) return;
+    if (this.#state === ENDED || this.#socket.isHeldUntil?.(() => this.#readLater())) return;
     this.#read(undefined);
     if (this.#reader.isDeferred) return;
     if (this.#isEndDeferred) this.onEnd();

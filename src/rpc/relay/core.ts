@@ -2,8 +2,14 @@
 import type { Budget } from "../../base/budget.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { IdMap } from "../../base/id_map.ts";
-import { RELAY_ANSWERS_SIZE_MAX, RELAY_PIECES_SIZE, RELAY_REQUESTS_SIZE_MAX } from "../../base/limits.ts";
+import {
+  RELAY_ANSWERS_SIZE_MAX,
+  RELAY_PIECES_SIZE,
+  RELAY_REQUESTS_SIZE_MAX,
+  RELAY_SLICE_SIZE,
+} from "../../base/limits.ts";
 import { assert } from "../../base/assert.ts";
+import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ReadTurns } from "../../io/read_turns.ts";
 import { type MessageBody, type Method, RpcError } from "../../io/rpc.ts";
@@ -16,7 +22,6 @@ import {
   CONNECTION_LOST,
   decodeStatus,
   encodeStatus,
-  metadataCost,
   nextId,
   NO_BUFFER_SPACE,
   RECORD_HEAD_SIZE,
@@ -42,6 +47,8 @@ export class CoreRelay {
   readonly parts: CoreRelayParts;
   readonly link: Link;
   callCount = 0;
+  /** Lanes with streams that wait for room. */
+  readonly waiting = new RingBuffer<CoreLane>();
   readonly #lanes = new IdMap<CoreLane>();
 
   constructor(parts: CoreRelayParts) {
@@ -52,6 +59,15 @@ export class CoreRelay {
   get connectionCount(): number {
     return this.#lanes.size;
   }
+
+  /** A lane has sent all it had. The next one goes on in any case: else other clients could keep it waiting for ever. */
+  readonly drain = (): void => {
+    for (let left = this.waiting.size; left > 0; left--) {
+      const lane = this.waiting.shift()!;
+      if (lane.drain()) this.waiting.push(lane);
+      if (this.link.isCrowded) return;
+    }
+  };
 
   readonly #onFrame = (id: number, bytes: Uint8Array, view: DataView, start: number, end: number): void => {
     const lane = this.#lanes.get(id);
@@ -73,7 +89,11 @@ class CoreLane extends Lane implements CallLane {
   certificate: Uint8Array | undefined = undefined;
   nowMs = 0;
   readonly #relay: CoreRelay;
-  readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody }>();
+  readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody; readonly isCall: boolean }>();
+  /** Streams that wait for room in the ring. */
+  readonly #waiting = new RingBuffer<CoreStreamCall>();
+  #hasTurn = false;
+
   #lastBodyId = 0;
   #metadataCost = 0;
   /** Bytes of handled records that the front has not been told of. */
@@ -103,25 +123,50 @@ class CoreLane extends Lane implements CallLane {
     turns.count(this.#startMs);
   }
 
-  sendBody(callId: number, body: MessageBody): void {
+  sendBody(callId: number, body: MessageBody, isCall: boolean): void {
     if (this.isClosed) return body.close();
     const id = this.#lastBodyId = nextId(this.#lastBodyId, this.#bodies);
-    this.#bodies.add({ id, body });
+    this.#bodies.add({ id, body, isCall });
+    if (isCall) this.share.tryBeginCall(0);
     this.send(ToFront.BODY, callId, body.size, utf8(String(id)));
+  }
+
+  /** One event for thousands of streams fills any ring. Their copies would use up the budget, and end the streams. */
+  mustWait(call: CoreStreamCall): boolean {
+    if (this.unsent.size < RELAY_SLICE_SIZE && (this.#hasTurn || !this.link.isCrowded)) return false;
+    if (this.#waiting.size === 0 && !this.#hasTurn) this.#relay.waiting.push(this);
+    this.#waiting.push(call);
+    return true;
+  }
+
+  /** Lets waiting streams send. Returns whether some still wait. */
+  drain(): boolean {
+    this.#hasTurn = true;
+    while (this.#waiting.size > 0 && this.unsent.size < RELAY_SLICE_SIZE) this.#waiting.shift()!.drain();
+    this.#hasTurn = false;
+    return this.#waiting.size > 0;
   }
 
   override close(): void {
     super.close();
     for (const call of this.calls.values()) call.cancel(CONNECTION_LOST);
-    for (const { body } of this.#bodies.values()) body.close();
+    for (const { id } of this.#bodies.values()) this.#closeBody(id);
     this.share.release(this.#metadataCost);
     this.share.close();
   }
 
   protected override sendUnsent(sizeMax: number): boolean {
     const hasMore = super.sendUnsent(sizeMax);
-    if (this.#reading === "after answers" && this.unsent.size <= RELAY_ANSWERS_SIZE_MAX) this.#readInTurn();
+    if (this.#reading === "after answers" && !hasMore) this.#readInTurn();
+    if (this.#relay.waiting.size > 0 && !hasMore) queueMicrotask(this.#relay.drain);
     return hasMore;
+  }
+
+  #closeBody(id: number): void {
+    const { body, isCall } = this.#bodies.get(id)!;
+    this.#bodies.delete(id);
+    body.close();
+    if (isCall) this.share.endCall(0);
   }
 
   #readInTurn(): void {
@@ -164,15 +209,14 @@ class CoreLane extends Lane implements CallLane {
       case ToCore.METADATA:
         this.metadata = metadataFromPairs(JSON.parse(utf8Text(bytes)));
         this.share.release(this.#metadataCost);
-        return this.share.reserve(this.#metadataCost = metadataCost(bytes.length));
+        return this.share.reserve(this.#metadataCost = number);
       case ToCore.CERTIFICATE:
         this.certificate = bytes.length === 0 ? undefined : bytes.slice();
         return;
       case ToCore.FETCH:
         return this.#sendPiece(id, number);
       case ToCore.CLOSE_BODY:
-        this.#bodies.get(id)!.body.close();
-        return this.#bodies.delete(id);
+        return this.#closeBody(id);
       case ToCore.CANCEL:
         return this.calls.get(id)?.cancel(new RpcError(...decodeStatus(number, bytes)));
       default:

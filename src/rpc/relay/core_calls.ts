@@ -23,7 +23,10 @@ export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certif
   readonly calls: IdMap<CoreCall>;
   /** The monotonic clock, as it was read before the present record. */
   readonly nowMs: number;
-  sendBody(callId: number, body: MessageBody): void;
+  /** `isCall`: the body counts as an open call until it is closed. */
+  sendBody(callId: number, body: MessageBody, isCall: boolean): void;
+  /** As `StreamCall.mustWait`. */
+  mustWait(call: CoreStreamCall): boolean;
 }
 
 /** What a client is told of an exception. An assertion is thrown again: it ends the process. */
@@ -126,7 +129,7 @@ export class CoreUnaryCall extends CoreCall implements UnaryCall {
     if (this.isClosed) return body.close();
     this.figures.sent(body.size);
     this.close(Code.OK);
-    this.lane.sendBody(this.id, body);
+    this.lane.sendBody(this.id, body, true);
   }
 
   #threw(fault: unknown): void {
@@ -185,6 +188,15 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
     return Math.max(0, this.#sentCost - RELAY_ANSWER_WINDOW_SIZE * REPORTED_FRACTION);
   }
 
+  mustWait(): boolean {
+    return this.lane.mustWait(this);
+  }
+
+  /** Lets the handler send again. */
+  drain(): void {
+    if (!this.isClosed) this.#run(() => this.#drainListener?.());
+  }
+
   sendHeaders(): void {
     if (!this.isClosed) this.lane.send(ToFront.HEADERS, this.id);
   }
@@ -201,7 +213,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
       body.close();
       return true;
     }
-    this.lane.sendBody(this.id, body);
+    this.lane.sendBody(this.id, body, false);
     return this.#onSent(body.size);
   }
 
@@ -227,7 +239,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
         this.#sentCost -= number;
         if (!this.#needsDrain || this.#sentCost > RELAY_ANSWER_WINDOW_SIZE / 2) return;
         this.#needsDrain = false;
-        return this.#run(() => this.#drainListener?.());
+        return this.drain();
     }
   }
 

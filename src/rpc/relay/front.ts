@@ -89,6 +89,7 @@ export class FrontLane extends Lane {
   /** What the core thread knows of the caller. */
   #metadata = NO_METADATA;
   #metadataText = "";
+  #metadataCost = 0;
   #certificate: Uint8Array | undefined = undefined;
 
   constructor(relay: FrontRelay, id: number, share: BudgetShare, client: FrontClient) {
@@ -109,7 +110,9 @@ export class FrontLane extends Lane {
   }
 
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
-    if (!super.trySend(kind, id, number, bytes)) return false;
+    // The door has counted the request already. A copy that waits is no reason to refuse it, unless others wait, too.
+    if (!this.#isHeld) this.send(kind, id, number, bytes);
+    else if (!super.trySend(kind, id, number, bytes)) return false;
     if (this.#isHeld || this.sentSize - this.#takenSize <= RELAY_REQUESTS_SIZE_MAX) return true;
     this.#isHeld = true;
     this.#relay.holdCount++;
@@ -120,7 +123,7 @@ export class FrontLane extends Lane {
   override close(): void {
     super.close();
     this.#relay.lanes.delete(this.id);
-    this.#keepMetadata(NO_METADATA, "");
+    this.#keepMetadata(NO_METADATA, "", 0);
     for (const body of this.#bodies.values()) body.fail(CONNECTION_LOST);
     for (const { call } of this.#calls.values()) call.fail(CONNECTION_LOST.code, CONNECTION_LOST.message);
     this.awaitRoom();
@@ -149,17 +152,21 @@ export class FrontLane extends Lane {
     return id;
   }
 
+  /** Handlers read only the first value of a name. With one byte, HPACK repeats a field of four thousand. */
   #tellMetadata(metadata: Metadata): void {
-    const text = JSON.stringify([...metadata.entries()]);
-    if (text !== this.#metadataText && !this.trySend(ToCore.METADATA, 0, 0, utf8(text))) throw NO_BUFFER_SPACE;
-    this.#keepMetadata(metadata, text);
+    const firsts = new Map<string, string>();
+    for (const [name, value] of metadata.entries()) if (!firsts.has(name)) firsts.set(name, value);
+    const text = JSON.stringify([...firsts]), cost = metadataCost(text.length, firsts.size);
+    if (text !== this.#metadataText && !this.trySend(ToCore.METADATA, 0, cost, utf8(text))) throw NO_BUFFER_SPACE;
+    this.#keepMetadata(metadata, text, cost);
   }
 
   /** It outlives its call, and may be large. */
-  #keepMetadata(metadata: Metadata, text: string): void {
-    this.share.release(metadataCost(this.#metadataText.length) - metadataCost(text.length));
+  #keepMetadata(metadata: Metadata, text: string, cost: number): void {
+    this.share.release(this.#metadataCost - cost);
     this.#metadata = metadata;
     this.#metadataText = text;
+    this.#metadataCost = cost;
   }
 
   #add(added: FrontCall): void {

@@ -5,7 +5,7 @@
  *
  * The first frame of a lane has its client's address, and an empty frame closes it. A ring holds only whole frames.
  */
-import { RELAY_BATCH_SIZE, RELAY_RING_SIZE, RELAY_SLICE_SIZE } from "../../base/limits.ts";
+import { RELAY_BATCH_SIZE, RELAY_RING_SIZE, RELAY_SLICE_SIZE, RELAY_WAITING_LANES_MAX } from "../../base/limits.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Waker } from "../../io/threads.ts";
 import { Ring, ringMemory } from "./ring.ts";
@@ -80,6 +80,11 @@ export class Link {
     this.#received = new Uint8Array(this.#input.size);
     this.#receivedView = new DataView(this.#received.buffer);
     parts.waker.wait(parts.end.ownBell, 0, this.#onWake);
+  }
+
+  /** So many lanes wait for room that further ones should not make their messages yet. */
+  get isCrowded(): boolean {
+    return this.#waiting.size >= RELAY_WAITING_LANES_MAX;
   }
 
   /** Returns where in `batch` a lane may write `size` bytes; NO_ROOM if they do not fit, or if other lanes wait. */

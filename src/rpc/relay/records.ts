@@ -12,7 +12,7 @@ export const RECORD_HEAD_SIZE = 20;
 
 /** From a front. */
 export const ToCore = {
-  /** The metadata of the following calls, as JSON. Most clients send the same with every call. */
+  /** The metadata of the following calls, as JSON, and its cost. Most clients send the same with every call. */
   METADATA: 0,
   /** The certificate of the following calls; empty for none. */
   CERTIFICATE: 1,
@@ -58,9 +58,9 @@ export function costOf(size: number): number {
   return RELAY_MESSAGE_COST + size;
 }
 
-/** What metadata of `size` bytes of JSON counts while it is kept. Many short fields take several times their text. */
-export function metadataCost(size: number): number {
-  return size <= RELAY_METADATA_FREE_SIZE ? 0 : 8 * size;
+/** What metadata counts while it is kept: `size` bytes of JSON, with so many fields. */
+export function metadataCost(size: number, fieldCount: number): number {
+  return size <= RELAY_METADATA_FREE_SIZE ? 0 : 2 * size + RELAY_MESSAGE_COST * fieldCount;
 }
 
 /** The id after `id` that is not in use. Ids wrap, since a connection may make billions of calls. */

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Ring, ringMemory } from "../../../src/rpc/relay/ring.ts";
 import { nextId } from "../../../src/rpc/relay/records.ts";
 import { message, serveThroughRing } from "../grpc/peer.ts";
-import { bodyOf, PATH, pattern, sendLarge, stream, unary } from "./support.ts";
+import { bodyOf, grant, PATH, pattern, sendLarge, stream, unary } from "./support.ts";
 
 test("a client that fills the ring is held back, and another one overtakes it", async () => {
   const sizes: number[] = [];
@@ -63,4 +63,44 @@ test("a ring goes on when its positions pass 2^31", () => {
 
 test("ids wrap, and pass over those that are still in use", () => {
   expect(nextId(2 ** 30 - 1, new Set([0, 1]))).toBe(2);
+});
+
+test("streams that ask before they send wait for the ring in turn, without a copy for each", async () => {
+  let sentCount = 0;
+  const sends: (() => void)[] = [];
+  const { connect, clock, coreBudget } = serveThroughRing([stream((call) => {
+    const send = () => {
+      if (call.mustWait!()) return;
+      sentCount++;
+      call.send(pattern(30_000));
+    };
+    call.onDrain(send);
+    sends.push(send);
+  })]);
+  for (const peer of Array.from({ length: 20 }, () => connect())) for (let i = 0; i < 2; i++) peer.open(PATH);
+  await clock.settle();
+  for (const send of sends) send();
+  await clock.settle();
+  expect(sentCount).toBe(40);
+  expect(coreBudget.peak).toBeLessThan(400_000);
+});
+
+test("a large answer counts as a call until its client has read it", async () => {
+  const { peer, clock, coreBudget } = serveThroughRing([unary((call) => call.replyBody(bodyOf(pattern(1_000_000))))]);
+  const id = peer.call(PATH, "");
+  await clock.settle();
+  expect(coreBudget.calls.used).toBe(1);
+  grant(peer, id, 1_000_000);
+  await clock.settle();
+  expect(coreBudget.calls.used).toBe(0);
+});
+
+test("a field that is repeated crosses the ring once", async () => {
+  let seen: string[] = [];
+  const { peer, clock } = serveThroughRing([stream((call) => {
+    seen = [...call.metadata.entries()].filter(([name]) => name === "x").map(([, value]) => value);
+  })]);
+  peer.open(PATH, [["x", "first"], ["x", "second"]]);
+  await clock.settle();
+  expect(seen).toEqual(["first"]);
 });
