@@ -83,6 +83,13 @@ export const READ_TURN_MS = 5;
 export const READ_AT_ONCE_SIZE = 1024;
 /** Milliseconds for which clients that send much are not read at all while what was sent before is still being carried out. */
 export const READ_BUSY_WAIT_MS = 50;
+/** Milliseconds of a turn for all connections of one address while others send, and the most waiting reads of it in a turn. */
+export const ADDRESS_SHARE_MS = 0.5;
+export const ADDRESS_READS_PER_TURN = 32;
+/** An address counts as alone when no other one has sent for so many milliseconds. */
+export const ADDRESS_ALONE_MS = 1000;
+/** Milliseconds for which a WebSocket is not read after streams have used up their part of a turn. */
+export const WEBSOCKET_PAUSE_MS = 2;
 /** A connection floods when one read brings so many frames: more than 1,200 calls. An honest client waits for answers before. */
 export const HTTP2_FLOOD_FRAMES = 2400;
 /** For so many milliseconds after a small read, floods get only this part of the share, with a pause after each. */
@@ -434,7 +441,7 @@ export const HTTP_HEADER_TIMEOUT_MS = 5 * 60 * 1000;
 /** Milliseconds for a TLS handshake (etcd's figure); then the connection is closed. */
 export const TLS_HANDSHAKE_TIMEOUT_MS = 10_000;
 /** Milliseconds after which a turn of the event loop begins no more handshakes of a listening socket. */
-export const TLS_HANDSHAKES_TURN_MS = 3;
+export const TLS_HANDSHAKES_TURN_MS = 1;
 /** Milliseconds until a changed certificate is shown, on runtimes that cannot be told for each connection. */
 export const TLS_REFRESH_MS = 1000;
 /** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */

@@ -6,6 +6,7 @@ import type { ByteStream, Network } from "../io/net.ts";
 import { Code, RpcError } from "../io/rpc.ts";
 import { GrpcRouter } from "../rpc/grpc/mod.ts";
 import { Http2Server, type Http2ServerOptions } from "../rpc/http2/mod.ts";
+import { AddressTurns } from "./address_turns.ts";
 import { createHttpApp, type HttpApp, type HttpAppOptions } from "./app.ts";
 import { serveExchange } from "./exchange.ts";
 import { Http1Server } from "./http1.ts";
@@ -99,9 +100,10 @@ export class ClientServer {
     const http1 = new Http1Server(app, budget);
     this.#http1 = http1;
     this.#http2 = http2;
+    const turns = new AddressTurns(options.clock);
     const serve = (server: Http1Server | Http2Server, stream: ByteStream, head: Uint8Array): void => {
       const share = budget.share(stream.remoteAddress);
-      server.serve(adopt(stream, share), head, share);
+      server.serve(adopt(turns.adopt(stream, share), share), head, share);
     };
     for (const listener of this.#listeners) {
       listener.accept({

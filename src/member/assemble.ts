@@ -568,7 +568,7 @@ export class Rooms extends Ground {
     installSnapshot: (snapshot) => this.install.install(snapshot),
     applyConfChange: (entry) => this.ownMembership.apply(entry),
     publish: (firstRow, endRow) => this.keyspace.watchHub.publish(firstRow, endRow),
-    serveWatchers: () => this.#serveWatchers(),
+    serveWatchers: (catchesUp) => this.#serveWatchers(catchesUp),
     isCheckingRights: () => this.tenant.isCheckingRights,
     startCompaction: (job) => this.compactions.start(job),
     onApplied: (operation, body, outcome, durationMs) =>
@@ -627,9 +627,9 @@ export class Rooms extends Ground {
   }
 
   /** Brings slow watchers forward a step and hands every stream's owner what it may send. True: some are still behind. */
-  #serveWatchers(): boolean {
+  #serveWatchers(catchesUp: boolean): boolean {
     const { watchHub } = this.keyspace;
-    if (watchHub.hasWork) watchHub.step(JOB_STEP_BUDGET);
+    if (catchesUp && watchHub.hasWork) watchHub.step(JOB_STEP_BUDGET);
     const isMoreQueued = watchHub.flush();
     return isMoreQueued || watchHub.hasWork;
   }

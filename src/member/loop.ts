@@ -25,8 +25,8 @@ export interface LoopParts
   readonly reads: PendingReads;
   /** Puts the received state in the place of the present one. A rejection ends the loop. */
   readonly installSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** Brings slow watchers forward, a step, and hands their streams what is to be sent; true while some are behind. */
-  readonly serveWatchers: () => boolean;
+  /** Brings slow watchers forward a step if `catchesUp`, and hands streams what is to be sent; true while some are behind. */
+  readonly serveWatchers: (catchesUp: boolean) => boolean;
   /** Once a turn, when entries may have been applied; with the turn's beginning on the monotonic clock. */
   readonly onProgress: (nowMs: number) => void;
   readonly onFatal: (reason: Error) => void;
@@ -156,7 +156,7 @@ export class Loop {
     this.log.start();
     this.#apply();
     reads.release(replica.appliedIndex);
-    const isBehind = serveWatchers();
+    const isBehind = serveWatchers(this.#areJobsDue);
     // Another turn follows the last step, too: a job may have queued something for watchers.
     const hadJobs = this.jobs.hasWork;
     // At least one step of a job, however long an entry takes: reads at older revisions do not wait for it.

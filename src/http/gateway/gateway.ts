@@ -238,6 +238,7 @@ async function forward(
           return;
         }
         if (!call.write(message)) await call.writable();
+        await paceStream();
       }
       reservation.give(held);
       held = 0;

@@ -5,9 +5,12 @@
 
 import { createHash } from "node:crypto";
 import type { Duplex } from "node:stream";
+import { setTimeout as delay } from "node:timers/promises";
 import type { MemoryBudget } from "../../base/budget.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { WEBSOCKET_PAUSE_MS } from "../../base/limits.ts";
 import { Reservation } from "../../base/reservation.ts";
+import { paceStream } from "../../rpc/connect/mod.ts";
 import { CloseCode, closeFrame, frame, FrameReader, Opcode } from "./websocket_frames.ts";
 
 export interface WebSocketRequest {
@@ -96,7 +99,9 @@ class MessageStream {
       start: (controller) => {
         this.#controller = controller;
       },
-      pull: () => {
+      pull: async () => {
+        // A client that sends more than a turn can take is read with pauses, as floods of HTTP/2 are.
+        if (paceStream() !== undefined) await delay(WEBSOCKET_PAUSE_MS);
         this.#giveBack();
         this.holdBack();
       },

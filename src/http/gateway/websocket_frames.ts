@@ -63,6 +63,7 @@ export class FrameReader {
 
   // The frame being read: its header, as far as it is there, then its payload.
   readonly #header = new Uint8Array(HEADER_SIZE_MAX);
+  readonly #headerView = new DataView(this.#header.buffer);
   #headerSize = 0;
   #isInPayload = false;
   #maskStart = 0;
@@ -118,7 +119,7 @@ export class FrameReader {
     const length = header[1] & 0x7f;
     this.#maskStart = length === 127 ? 10 : length === 126 ? 4 : 2;
     if (this.#headerSize < this.#maskStart + MASK_SIZE) return;
-    const view = new DataView(header.buffer);
+    const view = this.#headerView;
     const size = length === 127 ? Number(view.getBigUint64(2)) : length === 126 ? view.getUint16(2) : length;
     if (!this.#isControl && this.#messageSize + size > GATEWAY_BODY_SIZE_MAX) return this.#close(CloseCode.TOO_BIG);
     this.#isInPayload = true;
@@ -171,7 +172,7 @@ export class FrameReader {
       : Math.min(Math.max(size, 2 * held, WEBSOCKET_MESSAGE_BUFFER_FIRST), GATEWAY_BODY_SIZE_MAX);
     if (!this.#reservation.tryHold(capacity - held)) return false;
     const grown = new Uint8Array(capacity);
-    grown.set(this.#message.subarray(0, this.#messageSize));
+    if (held > 0) grown.set(this.#message.subarray(0, this.#messageSize));
     this.#message = grown;
     return true;
   }
@@ -190,7 +191,7 @@ export class FrameReader {
     const size = this.#messageSize;
     this.#message = EMPTY_BYTES;
     this.#messageSize = 0;
-    this.#listener.message(message.subarray(0, size), message.length);
+    this.#listener.message(size === message.length ? message : message.subarray(0, size), message.length);
   }
 
   #close(code: number): void {

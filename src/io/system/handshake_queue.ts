@@ -2,7 +2,7 @@ import { TLS_HANDSHAKES_TURN_MS } from "../../base/limits.ts";
 import type { Clock } from "../clock.ts";
 
 /**
- * Lets the handshakes of one listening socket begin, a few milliseconds of them in each turn of the event loop. Each costs a
+ * Lets the handshakes of one listening socket begin, a millisecond of them in each turn of the event loop. Each costs a
  * signature: half a millisecond with a key on P-256, nine with RSA of 4096 bits. All clients of a failed member come at once, and
  * would otherwise stop their new one for seconds, its heartbeats included.
  */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { HandshakeQueue } from "../../../src/io/system/handshake_queue.ts";
 
-test("handshakes begin in order, a few milliseconds of them in each turn", () => {
+test("handshakes begin in order, a millisecond of them in each turn", () => {
   let nowMs = 0;
   const deferred: (() => void)[] = [];
   const queue = new HandshakeQueue({ monotonicMs: () => nowMs, defer: (callback) => void deferred.push(callback) });
@@ -11,7 +11,7 @@ test("handshakes begin in order, a few milliseconds of them in each turn", () =>
       begun.push(id);
       nowMs += costMs;
     });
-  for (let id = 0; id < 5; id++) begin(id, 2);
+  for (let id = 0; id < 5; id++) begin(id, 0.6);
   expect(begun).toEqual([0, 1]);
   begin(5, 9);
   deferred.shift()!();

@@ -87,9 +87,9 @@ export const hostileTable: Case = {
         ...await attackAll(subjects, isTls, 1, saysNothing),
       }));
     }
+    keepPage(rows, writesDocs);
     const faults = rows.flatMap(faultsOf);
     check(faults.length === 0, `${faults.length} bounds are passed:\n${faults.join("\n")}`);
-    keepPage(rows, writesDocs);
     return `${rows.length} rows, all within their bounds`;
   },
 };

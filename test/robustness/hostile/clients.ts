@@ -14,6 +14,8 @@ export interface Target {
 /** Ends once `isOver` says so, with its connections reset: else the server would first read what is still on its way. */
 export type Attack = (target: Target, conversation: Conversation, isOver: () => boolean) => Promise<void>;
 
+/** A member tells clients without a user apart by their address. */
+const ADDRESS = "127.0.0.2";
 const CONNECTIONS = 4;
 const CHUNK_SIZE = 32 * 1024;
 const PIECE_PAUSE_MS = 4;
@@ -77,7 +79,7 @@ async function pour(socket: Socket, conversation: Conversation, isOver: () => bo
 }
 
 async function openSocket({ port, isTls }: Target, isHttp2: boolean): Promise<Socket> {
-  const to = { port, host: "127.0.0.1", noDelay: true };
+  const to = { port, host: "127.0.0.1", localAddress: ADDRESS, noDelay: true };
   const socket = isTls
     ? connect({ ...to, rejectUnauthorized: false, ALPNProtocols: [isHttp2 ? "h2" : "http/1.1"] })
     : createConnection(to);
