@@ -1,4 +1,4 @@
-import { type FoundRange, writeSmallRange } from "../apply/mod.ts";
+import { type SmallRange, writeSmallRange } from "../apply/mod.ts";
 import { Reservation } from "../base/reservation.ts";
 import { WireWriter } from "../base/varint.ts";
 import type { UnaryCall } from "../io/rpc.ts";
@@ -30,7 +30,7 @@ export function replyWithHeader(
 }
 
 /** Answers with a range of few records, which are copied only once on their way to the transport. */
-export function replyWithSmallRange(call: UnaryCall, tenant: Tenant, found: FoundRange): void {
+export function replyWithSmallRange(call: UnaryCall, tenant: Tenant, found: SmallRange): void {
   scratch.reset();
   tenant.writeHeader(scratch, found.headerRevision);
   writeSmallRange(scratch, found);

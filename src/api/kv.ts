@@ -82,7 +82,7 @@ function range(tenant: Tenant, caller: Caller, call: UnaryCall, bytes: Uint8Arra
   tenant.range(caller, call, request, (found, held, error) => {
     if (found === undefined) fail(call, fromRead(error!));
     else if (held === undefined) replyWithSmallRange(call, tenant, found);
-    else replyWithHeader(call, tenant, found.headerRevision, rangeBody(found), held);
+    else replyWithHeader(call, tenant, found.headerRevision, rangeBody(found as FoundRange), held);
   });
 }
 

@@ -35,5 +35,5 @@ export { decodeMessage, TextError } from "./message.ts";
 export { changesAccess, decodeTxn, readEntry } from "./request.ts";
 export { finishRange } from "./operations.ts";
 export { isReadOnly, isSerializable, readTxn } from "./txn.ts";
-export { type FoundRange, rangeBody, writeSmallRange } from "./response.ts";
+export { type FoundRange, rangeBody, type SmallRange, writeSmallRange } from "./response.ts";
 export { checkAccess, isPermittedSoFar, leaseAccess, mayPropose } from "./access.ts";

@@ -26,6 +26,9 @@ export interface FoundRange extends PartSource {
   close(): void;
 }
 
+/** What an answer needs of a few records that it copies at once. */
+export type SmallRange = Pick<FoundRange, "headerRevision" | "size" | "more" | "count" | "copyAll" | "close">;
+
 /** The result of one operation of a transaction; `size` is that of its encoded response. */
 export type OperationResult =
   | { readonly kind: "range"; readonly revision: number; readonly job: RangeJob; readonly size: number }
@@ -74,13 +77,13 @@ export function rangeBody(found: FoundRange): Part[] {
 }
 
 /** The same, of a range with few records, behind what is in `writer`; the range is closed. */
-export function writeSmallRange(writer: WireWriter, found: FoundRange): void {
+export function writeSmallRange(writer: WireWriter, found: SmallRange): void {
   copyRecords(writer, found);
   writer.boolField(3, found.more);
   writer.integerField(4, found.count);
 }
 
-function copyRecords(writer: WireWriter, found: FoundRange): void {
+function copyRecords(writer: WireWriter, found: SmallRange): void {
   writer.reserve(found.size);
   writer.position = found.copyAll(writer.bytes, writer.position);
   found.close();

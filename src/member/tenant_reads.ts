@@ -8,6 +8,7 @@ import {
   isSerializable,
   type Outcome,
   readTxn,
+  type SmallRange,
   type Steps,
 } from "../apply/mod.ts";
 import type { Requester } from "../auth/mod.ts";
@@ -45,7 +46,7 @@ export type ReadError = ApplyError | MemberError;
  * answer; without it they are few, hold nothing, and have to be copied before `settle` returns.
  */
 export type RangeSettle = (
-  found: FoundRange | undefined,
+  found: SmallRange | FoundRange | undefined,
   held: Reservation | undefined,
   error: ReadError | undefined,
 ) => void;
@@ -99,7 +100,7 @@ export class TenantReads {
     settle: PartSettle,
   ): void {
     const open = (error: MemberError | undefined): void => {
-      const job = error ?? this.#open(caller, request, withCount);
+      const job = error ?? this.#check(caller, request) ?? this.#open(request, withCount);
       if (typeof job !== "string") return this.#finish(call, job, held, settle);
       held.end();
       settle(undefined, job);
@@ -143,7 +144,14 @@ export class TenantReads {
     sinceMs: number,
     startMs: number,
   ): void {
-    const job = this.#open(caller, request, true);
+    const { store } = this.#parts.replica.keyspace;
+    const denied = this.#check(caller, request);
+    const key = denied === undefined ? store.getAtOnce(request, RESPONSE_COPY_SIZE_MAX) : undefined;
+    if (key !== undefined) {
+      this.#countRange(true, sinceMs, startMs);
+      return this.#answer(startMs, settle, key, undefined, undefined);
+    }
+    const job = denied ?? this.#open(request, true);
     if (typeof job === "string") {
       this.#countRange(false, sinceMs, startMs);
       return this.#answer(startMs, settle, undefined, undefined, job);
@@ -185,17 +193,22 @@ export class TenantReads {
   }
 
   /** Opens a range at the revision asked for, or at the newest complete one. */
-  #open(caller: Caller, request: RangeRequest, withCount: boolean): RangeJob | ApplyError {
-    const { keyspace: { auth, store }, headRevision } = this.#parts.replica;
-    if (auth.isEnabled) {
-      const check = (user: Requester) => auth.checkRead(user, request.key, request.rangeEnd);
-      const requester = caller.identify((user) => check(user) === undefined);
-      if (typeof requester === "string") return requester;
-      const denied = check(requester);
-      if (denied !== undefined) return denied;
-      // A token signed by a later state than this member's says nothing about this one.
-      if (requester.authRevision > auth.revision) return "auth_old_revision";
-    }
+  /** Why the caller may not read this; undefined if it may. */
+  #check(caller: Caller, request: RangeRequest): ApplyError | undefined {
+    const { auth } = this.#parts.replica.keyspace;
+    if (!auth.isEnabled) return undefined;
+    const check = (user: Requester) => auth.checkRead(user, request.key, request.rangeEnd);
+    const requester = caller.identify((user) => check(user) === undefined);
+    if (typeof requester === "string") return requester;
+    const denied = check(requester);
+    if (denied !== undefined) return denied;
+    // A token signed by a later state than this member's says nothing about this one.
+    if (requester.authRevision > auth.revision) return "auth_old_revision";
+    return undefined;
+  }
+
+  #open(request: RangeRequest, withCount: boolean): RangeJob | ApplyError {
+    const { keyspace: { store }, headRevision } = this.#parts.replica;
     const revision = request.revision <= 0 ? headRevision : request.revision;
     const job = store.openRange(revision === request.revision ? request : { ...request, revision }, withCount);
     return job === "future" ? "future_revision" : job;

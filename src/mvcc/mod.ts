@@ -20,7 +20,7 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
- * Read: types, record, slab, history (history_chunk), key_index, state, write_transaction, range_job (row_sort, page_counts), compaction
+ * Read: types, record, slab, history (history_chunk), key_index, state, write_transaction, range_job (row_sort, page_counts), found_key, compaction
  * (revision_key, revision_hash, slab_packing), shelves, shelving_job, hash_job, revision_cursor, pin, store.
  */
 export * from "./types.ts";

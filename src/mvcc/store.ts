@@ -2,6 +2,7 @@
 
 import { assert } from "../base/assert.ts";
 import { CompactionJob } from "./compaction.ts";
+import { FoundKey, isPlainGet } from "./found_key.ts";
 import { HashJob } from "./hash_job.ts";
 import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Pin } from "./pin.ts";
@@ -231,6 +232,15 @@ export class Store {
   }
 
   // --- ranges
+
+  /** The short way for the most common read: one key at the head, of at most `sizeMax` bytes. Undefined for any other. */
+  getAtOnce(query: RangeQuery, sizeMax: number): FoundKey | undefined {
+    if (query.revision > 0 || !isPlainGet(query)) return undefined;
+    const found = new FoundKey(this.#state, query.key);
+    if (found.size > sizeMax) return undefined;
+    this.#state.operations.ranges++;
+    return found;
+  }
 
   /** Opens a range; `withCount` false leaves `count` uncounted, which makes pages at old revisions cheaper. */
   openRange(query: RangeQuery, withCount = true): RangeJob | RevisionError {

@@ -1,0 +1,33 @@
+import type { StoreState } from "./state.ts";
+import { NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
+
+/** Whether a query asks for the whole record of one key, without a filter. Limit and order change nothing for one key. */
+export function isPlainGet(query: RangeQuery): boolean {
+  return query.rangeEnd.length === 0 && !query.keysOnly && !query.countOnly && query.minModRevision === 0 &&
+    query.maxModRevision === 0 && query.minCreateRevision === 0 && query.maxCreateRevision === 0;
+}
+
+/** What a RangeJob finds for a plain get, without its state and its pin. It has to be copied before the store changes. */
+export class FoundKey {
+  readonly headerRevision: number;
+  readonly count: number;
+  readonly size: number;
+  readonly more = false;
+  readonly #state: StoreState;
+  readonly #row: number;
+
+  constructor(state: StoreState, key: Uint8Array) {
+    const row = state.liveRow(key, state.revision);
+    this.#state = state;
+    this.#row = row;
+    this.headerRevision = state.revision;
+    this.count = row === NO_ROW ? 0 : 1;
+    this.size = row === NO_ROW ? 0 : state.recordSize(row, RECORD_FULL);
+  }
+
+  copyAll(target: Uint8Array, offset: number): number {
+    return this.#row === NO_ROW ? offset : this.#state.copyRecord(this.#row, RECORD_FULL, target, offset);
+  }
+
+  close(): void {}
+}
