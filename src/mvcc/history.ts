@@ -244,7 +244,10 @@ export class History {
   remove(chunk: HistoryChunk, position: number): void {
     const slab = chunk.slabAt(position);
     const size = recordSizeAt(this.slabs.buffers[slab], chunk.offsetAt(position));
-    if (chunk.isShelved(position)) this.shelves.size -= this.recordSize(chunk, position) - size;
+    if (chunk.isShelved(position)) {
+      this.shelves.stubCount--;
+      this.shelves.size -= this.recordSize(chunk, position) - size;
+    }
     this.slabs.markDead(slab, size);
     chunk.setFlags(position, chunk.flagsAt(position) | REMOVED);
     chunk.alive--;

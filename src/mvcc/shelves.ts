@@ -61,6 +61,7 @@ const block = new Uint8Array(SHELVED_BLOCK_SIZE);
 export class Shelves {
   /** Bytes by which shelved records are larger than their stubs. */
   size = 0;
+  stubCount = 0;
   /** The newest first. */
   #shelves: Shelf[] = [];
   #isClosed = false;
@@ -90,7 +91,7 @@ export class Shelves {
   /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
   add(file: ShelfFile, places: Places, compactRevision: number): void {
     for (const shelf of this.#shelves) {
-      const isNeeded = this.size > 0 && shelf.compactRevision !== compactRevision;
+      const isNeeded = this.stubCount > 0 && shelf.compactRevision !== compactRevision;
       shelf.neededUntil = isNeeded ? Math.min(shelf.neededUntil, compactRevision) : -Infinity;
     }
     this.#shelves.unshift({ file, places, compactRevision, neededUntil: Infinity });
@@ -112,7 +113,7 @@ export class Shelves {
 
   /** See Store.retire. The function keeps nothing else of the store in memory. */
   retire(pins: Pins): () => boolean {
-    if (this.size === 0) this.close();
+    if (this.stubCount === 0) this.close();
     return () => {
       pins.breakIdle(Infinity);
       if (pins.count === 0) this.close();

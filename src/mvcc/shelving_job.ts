@@ -52,6 +52,7 @@ export class ShelvingJob {
     chunk.setPlace(position, slabs.slab, slabs.offset);
     chunk.setFlags(position, chunk.flagsAt(position) | SHELVED);
     slabs.markDead(slab, size);
+    history.shelves.stubCount++;
     history.shelves.size += size - framedSize(stubSize);
     return size;
   }

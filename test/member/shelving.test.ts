@@ -121,7 +121,7 @@ test("a compaction finishes on a store that a snapshot has replaced", async () =
 
 test("of the files that were written while a compaction waits, only the first and the newest stay open", () => {
   const shelves = new Shelves(), released: number[] = [];
-  shelves.size = 1;
+  shelves.stubCount = 1;
   for (const [number, compactRevision] of [5, 9, 9, 9].entries()) {
     shelves.add({ release: () => void released.push(number) } as ShelfFile, new Places(), compactRevision);
     shelves.prune(5);
