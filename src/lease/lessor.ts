@@ -154,6 +154,7 @@ export class Lessor {
     if (lease === undefined) return false;
     lease.checkpointTtl = remainingTtl;
     if (isSaved) this.#leases.saveRemaining(lease, remainingTtl);
+    this.#schedule?.proposed.delete(lease.slot);
     this.#schedule?.scheduleCheckpoint(lease, now);
     return true;
   }
@@ -202,7 +203,12 @@ export class Lessor {
     const lease = this.#leases.find(id);
     if (lease === undefined) return { kind: "not_found" };
     if (lease.isRevoking || this.#schedule.expiryMs(lease) <= now) return { kind: "expired" };
-    if (lease.checkpointTtl > 0 && this.#options.checkpointIntervalMs !== Infinity) return { kind: "checkpointed" };
+    // A checkpoint on its way through the log counts, too: the next leader would end the lease by it.
+    const isCheckpointed = lease.checkpointTtl > 0 || this.#schedule.proposed.has(lease.slot);
+    if (isCheckpointed && this.#options.checkpointIntervalMs !== Infinity) {
+      this.#schedule.cancelCheckpoint(lease);
+      return { kind: "checkpointed" };
+    }
     this.#schedule.refresh(lease, now);
     return { kind: "renewed", ttl: lease.ttl };
   }

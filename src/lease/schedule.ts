@@ -25,6 +25,8 @@ export class Schedule {
   readonly #notices = new SlotHeap();
   /** When to checkpoint the remaining time, where that is scheduled. */
   readonly #checkpoints = new SlotHeap();
+  /** Slots of leases whose checkpoint was handed out, and is not applied yet. */
+  readonly proposed: Set<number> = new Set();
   /** Infinity: remaining times are not checkpointed. */
   readonly #checkpointIntervalMs: number;
 
@@ -63,6 +65,7 @@ export class Schedule {
   forget({ slot }: Lease): void {
     this.#notices.remove(slot);
     this.#checkpoints.remove(slot);
+    this.proposed.delete(slot);
   }
 
   /**
@@ -87,6 +90,11 @@ export class Schedule {
     this.#checkpoints.set(lease.slot, now + this.#checkpointIntervalMs);
   }
 
+  /** No checkpoint of this lease is due until the next one is applied. */
+  cancelCheckpoint(lease: Lease): void {
+    this.#checkpoints.remove(lease.slot);
+  }
+
   /** Checkpoints that are due, of `limit` leases at most. The next one of a lease is scheduled when this one is applied. */
   dueCheckpoints(now: number, limit: number): LeaseCheckpoint[] {
     const due: LeaseCheckpoint[] = [];
@@ -98,7 +106,9 @@ export class Schedule {
       const remainingMs = this.expiryMs(lease) - now;
       if (remainingMs <= 0) continue;
       const remainingTtl = Math.ceil(remainingMs / 1000);
-      if (remainingTtl < lease.ttl) due.push({ id: lease.id, remainingTtl });
+      if (remainingTtl >= lease.ttl) continue;
+      this.proposed.add(slot);
+      due.push({ id: lease.id, remainingTtl });
     }
     return due;
   }

@@ -341,6 +341,15 @@ test("a checkpointed lease is renewed only after the checkpoint was taken back",
   expect(leases.timeToLive(1n, 300_003)!.ttl).toBe(1000);
 });
 
+test("a checkpoint that is proposed and not applied yet has to be taken back, too", () => {
+  const leases = primary({ checkpointIntervalMs: 300_000 });
+  leases.grant(1n, 1000, 0);
+  expect(leases.dueCheckpoints(300_000)).toHaveLength(1);
+  expect(leases.renew(1n, 300_001)).toEqual({ kind: "checkpointed" });
+  leases.checkpoint(1n, 0, true, 300_002);
+  expect(leases.renew(1n, 300_003)).toEqual({ kind: "renewed", ttl: 1000 });
+});
+
 test("checkpoints come in portions", () => {
   const leases = primary({ checkpointIntervalMs: 1000 });
   for (let i = 1; i <= 25; i++) leases.grant(BigInt(i), 1000, 0);
