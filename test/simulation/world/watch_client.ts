@@ -21,6 +21,8 @@ import type { Random } from "./random.ts";
 import { toBytes, toKeyValue } from "./requests.ts";
 import type { World } from "./world.ts";
 
+const ANSWER_MS_MAX = 200;
+
 /** What is watched, over all resumptions. */
 interface Interest {
   readonly key: string;
@@ -40,6 +42,7 @@ export class WatchClient {
   #nextRevision = 0;
   #position: number | undefined;
   #stream: Stream | undefined;
+  #openedMs = 0;
   #isStopped = false;
   /** The last watcher was ended for want of a right. */
   #isDenied = false;
@@ -72,7 +75,9 @@ export class WatchClient {
   }
 
   finish(): void {
-    if (this.#stream !== undefined) this.#stream.record.isOpenAtEnd = true;
+    // A watcher without the right comes again and again. The last one may not have had its answer yet.
+    if (this.#stream === undefined || this.#world.scheduler.nowMs - this.#openedMs < ANSWER_MS_MAX) return;
+    this.#stream.record.isOpenAtEnd = true;
   }
 
   #newInterest(): Interest {
@@ -114,6 +119,7 @@ export class WatchClient {
     world.story.tell(() =>
       `watcher ${this.#number} opens at ${process.machine.name} from revision ${record.startRevision}`
     );
+    this.#openedMs = world.scheduler.nowMs;
     this.#stream = new Stream(world, process, record, this.#random, {
       isSlow: !this.#isStopped && this.#random.chance(0.3),
       lifeMs: this.#isStopped ? Infinity : this.#random.between(500, 15_000),
