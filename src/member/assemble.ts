@@ -310,6 +310,7 @@ export class Rooms extends Ground {
     isOnTime: () => this.leadership.isOnTime,
     isCaughtUp: () => this.leadership.canReadAlone || this.replica.appliedIndex >= this.#raft.commitIndex,
     proposeAsLeader: this.requests.proposeAsLeader,
+    isHandingOver: () => this.#raft.transferee !== NO_MEMBER,
     linearizableRead: this.requests.confirmLeadership,
     hasLeader: () => this.#raft.leader !== NO_MEMBER,
     askLeaderToRenew: (id) => this.questions.renewLease(this.#raft.leader, id),
@@ -588,8 +589,13 @@ export class Rooms extends Ground {
 
   /** See Member.openSnapshot. */
   async openSnapshot(): Promise<PositionedSnapshot> {
-    if (this.quarantine.isOn) throw new Error("this member's data differs from that of the majority");
-    return await this.checkpointer.openSnapshot();
+    if (!this.quarantine.isOn) {
+      const snapshot = await this.checkpointer.openSnapshot();
+      // The quarantine may have begun while the checkpoint was written.
+      if (!this.quarantine.isOn) return snapshot;
+      await snapshot.close();
+    }
+    throw new Error("this member's data differs from that of the majority");
   }
 
   /** See Member.handOver. */

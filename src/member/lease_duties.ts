@@ -13,6 +13,8 @@ export interface LeaseDutiesParts {
   readonly keyspace: Keyspace;
   /** This member leads, and its state holds all that was committed before. */
   readonly isLeader: () => boolean;
+  /** Raft drops proposals meanwhile. If the handover fails, a dropped revocation would be repeated only after 7 s. */
+  readonly isHandingOver: () => boolean;
   /** Time has passed here as it should: who led a moment ago still does, or the others have not waited long enough yet. */
   readonly isOnTime: () => boolean;
   /** The state holds everything that is known to be committed. */
@@ -184,8 +186,8 @@ export class LeaseDuties {
   }
 
   #revokeExpired(): void {
-    const { clock, keyspace, isLeader, proposeAsLeader, statistics } = this.#parts;
-    if (isLeader()) {
+    const { clock, keyspace, isLeader, isHandingOver, proposeAsLeader, statistics } = this.#parts;
+    if (isLeader() && !isHandingOver()) {
       for (const ID of keyspace.lessor.expired(clock.monotonicMs())) {
         // One that gets lost is reported by the lessor again.
         const body = toBinary(LeaseRevokeRequestSchema, create(LeaseRevokeRequestSchema, { ID }));

@@ -12,6 +12,7 @@ test("a revocation settles the renewals of its own lease, and looks at no other"
     clock,
     keyspace,
     isLeader: () => true,
+    isHandingOver: () => false,
     isOnTime: () => true,
     isCaughtUp: () => true,
     hasLeader: () => true,
