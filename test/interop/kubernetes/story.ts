@@ -84,6 +84,8 @@ export async function tellStory(api: ApiServer, group: string): Promise<string[]
     for await (const { type, object } of api.watch(path, watched, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
       const isInitialEnd = object.metadata?.annotations?.["k8s.io/initial-events-end"] !== undefined;
       const text = isInitialEnd ? "initial-events-end" : [type, object.metadata?.name, object.spec?.["count"]].join();
+      // Whether another one follows the initial events depends on which came first, the change elsewhere or the watch.
+      if (query === initial && type === "BOOKMARK" && !isInitialEnd) continue;
       // There may be one bookmark, or two.
       if (text !== events.at(-1)) events.push(text);
     }

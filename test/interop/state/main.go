@@ -145,7 +145,8 @@ func (p *populator) step(ctx context.Context) error {
 	default:
 		var head *clientv3.GetResponse
 		if head, err = p.client.Get(ctx, "none"); err == nil {
-			_, err = p.client.Compact(ctx, head.Header.Revision-int64(p.random.IntN(30)))
+			// After a compaction at 0, etcd 3.5 answers every HashKV of the newest revision with the hash of nothing.
+			_, err = p.client.Compact(ctx, max(1, head.Header.Revision-int64(p.random.IntN(30))))
 			if err == rpctypes.ErrCompacted {
 				err = nil
 			}

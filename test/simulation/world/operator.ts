@@ -179,11 +179,13 @@ export class Operator {
   ): void {
     const world = this.#world;
     this.#askedCount++;
+    if (what === "remove") world.openRemovalCount++;
     world.story.tell(() => `operator asks ${process.machine.name} to ${what}`);
     const bytes = toBinary(schema, create(schema, request));
     startCall(world, process, { path, bytes, timeoutMs: TIMEOUT_MS, shown: AS_ROOT }, (answer, error) => {
       const why = error instanceof RpcError ? error.message : error;
       this.#askedCount--;
+      if (what === "remove" && why !== "unknown") world.openRemovalCount--;
       world.coverage.count(answer === undefined ? `operator failed to ${what}: ${why}` : `operator: ${what}`);
       world.story.tell(() => `operator: ${what}: ${answer === undefined ? why : "done"}`);
       if (!this.isBusy) this.#pause();

@@ -50,7 +50,7 @@ export class Spoiler {
     const isShared =
       world.machines.filter(({ process }) => process?.isReady && process.member!.keyspace.store.revision > REVISION_MIN)
           .length >= MEMBERS_MIN &&
-      world.newestMembers().filter(({ isLearner }) => !isLearner).length >= MEMBERS_MIN;
+      world.newestMembers().filter(({ isLearner }) => !isLearner).length - world.openRemovalCount >= MEMBERS_MIN;
     if (process === undefined || !isShared || !this.#flip(process)) {
       return void world.scheduler.after(RETRY_MS, () => this.#spoil());
     }

@@ -80,6 +80,8 @@ export class World {
   readonly #watchers: WatchClient[] = [];
   readonly #leasesEnded = new Set<bigint>();
   readonly #names = new Map<bigint, string>();
+  /** Removals of members that were asked for and may still be carried out. */
+  openRemovalCount = 0;
   /** The newest membership that was seen, as an operator would write it down. */
   #known: InitialMember[] = [];
   #moment = 0;
