@@ -279,6 +279,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await press(page, "g", "a");
       await button(page, "Switch on access control").focus();
       await press(page, "Enter");
+      await page.locator("dialog input:focus").waitFor();
       await page.keyboard.type("secret");
       await press(page, "Enter");
       await sees("Access control is on, and you are signed in as root.");
