@@ -104,7 +104,9 @@ class WatchSession implements WatchOwner {
   /** Hands over what the client has room for. Returns the number of events in it. */
   #send(): number {
     const before = this.#stream.sentEventCount;
-    while (!(this.#isBlocked ||= this.#call.mustWait?.() === true)) {
+    while (!this.#isBlocked) {
+      this.#isBlocked = this.#call.mustWait?.() ?? false;
+      if (this.#isBlocked) break;
       const message = this.#stream.next();
       if (message === undefined) break;
       const hasRoom = message instanceof Uint8Array ? this.#call.send(message) : this.#call.sendBody(message);

@@ -192,7 +192,6 @@ export class TenantReads {
     statistics.requestSeconds.observe(RaftOperation.RANGE, hasSucceeded, nowMs - sinceMs);
   }
 
-  /** Opens a range at the revision asked for, or at the newest complete one. */
   /** Why the caller may not read this; undefined if it may. */
   #check(caller: Caller, request: RangeRequest): ApplyError | undefined {
     const { auth } = this.#parts.replica.keyspace;
@@ -207,6 +206,7 @@ export class TenantReads {
     return undefined;
   }
 
+  /** Opens a range at the revision asked for, or at the newest complete one. */
   #open(request: RangeRequest, withCount: boolean): RangeJob | ApplyError {
     const { keyspace: { store }, headRevision } = this.#parts.replica;
     const revision = request.revision <= 0 ? headRevision : request.revision;

@@ -1,10 +1,9 @@
 import type { StoreState } from "./state.ts";
-import { NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
+import { hasFilters, NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
 
 /** Whether a query asks for the whole record of one key, without a filter. Limit and order change nothing for one key. */
 export function isPlainGet(query: RangeQuery): boolean {
-  return query.rangeEnd.length === 0 && !query.keysOnly && !query.countOnly && query.minModRevision === 0 &&
-    query.maxModRevision === 0 && query.minCreateRevision === 0 && query.maxCreateRevision === 0;
+  return query.rangeEnd.length === 0 && !query.keysOnly && !query.countOnly && !hasFilters(query);
 }
 
 /** What a RangeJob finds for a plain get, without its state and its pin. It has to be copied before the store changes. */

@@ -19,6 +19,7 @@ import { RowSort } from "./row_sort.ts";
 import type { StoreState } from "./state.ts";
 import {
   CompactedError,
+  hasFilters,
   NO_ROW,
   type RangeQuery,
   RECORD_FULL,
@@ -106,8 +107,7 @@ export class RangeJob {
     this.revision = revision;
     this.headerRevision = headerRevision;
     this.#withCount = withCount || query.countOnly;
-    this.#hasFilters = query.minModRevision !== 0 || query.maxModRevision !== 0 || query.minCreateRevision !== 0 ||
-      query.maxCreateRevision !== 0;
+    this.#hasFilters = hasFilters(query);
     // As in etcd, an order of NONE counts as the index's own even with another target: the limit is then taken before
     // the sort.
     const isIndexOrder = query.sortOrder === SORT_NONE ||

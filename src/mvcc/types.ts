@@ -100,3 +100,8 @@ export interface KeyValueHash {
    */
   readonly hasNoLiveKeys?: true;
 }
+
+export function hasFilters(query: RangeQuery): boolean {
+  return query.minModRevision !== 0 || query.maxModRevision !== 0 || query.minCreateRevision !== 0 ||
+    query.maxCreateRevision !== 0;
+}

@@ -10,9 +10,7 @@ import type { Reservation } from "../../base/reservation.ts";
 import type { MessageBody } from "../../io/rpc.ts";
 import { answerStream, encoded, messagePieces, type Piece } from "./answer_stream.ts";
 import { jsonPieces } from "./json_writer.ts";
-
-/** Flags and size of a gRPC-Web message (frozen). */
-const ENVELOPE_SIZE = 5;
+import { ENVELOPE_SIZE } from "./raw_messages.ts";
 
 /** The library's answer with `body` in the place of its empty message. Closes the body, now or later. */
 export async function largeResponse(

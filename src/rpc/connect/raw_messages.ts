@@ -31,7 +31,7 @@ export const TOO_MANY_VALUES = new RpcError(
 );
 
 /** Flags and length before a message. */
-const ENVELOPE_SIZE = 5;
+export const ENVELOPE_SIZE = 5;
 const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
 const decoder = new TextDecoder();
 
