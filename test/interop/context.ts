@@ -79,6 +79,11 @@ export class Context {
     await Promise.all(this.#servers.map((server) => server.stop("SIGKILL")));
   }
 
+  /** Every server reserves 128 MB for its log, so all tests together would leave 28 GB. */
+  removeFiles(): void {
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+  }
+
   logTails(): string {
     return this.#servers.map((server) => server.logTail()).join("");
   }

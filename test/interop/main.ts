@@ -179,14 +179,15 @@ async function runCase(test: Case, settings: Settings): Promise<boolean> {
   try {
     const remark = await test.run(context);
     report("ok", remark ?? "");
-    return true;
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     report("FAIL", text.split("\n")[0]!);
     for (const line of text.split("\n").slice(1)) console.log(`      ${line}`);
-    console.log(context.logTails());
+    console.log(`${context.logTails()}      its files are kept in ${context.directory}`);
     return false;
   } finally {
     await context.stopServers();
   }
+  context.removeFiles();
+  return true;
 }
