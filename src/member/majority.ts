@@ -13,8 +13,11 @@ export type Judgement =
   | { readonly kind: "different"; readonly members: readonly bigint[]; readonly hash: number; readonly ownHash: number }
   /** All have answered, and there is no majority; or one of them cannot take part. */
   | { readonly kind: "disputed"; readonly reason: string }
-  /** Too few have answered, or they were not at the same revision. */
-  | { readonly kind: "unknown"; readonly reason: string };
+  /**
+   * Too few have answered, or they were not at the same revision. `members` are those who have answered, if they are a
+   * majority; otherwise none.
+   */
+  | { readonly kind: "unknown"; readonly reason: string; readonly members: readonly bigint[] };
 
 export interface MajorityParts {
   readonly clock: Clock;
@@ -50,7 +53,7 @@ export class Majority {
       if (judgement.kind !== "unknown") return judgement;
       if (count === STATE_COMPARISONS_MAX) {
         const forMs = STATE_COMPARISON_PAUSE_MS * STATE_COMPARISONS_MAX;
-        return { kind: "unknown", reason: `${judgement.reason}, for ${formatDuration(forMs)}` };
+        return { ...judgement, reason: `${judgement.reason}, for ${formatDuration(forMs)}` };
       }
       await new Promise<void>((resolve) => void clock.after(STATE_COMPARISON_PAUSE_MS, resolve));
     }
@@ -59,7 +62,7 @@ export class Majority {
   async #judgeOnce(store: Store): Promise<Judgement> {
     const { membership, memberId, hashRows, askHashRows } = this.#parts;
     const own = await new Promise<Parameters<KvHashSettle>[0]>((resolve) => hashRows(store, resolve));
-    if (own === undefined) return { kind: "unknown", reason: "a compaction came in between" };
+    if (own === undefined) return { kind: "unknown", reason: "a compaction came in between", members: [] };
     const others = membership.list().map(({ id }) => id).filter((id) => id !== memberId);
     const answers = await Promise.all(others.map((id) => askHashRows(id, own.hashRevision)));
     const holdersOf = new Map<number, bigint[]>([[own.hash, []]]);
@@ -84,7 +87,8 @@ export class Majority {
     for (const [hash, members] of holdersOf) {
       if (hash !== own.hash && members.length >= quorum) return { kind: "different", members, hash, ownHash: own.hash };
     }
-    if (silent !== "") return { kind: "unknown", reason: silent };
-    return { kind: "disputed", reason: "no majority of the members holds the same" };
+    if (silent === "") return { kind: "disputed", reason: "no majority of the members holds the same" };
+    const answered = others.filter((_, i) => answers[i] !== undefined);
+    return { kind: "unknown", reason: silent, members: answered.length >= quorum ? answered : [] };
   }
 }

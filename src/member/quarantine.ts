@@ -199,7 +199,11 @@ export class Quarantine {
     if (this.isFinal) return await this.#stay();
     const judgement = await this.#judge();
     if (judgement.kind === "same") return await this.#end();
-    if (judgement.kind !== "different") throw new Error(judgement.reason);
+    // Wrong data counts revisions wrongly, so it may never again be at a revision that the others can compare. It is rebuilt
+    // all the same: the rebuilt data has to agree with the majority before it replaces anything.
+    if (judgement.kind === "disputed" || (judgement.kind === "unknown" && judgement.members.length === 0)) {
+      throw new Error(judgement.reason);
+    }
     await handOver();
     const { members } = judgement;
     await rebuild.run(members[count % members.length]);
