@@ -64,7 +64,9 @@ export class OwnMembership {
     const { raft, membership, peers } = this.#parts;
     peers.update();
     this.#isLearner = membership.get(raft.id)?.isLearner ?? false;
-    if (membership.isRemoved(raft.id)) this.#leave();
+    if (!membership.isRemoved(raft.id)) return;
+    raft.reportRemoved();
+    this.#leave();
   }
 
   /** Another member says that this one was removed. */

@@ -34,13 +34,22 @@ export function onVoteRequest(state: State, message: Message): void {
   const { from, term, index, logTerm } = message;
   const isPreVote = message.type === MessageType.PRE_VOTE;
   const response = newMessage(isPreVote ? MessageType.PRE_VOTE_RESPONSE : MessageType.VOTE_RESPONSE, from);
-  const isGranted = canVoteFor(state, message) && state.log.isUpToDate(index, logTerm);
+  const isGranted = canVoteFor(state, message) && (state.log.isUpToDate(index, logTerm) || isLastVoter(state, from));
   response.reject = !isGranted;
   // The term of a vote that is granted is the candidate's; a rejection tells it ours.
   state.sendWhenDurable(response, isGranted ? term : state.term);
   if (!isGranted || isPreVote) return;
   state.electionElapsed = 0;
   state.vote = from;
+}
+
+/**
+ * The last voter asks for a vote when it has not heard that the other one's removal is committed. Each commit of two voters
+ * needed both, so it holds all committed entries even if its log is shorter. A refusal would leave the group without a leader
+ * for ever, since the removed member does not campaign.
+ */
+function isLastVoter({ isRemoved, tracker }: State, id: bigint): boolean {
+  return isRemoved && tracker.isSingleton && tracker.isVoter(id);
 }
 
 /** VOTE_RESPONSE at a candidate, PRE_VOTE_RESPONSE at a pre-candidate. */

@@ -103,6 +103,11 @@ export class Raft {
     this.#state.isReluctant = isReluctant;
   }
 
+  /** This member has applied its own removal. The configuration does not tell: a new member is not in the early ones either. */
+  reportRemoved(): void {
+    this.#state.isRemoved = true;
+  }
+
   /** One unit of logical time. */
   tick(): void {
     replicate(this.#state);

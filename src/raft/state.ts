@@ -43,6 +43,8 @@ export class State {
   electionTimeout = 0;
   /** See Raft.isReluctant. */
   isReluctant = false;
+  /** See Raft.reportRemoved. */
+  isRemoved = false;
 
   // Used by a leader only.
   /** The member that leadership is being handed to; no proposals meanwhile. */

@@ -385,3 +385,14 @@ describe("what is not for raft", () => {
     expect(raft.step(message(MessageType.HEARTBEAT, 2n, 1))).toBe("accepted");
   });
 });
+
+test.each([
+  ["the last voter gets the vote of a removed member", [2n], true, false],
+  ["one of two voters does not get it", [2n, 3n], true, true],
+  ["the first voter does not get that of a member that has not applied its own addition", [2n], false, true],
+])("with a shorter log, %s", (_, voters, isRemoved, reject) => {
+  const raft = member([1, 1], { confState: { ...EMPTY_CONF_STATE, voters } });
+  if (isRemoved) raft.reportRemoved();
+  raft.step(message(MessageType.VOTE, 2n, 2, { logTerm: 1, index: FIRST + 1 }));
+  expect(settle(raft)).toMatchObject([{ type: MessageType.VOTE_RESPONSE, reject }]);
+});

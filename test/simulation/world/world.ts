@@ -344,8 +344,9 @@ export class World {
     this.observations.faults.push({ startMs: FAULTS_END_MS, endMs, what: "healing" });
   }
 
-  /** Ends what is left of members that were removed. */
+  /** Ends what is left of members that were removed, once another one leads: until then their votes may be needed. */
   #retire(): void {
+    if (this.leaderMachine()?.isRetired !== false) return;
     for (const machine of this.machines) if (machine.isRetired && machine.isUp) machine.kill();
   }
 
