@@ -1,5 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
+  BROWSER_WATCH_AT_ONCE_SIZE,
   BROWSER_WATCH_CREATES_PER_TURN,
   BROWSER_WATCH_HEARTBEAT_MS,
   BROWSER_WATCH_PROGRESS_MS,
@@ -12,6 +13,7 @@ import {
 } from "../gen/etcdserverpb/watch_pb.ts";
 import { HeartbeatSchema, WatchResponseSchema } from "../gen/keelson/v1/watch_pb.ts";
 import type { Clock, Timer } from "../io/clock.ts";
+import type { Pacer } from "../io/pacer.ts";
 import { Code, type MessageBody, RpcError, type StreamCall } from "../io/rpc.ts";
 import { type LocalStreamCall, startStream, statusOf } from "../io/rpc_local.ts";
 import type { LocalServices } from "./local_client.ts";
@@ -33,7 +35,7 @@ export function browserWatchService(services: LocalServices, clock: Clock): Serv
         throw new RpcError(Code.INVALID_ARGUMENT, "keelson: a watch needs at least one create request");
       }
       const watch = startStream(services.stream("/etcdserverpb.Watch/Watch", caller), undefined, call);
-      return new BrowserWatch(call, watch, clock, watchCreatesIn(copy), createCount).run();
+      return new BrowserWatch(call, watch, clock, services.pacer, watchCreatesIn(copy), createCount).run();
     },
   }];
 }
@@ -50,6 +52,7 @@ class BrowserWatch {
   readonly #call: StreamCall;
   readonly #watch: LocalStreamCall;
   readonly #clock: Clock;
+  readonly #pacer: Pacer;
   readonly #creates: Iterable<Uint8Array>;
   readonly #timer: Timer;
   /** Creates not answered yet, and watchers that were created and not canceled. */
@@ -66,12 +69,14 @@ class BrowserWatch {
     call: StreamCall,
     watch: LocalStreamCall,
     clock: Clock,
+    pacer: Pacer,
     creates: Iterable<Uint8Array>,
     createCount: number,
   ) {
     this.#call = call;
     this.#watch = watch;
     this.#clock = clock;
+    this.#pacer = pacer;
     this.#creates = creates;
     this.#unanswered = createCount;
     this.#lastSentMs = clock.monotonicMs();
@@ -94,6 +99,10 @@ class BrowserWatch {
         if (message === undefined) break;
         if (message instanceof Uint8Array) this.#forward(message);
         else this.#send(() => this.#call.sendBody(new WrappedBody(message)));
+        // Each message that is taken lets the watch encode another one, for hundreds of streams in one turn.
+        if (message instanceof Uint8Array && message.length > BROWSER_WATCH_AT_ONCE_SIZE) {
+          await this.#pacer.wait(this.#call.budget);
+        }
         if (this.#isBlocked && !this.#call.isClosed) {
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
@@ -117,7 +126,7 @@ class BrowserWatch {
     for (const request of this.#creates) {
       if (!this.#watch.write(request)) await this.#watch.writable();
       if (++count % BROWSER_WATCH_CREATES_PER_TURN !== 0) continue;
-      await new Promise<void>((resolve) => this.#clock.defer(resolve));
+      await this.#pacer.wait(this.#call.budget);
       if (this.#call.isClosed) return;
     }
   }

@@ -26,6 +26,8 @@ import {
   type WatchResponse,
   WatchResponseSchema,
 } from "../gen/etcdserverpb/watch_pb.ts";
+import type { Clock } from "../io/clock.ts";
+import { Pacer } from "../io/pacer.ts";
 import { tryLater } from "../io/retry_info.ts";
 import { type Call, Code, RpcError, type StreamCall, type UnaryCall } from "../io/rpc.ts";
 import {
@@ -46,9 +48,12 @@ const NO_ROOM = tryLater("keelson: too many calls of this client wait; retry whe
 
 /** This member's methods by path, for clients inside it. */
 export class LocalServices {
+  /** The requests of these clients pass no socket, so nothing else keeps thousands of them out of one turn. */
+  readonly pacer: Pacer;
   readonly #methods: ReadonlyMap<string, ServiceMethod>;
 
-  constructor(methods: readonly ServiceMethod[]) {
+  constructor(methods: readonly ServiceMethod[], clock: Clock) {
+    this.pacer = new Pacer(clock);
     this.#methods = new Map(methods.map((method) => [method.path, method]));
   }
 
@@ -114,6 +119,7 @@ export class LocalClient {
 
   /** The responses of one watch that bring events, until the consumer stops; throws when the watch or the call ends. */
   async *watch(request: MessageInitShape<typeof WatchCreateRequestSchema>): AsyncGenerator<WatchResponse, never> {
+    await this.#services.pacer.wait(this.#call.budget);
     this.throwIfCancelled();
     const method = this.#services.stream("/etcdserverpb.Watch/Watch", this.#caller);
     const stream = startStream(method, undefined, this.#options());
@@ -140,6 +146,7 @@ export class LocalClient {
     responseSchema: Response,
     request: MessageInitShape<Request>,
   ): Promise<MessageShape<Response>> {
+    await this.#services.pacer.wait(this.#call.budget);
     const bytes = toBinary(requestSchema, create(requestSchema, request));
     const method = this.#services.unary(path, this.#caller);
     return fromBinary(responseSchema, await callUnary(method, bytes, this.#options()));

@@ -86,7 +86,7 @@ export function serviceMethods(
 
 /** Services that ask nobody but other services. */
 function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock): ServiceMethod[] {
-  const local = new LocalServices(methods);
+  const local = new LocalServices(methods, clock);
   return [
     ...lockService(local),
     ...electionService(local),

@@ -7,7 +7,12 @@
  *   SnapshotResponse { 1a 20 SHA-256 of it all  22 size version }
  */
 
-import { SNAPSHOT_BLOCK_SIZE, SNAPSHOT_STALL_MS, SNAPSHOT_STREAMS_MAX } from "../base/limits.ts";
+import {
+  SNAPSHOT_BLOCK_SIZE,
+  SNAPSHOT_FLOOD_STREAMS,
+  SNAPSHOT_STALL_MS,
+  SNAPSHOT_STREAMS_MAX,
+} from "../base/limits.ts";
 import { formatDuration } from "../base/duration.ts";
 import { formatSize } from "../base/size.ts";
 import { utf8 } from "../base/bytes.ts";
@@ -16,6 +21,7 @@ import { SnapshotRequestSchema } from "../gen/etcdserverpb/maintenance_pb.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Crypto, DigestStream } from "../io/crypto.ts";
 import type { Logger } from "../io/log.ts";
+import { Pacer } from "../io/pacer.ts";
 import { tryLater } from "../io/retry_info.ts";
 import { Code, RpcError, type StreamCall } from "../io/rpc.ts";
 import type { DatabaseSnapshot, MemberDatabase } from "../member/mod.ts";
@@ -41,6 +47,7 @@ export function snapshotMethod(
   options: SnapshotOptions,
 ): ServiceMethod {
   let openCount = 0;
+  const pacer = new Pacer(options.clock, SNAPSHOT_FLOOD_STREAMS);
   return {
     kind: "server_streaming",
     path,
@@ -52,7 +59,7 @@ export function snapshotMethod(
       try {
         const snapshot = await member.openSnapshot();
         try {
-          await new SnapshotStream(call, snapshot, options).run();
+          await new SnapshotStream(call, snapshot, pacer, options).run();
         } finally {
           await snapshot.close();
         }
@@ -66,6 +73,7 @@ export function snapshotMethod(
 class SnapshotStream {
   readonly #call: StreamCall;
   readonly #snapshot: DatabaseSnapshot;
+  readonly #pacer: Pacer;
   readonly #options: SnapshotOptions;
   readonly #version: Uint8Array;
   readonly #digest: DigestStream;
@@ -73,9 +81,10 @@ class SnapshotStream {
   /** Ends the wait for the client, if there is one. */
   #wake: () => void = () => {};
 
-  constructor(call: StreamCall, snapshot: DatabaseSnapshot, options: SnapshotOptions) {
+  constructor(call: StreamCall, snapshot: DatabaseSnapshot, pacer: Pacer, options: SnapshotOptions) {
     this.#call = call;
     this.#snapshot = snapshot;
+    this.#pacer = pacer;
     this.#options = options;
     this.#version = utf8(snapshot.storageVersion);
     this.#digest = options.crypto.sha256Stream();
@@ -128,6 +137,7 @@ class SnapshotStream {
 
   async #sendBlock(block: Uint8Array, position: number): Promise<boolean> {
     const { size } = this.#snapshot;
+    await this.#pacer.wait(this);
     for (let offset = 0; offset < block.length; offset += CHUNK_SIZE) {
       const chunk = block.subarray(offset, offset + CHUNK_SIZE);
       this.#digest.update(chunk);

@@ -89,13 +89,27 @@ export const ADDRESS_READS_PER_TURN = 32;
 /** An address counts as alone when no other one has sent for so many milliseconds. */
 export const ADDRESS_ALONE_MS = 1000;
 /** Milliseconds for which a WebSocket is not read after streams have used up their part of a turn. */
-export const WEBSOCKET_PAUSE_MS = 2;
-/** A connection floods when one read brings so many frames: more than 1,200 calls. An honest client waits for answers before. */
+export const WEBSOCKET_PAUSE_MS = 4;
+/** A connection floods when so many frames wait: more than 1,200 calls. An honest client waits for answers before. */
 export const HTTP2_FLOOD_FRAMES = 2400;
-/** For so many milliseconds after a small read, floods get only this part of the share, with a pause after each. */
-export const READ_FLOOD_CALM_MS = 100;
-export const READ_FLOOD_PAUSE_MS = 0.5;
-export const READ_FLOOD_FRACTION = 1 / 6;
+/** Behind so many frames that wait, the socket is read so many more times, up to this size, to see whether a flood follows. */
+export const HTTP2_BURST_FRAMES = 64;
+export const HTTP2_READS_AHEAD = 16;
+export const HTTP2_READ_AHEAD_SIZE = 256 * 1024;
+/** For so many milliseconds after a small read, the share is only as long as half of all else in a turn, or this part of it. */
+export const READ_CALM_MS = 100;
+export const READ_SHORT_FRACTION = 1 / 8;
+/** Floods then pause after each read, so many times as long as it took, and at most so many milliseconds. */
+export const READ_FLOOD_PAUSE_FACTOR = 4;
+export const READ_FLOOD_PAUSE_MS_MAX = 20;
+/** Milliseconds of a turn for the tasks of one `Pacer`, and the most tasks in them. */
+export const PACED_TURN_MS = 0.25;
+export const PACED_TASKS_PER_TURN = 128;
+/** Milliseconds of its pause between turns while more tasks wait than honest clients cause; by default so many. */
+export const PACED_PAUSE_MS = 2;
+export const PACED_FLOOD_TASKS = 1200;
+/** The calls of a lost connection end at once if it has at most so many. Otherwise they end over several turns. */
+export const HTTP2_ABORTS_AT_ONCE = 16;
 /**
  * Frames that cost the server work and serve no call (PING, SETTINGS, PRIORITY, empty DATA, our own errors): a connection
  * starts with this credit, regains so much a second, for each call, and 1 for each DATA frame either way (grpc-go pings
@@ -393,6 +407,12 @@ export const LEASES_PER_STEP = 4096;
 export const GATEWAY_JSON_DEPTH_MAX = 3001;
 /** Values in one request of JSON, at the gateway and over Connect. It is read in one turn, 30 ms for so many. */
 export const JSON_VALUES_MAX = 100_000;
+/** Characters of a number in a large request in JSON over Connect. */
+export const JSON_NUMBER_SIZE_MAX = 100;
+/** Large messages of streams are converted to JSON with pauses while more than so many wait for the one at hand. */
+export const GATEWAY_FLOOD_STREAMS = 1;
+/** A message of a stream of the gateway is one chunk up to this size, since simple clients parse chunk by chunk. */
+export const GATEWAY_WHOLE_LINE_SIZE_MAX = 2 * 1024 * 1024;
 /** Answers up to this size are turned into JSON at once, larger ones piece by piece. */
 export const JSON_AT_ONCE_SIZE = 16 * 1024;
 /** Size of a JSON request body, or of one message of a stream of them; more is answered RESOURCE_EXHAUSTED. (etcd reads on.) */
@@ -446,6 +466,8 @@ export const TLS_HANDSHAKES_TURN_MS = 1;
 export const TLS_REFRESH_MS = 1000;
 /** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */
 export const HTTP_READ_SIZE = 1024;
+/** While more than so many connections send requests without waiting for the answers, they are served with pauses. */
+export const HTTP_PIPELINES_FLOOD = 1;
 /** Milliseconds spent on the input of such a connection in a turn of the event loop; the rest follows in later turns. */
 export const HTTP_TURN_READ_MS = 0.2;
 /** Milliseconds for an answer to a client that has closed its half of such a connection. Then it counts as gone. */
@@ -463,7 +485,9 @@ export const BROWSER_WATCH_PROGRESS_MS = 9000;
 /** ... and between looks at the clock. */
 export const BROWSER_WATCH_TICK_MS = 1000;
 /** Watchers that one request for several of them creates in a turn. */
-export const BROWSER_WATCH_CREATES_PER_TURN = 256;
+export const BROWSER_WATCH_CREATES_PER_TURN = 64;
+/** After a larger response, the watch of a browser waits for its turn. */
+export const BROWSER_WATCH_AT_ONCE_SIZE = 16 * 1024;
 /** Text of a large JSON answer that is made in one step, and the bytes of it read at once; the next step follows when the client has taken it. */
 export const JSON_PIECE_SIZE = 64 * 1024;
 /** Answers of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
@@ -492,6 +516,8 @@ export const PEER_DESCRIPTORS_FRACTION = 1 / 16;
 
 /** Maintenance.Snapshot: streams at once, each of which holds a file and two blocks; one more is answered RESOURCE_EXHAUSTED. */
 export const SNAPSHOT_STREAMS_MAX = 16;
+/** More than so many are sent with pauses. */
+export const SNAPSHOT_FLOOD_STREAMS = 4;
 /** ... bytes read, hashed and queued in one turn; the next block follows when the client has taken enough of this one... */
 export const SNAPSHOT_BLOCK_SIZE = 256 * 1024;
 /** ... and milliseconds in which a client takes nothing of it; then the stream ends and the file is let go. */
@@ -759,6 +785,8 @@ export const REQUESTER_KNOWN_SIZE_MAX = 64;
 
 /** Milliseconds of a turn that writing the page may take; then others get theirs. */
 export const SCRAPE_TURN_MS_MAX = 0.5;
+/** Milliseconds between the end of one page of metrics and the beginning of the next. */
+export const SCRAPE_PAUSE_MS = 20;
 /** Versions that clients say they have, and the length of one, that are counted by name; all others are counted together. */
 export const CLIENT_VERSIONS_MAX = 32;
 export const CLIENT_VERSION_SIZE_MAX = 64;

@@ -121,7 +121,8 @@ async function respond(exchange: HttpExchange, response: Response, gone: AbortSi
   }, { once: true });
   for (;;) {
     const { done, value } = await reader.read();
-    if (gone.aborted) return;
+    // The abort may come some turns after the connection is lost, and then cancels the reader.
+    if (exchange.isClosed) return;
     if (done) break;
     if (exchange.write(value)) continue;
     await new Promise<void>((resolve) => {

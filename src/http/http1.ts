@@ -7,16 +7,17 @@
 import type { Buffer } from "node:buffer";
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
-import { setImmediate } from "node:timers";
 import { getRequestListener } from "@hono/node-server";
 import type { Budget, BudgetShare } from "../base/budget.ts";
 import {
   HTTP_HEADER_SIZE_MAX,
   HTTP_HEADER_TIMEOUT_MS,
+  HTTP_PIPELINES_FLOOD,
   HTTP_REQUEST_COST,
   HTTP_WRITE_STALL_MS,
 } from "../base/limits.ts";
 import type { ByteStream } from "../io/net.ts";
+import { runtimePacer } from "../rpc/connect/mod.ts";
 import type { HttpApp, RequestInfo } from "./app.ts";
 import { StreamDuplex } from "./duplex.ts";
 import { serveWebSocket } from "./gateway/mod.ts";
@@ -46,6 +47,7 @@ export class Http1Server {
   readonly #app: HttpApp;
   readonly #budget: Budget;
   readonly #connections = new Map<StreamDuplex, Connection>();
+  readonly #pipelines = runtimePacer(HTTP_PIPELINES_FLOOD);
   readonly #sweep: ReturnType<typeof setInterval>;
   readonly #headerTimeoutMs: number;
   readonly #writeStallMs: number;
@@ -170,7 +172,7 @@ export class Http1Server {
     if (connection.waiting.length > 0) {
       // In a later turn of the event loop. Otherwise a client that sends thousands of requests at once would keep all
       // others waiting.
-      setImmediate(() => this.#serveWaiting(socket));
+      this.#pipelines.add(socket, () => this.#serveWaiting(socket));
       return;
     }
     connection.waitsSinceMs = performance.now();

@@ -1,11 +1,12 @@
 import {
   READ_AT_ONCE_SIZE,
   READ_BUSY_WAIT_MS,
-  READ_FLOOD_CALM_MS,
-  READ_FLOOD_FRACTION,
-  READ_FLOOD_PAUSE_MS,
+  READ_CALM_MS,
+  READ_FLOOD_PAUSE_FACTOR,
+  READ_FLOOD_PAUSE_MS_MAX,
   READ_SHARE_MS,
   READ_SHARE_MS_MIN,
+  READ_SHORT_FRACTION,
   READ_TURN_MS,
 } from "../base/limits.ts";
 import type { Clock } from "./clock.ts";
@@ -22,24 +23,35 @@ const COUNTED_MS_MIN = 0.25;
  * nothing of it is given out while the application is busy with earlier requests: else every request of another client
  * would wait behind all of theirs.
  *
+ * A put needs several turns. So while somebody sends little, the share is short, unless the turns are long anyway.
+ *
  * A client that floods would still keep the thread busy all the time, and the collector and the compilers with it. So while
- * others ask, floods are read in short slices with pauses between them. That halves the others' 99th percentile.
+ * others ask, floods are read with pauses.
  */
 export class ReadTurns {
   readonly #clock: Clock;
   readonly #isBusy: () => boolean;
   #waiting: (() => void)[] = [];
-  #shareMs = READ_SHARE_MS;
+  /** The share, and the share while others ask. */
+  #longMs = READ_SHARE_MS;
+  #shortMs = READ_SHARE_MS * READ_SHORT_FRACTION;
+  /** Which of them holds for the read at hand. */
+  #isShort = false;
   #spentMs = 0;
   #isScheduled = false;
   /** When this turn began, if the last one had reads to count. */
   #turnStartMs = 0;
-  /** When those that wait were last read. */
+  /** When those that wait were last read, and when their promises had run. */
   #lastReadMs = 0;
-  /** Floods that pause, and when little input was last read. */
+  #settledMs = 0;
+  /** How long these reads took without their promises, and which part of the whole that was. Over Connect it is a small one. */
+  #directMs: number | undefined = undefined;
+  #directFraction = 1;
+  /** Floods that pause. The first one stays here while it is read. */
   readonly #floods: (() => void)[] = [];
+  #isFloodRead = false;
+  /** When little input was last read. */
   #smallReadMs = -Infinity;
-  #isReadingFlood = false;
 
   constructor(clock: Clock, isBusy: () => boolean) {
     this.#clock = clock;
@@ -48,16 +60,19 @@ export class ReadTurns {
 
   /** Milliseconds that one connection may take at once. */
   get shareMs(): number {
-    return this.#isReadingFlood ? Math.min(this.#shareMs, READ_SHARE_MS * READ_FLOOD_FRACTION) : this.#shareMs;
+    return this.#isShort ? Math.min(this.#longMs, this.#shortMs) : this.#longMs;
   }
 
   /** Whether a connection may read so many bytes in this turn, or has to wait. */
   hasTimeFor(size: number): boolean {
+    const nowMs = this.#clock.monotonicMs();
     if (size <= READ_AT_ONCE_SIZE) {
-      this.#smallReadMs = this.#clock.monotonicMs();
+      this.#smallReadMs = nowMs;
+      this.#isShort = false;
       return true;
     }
-    return this.#spentMs < this.#shareMs && this.#waiting.length === 0 && !this.#isBusy();
+    this.#isShort = this.#doOthersAsk(nowMs);
+    return this.#spentMs < this.shareMs && this.#waiting.length === 0 && !this.#isBusy();
   }
 
   /** A connection has read since `startMs`. */
@@ -76,45 +91,71 @@ export class ReadTurns {
 
   /** As `wait`, for a connection that floods. */
   waitAsFlood(read: () => void): void {
-    if (this.#clock.monotonicMs() - this.#smallReadMs > READ_FLOOD_CALM_MS) this.wait(read);
-    else if (this.#floods.push(read) === 1) this.#pause();
+    if (!this.#doOthersAsk(this.#clock.monotonicMs())) this.wait(read);
+    else if (this.#floods.push(read) === 1) this.#pauseFloods(0);
   }
 
-  #pause(): void {
-    this.#clock.after(READ_FLOOD_PAUSE_MS, () => this.wait(this.#readFlood));
+  #doOthersAsk(nowMs: number): boolean {
+    return nowMs - this.#smallReadMs <= READ_CALM_MS;
+  }
+
+  #pauseFloods(readMs: number): void {
+    const pauseMs = Math.min(READ_FLOOD_PAUSE_FACTOR * readMs, READ_FLOOD_PAUSE_MS_MAX);
+    this.#clock.after(pauseMs, () => this.wait(this.#readFlood));
   }
 
   readonly #readFlood = (): void => {
-    const read = this.#floods.shift()!;
-    if (this.#floods.length > 0) this.#pause();
-    this.#isReadingFlood = true;
-    read();
-    this.#isReadingFlood = false;
+    this.#isFloodRead = true;
+    this.#floods[0]();
   };
 
+  /** The runtime runs the promises of the reads between the two callbacks. */
   #schedule(nowMs: number): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#turnStartMs = nowMs;
-    this.#clock.defer(() => this.#run());
+    this.#clock.defer(this.#run);
+    this.#clock.defer(this.#measure);
   }
 
-  #run(): void {
+  readonly #run = (): void => {
     const nowMs = this.#clock.monotonicMs();
     this.#isScheduled = false;
     this.#spentMs = 0;
-    const isLong = nowMs - this.#turnStartMs > READ_TURN_MS;
-    this.#shareMs = isLong
-      ? Math.max(this.#shareMs / 2, READ_SHARE_MS_MIN)
-      : Math.min(this.#shareMs * 1.5, READ_SHARE_MS);
+    this.#adaptShares(nowMs);
     if (this.#waiting.length === 0) return;
     if (this.#isBusy() && nowMs - this.#lastReadMs < READ_BUSY_WAIT_MS) return this.#schedule(nowMs);
     this.#lastReadMs = nowMs;
+    this.#isShort = this.#doOthersAsk(nowMs);
     const waiting = this.#waiting;
     this.#waiting = [];
     let next = 0;
-    while (next < waiting.length && this.#spentMs < this.#shareMs) waiting[next++]();
+    do {
+      waiting[next++]();
+      this.#directMs = this.#clock.monotonicMs() - nowMs;
+    } while (next < waiting.length && this.#directMs < this.shareMs);
     this.#waiting = [...waiting.slice(next), ...this.#waiting];
     if (this.#waiting.length > 0) this.#schedule(nowMs);
+  };
+
+  #adaptShares(nowMs: number): void {
+    this.#longMs = nowMs - this.#turnStartMs > READ_TURN_MS
+      ? Math.max(this.#longMs / 2, READ_SHARE_MS_MIN)
+      : Math.min(this.#longMs * 1.5, READ_SHARE_MS);
+    const elseMs = nowMs - Math.max(this.#turnStartMs, this.#settledMs);
+    const wholeMs = Math.max(elseMs / 2, READ_SHARE_MS * READ_SHORT_FRACTION);
+    this.#shortMs = Math.max(wholeMs * this.#directFraction, READ_SHARE_MS_MIN);
   }
+
+  readonly #measure = (): void => {
+    if (this.#directMs === undefined) return;
+    this.#settledMs = this.#clock.monotonicMs();
+    const readMs = this.#settledMs - this.#lastReadMs;
+    if (this.#directMs > 0) this.#directFraction = this.#directMs / readMs;
+    this.#directMs = undefined;
+    if (!this.#isFloodRead) return;
+    this.#isFloodRead = false;
+    this.#floods.shift();
+    if (this.#floods.length > 0) this.#pauseFloods(readMs);
+  };
 }

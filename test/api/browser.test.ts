@@ -49,7 +49,7 @@ test("a long list is worked through in turns, since a million watchers fit into 
   const member = await TestMember.start();
   const creates = Array.from({ length: 1000 }, () => ({ key: key("a") }));
   const stream = member.stream(WATCH, { creates });
-  expect(member.member.keyspace.watchHub.watcherCount).toBe(256);
+  expect(member.member.keyspace.watchHub.watcherCount).toBe(64);
   expect(await lines(stream, 1000)).toEqual(creates.map((_, i) => `${i}: created`));
   stream.call.cancel(new RpcError(Code.CANCELED, "context canceled"));
   await member.stop();

@@ -172,6 +172,7 @@ describe("an observer", () => {
     await elect(server, 1n, "v");
     const stream = server.stream(observe, { name: utf8("e") });
     expect(await stream.next()).toMatchObject({ kv: { key: utf8("e/1"), value: utf8("v") }, header: { revision: 2n } });
+    await server.clock.settle();
     expect(server.budget.used).toBe(LOCAL_CLIENT_COST + WATCHER_COST + utf8("e/1").length);
   });
 });

@@ -4,10 +4,11 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { snapshotMethod } from "../../src/api/snapshot.ts";
 import { SNAPSHOT_BLOCK_SIZE, SNAPSHOT_STALL_MS, SNAPSHOT_STREAMS_MAX } from "../../src/base/limits.ts";
 import { type SnapshotResponse, SnapshotResponseSchema } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
+import type { Clock } from "../../src/io/clock.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { Code, RpcError, type StreamCall } from "../../src/io/rpc.ts";
 import { type LocalStreamCall, startStream, type StreamMethod, wholeMessage } from "../../src/io/rpc_local.ts";
-import { systemCrypto } from "../../src/io/system/mod.ts";
+import { systemClock, systemCrypto } from "../../src/io/system/mod.ts";
 import { ANYBODY } from "../../src/member/mod.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
@@ -46,7 +47,7 @@ class Database {
   }
 }
 
-function start(database: Database, clock = new SimulatedClock()) {
+function start(database: Database, clock: Clock = systemClock) {
   const method = snapshotMethod(database, "/etcdserverpb.Maintenance/Snapshot", {
     clock,
     crypto: systemCrypto,
@@ -55,7 +56,7 @@ function start(database: Database, clock = new SimulatedClock()) {
   if (method.kind !== "server_streaming") throw new Error("a snapshot is a stream of responses");
   const handle: StreamMethod["handle"] = (call: StreamCall, request?: Uint8Array) =>
     method.handle(call, request!, ANYBODY);
-  return { clock, call: () => startStream({ ...method, handle } as StreamMethod, undefined) };
+  return { call: () => startStream({ ...method, handle } as StreamMethod, undefined) };
 }
 
 async function receiveAll(call: LocalStreamCall): Promise<SnapshotResponse[]> {
@@ -108,8 +109,8 @@ test("a client that goes away lets go of the file", async () => {
 
 test("a client that takes nothing for long is told so, and the file is let go", async () => {
   const database = new Database(20 * SNAPSHOT_BLOCK_SIZE);
-  const { call: open, clock } = start(database);
-  const call = open();
+  const clock = new SimulatedClock();
+  const call = start(database, clock).call();
   await settle();
   await clock.advance(SNAPSHOT_STALL_MS - 1);
   await settle();
@@ -127,8 +128,9 @@ test("there is a bound on streams, and an ended one makes room", async () => {
   await settle();
   await expect(receiveAll(open())).rejects.toMatchObject({ code: Code.RESOURCE_EXHAUSTED });
   calls[0].cancel(new RpcError(Code.CANCELED, "context canceled"));
-  await settle();
+  while (database.closed === 0) await settle();
   expect((await receiveAll(open())).length).toBeGreaterThan(1);
+  for (const call of calls) call.cancel(new RpcError(Code.CANCELED, "context canceled"));
 });
 
 test("a file that cannot be read is an error, not an end", async () => {

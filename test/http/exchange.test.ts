@@ -33,7 +33,8 @@ test("a request counts for as long as it is served, and one for which there is n
     void serveExchange({ fetch, admits: () => true }, exchange, budget)
   );
   const budget = new Budget(1 << 20);
-  const peer: RawPeer = new RawPeer(makeServer({ application, budget }).server);
+  const { server, clock } = makeServer({ application, budget });
+  const peer: RawPeer = new RawPeer(server);
   for (let id = 1; id < 200; id += 2) peer.request(id, requestFields("/"), true);
   const frames = await peer.settled();
   expect(served).toBeGreaterThan(5);
@@ -43,6 +44,6 @@ test("a request counts for as long as it is served, and one for which there is n
   );
   expect(refused.length).toBe(100 - served);
   peer.stream.listener!.onClose();
-  await peer.settled();
+  await clock.settle();
   expect(budget.used).toBe(0);
 });

@@ -9,6 +9,9 @@ import { CLIENT_PREFACE, FrameType } from "../../src/rpc/common/mod.ts";
 import { checkAfterTest } from "../harness/held.ts";
 import { ManualClock, microtasks } from "./clock.ts";
 
+/** The calls of a lost connection end over several turns. */
+export const clocks = new WeakMap<Http2Server, ManualClock>();
+
 export class MemoryStream implements ByteStream {
   readonly remoteAddress = "127.0.0.1:40000";
   listener: ByteStreamListener | undefined;
@@ -121,8 +124,9 @@ export class RawPeer {
 
   constructor(server: Http2Server, sendsPreface = true) {
     server.serve(this.stream);
-    checkAfterTest(() => {
+    checkAfterTest(async () => {
       this.stream.listener?.onClose();
+      if (server.budget.used > 0) await clocks.get(server)?.advance(1000);
       // What the last connection leaves behind nobody would ever let go of.
       if (server.connectionCount === 0) expect(server.budget.used).toBe(0);
     });
@@ -199,5 +203,7 @@ export function dataOf(frames: readonly Frame[], id: number): Uint8Array {
 
 export function makeServer(options: Omit<Http2ServerOptions, "clock">): { server: Http2Server; clock: ManualClock } {
   const clock = new ManualClock();
-  return { server: new Http2Server({ ...options, clock }), clock };
+  const server = new Http2Server({ ...options, clock });
+  clocks.set(server, clock);
+  return { server, clock };
 }

@@ -1,16 +1,17 @@
 import { concatBytes } from "../../base/bytes.ts";
-import { SCRAPE_TURN_MS_MAX } from "../../base/limits.ts";
+import { SCRAPE_PAUSE_MS, SCRAPE_TURN_MS_MAX } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Metric, metricsPieces } from "../metrics_text.ts";
 
 /**
  * The page of /metrics. It is written a few milliseconds at a time, as it may have tens of thousands of lines. All who ask
- * while it is being written get the same one, so that asking often costs no more than asking without a pause.
+ * while it is being written get the same one, and a pause follows each, so that asking often costs little.
  */
 export class MetricsPage {
   readonly #clock: Clock;
   readonly #collect: () => Metric[];
   #writing: Promise<Uint8Array<ArrayBuffer>> | undefined;
+  #writtenMs = -Infinity;
 
   constructor(clock: Clock, collect: () => Metric[]) {
     this.#clock = clock;
@@ -23,6 +24,8 @@ export class MetricsPage {
 
   async #write(): Promise<Uint8Array<ArrayBuffer>> {
     const clock = this.#clock;
+    const pauseMs = this.#writtenMs + SCRAPE_PAUSE_MS - clock.monotonicMs();
+    if (pauseMs > 0) await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
     const encoder = new TextEncoder();
     const pieces: Uint8Array[] = [];
     let startMs = clock.monotonicMs();
@@ -33,6 +36,7 @@ export class MetricsPage {
       await new Promise<void>((resolve) => clock.defer(resolve));
       startMs = clock.monotonicMs();
     }
+    this.#writtenMs = clock.monotonicMs();
     return concatBytes(pieces);
   }
 }

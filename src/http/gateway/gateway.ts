@@ -1,7 +1,14 @@
 /** The calls of the JSON gateway: a fetch request to a method and back. */
 
 import { create, type DescMethod, type DescService, type Message, toBinary } from "@bufbuild/protobuf";
-import { CONNECT_COPIES, GATEWAY_BODY_SIZE_MAX, PIECED_ANSWER_COST, WHOLE_ANSWER_SIZE_MAX } from "../../base/limits.ts";
+import { concatBytes, utf8 } from "../../base/bytes.ts";
+import {
+  CONNECT_COPIES,
+  GATEWAY_BODY_SIZE_MAX,
+  GATEWAY_WHOLE_LINE_SIZE_MAX,
+  PIECED_ANSWER_COST,
+  WHOLE_ANSWER_SIZE_MAX,
+} from "../../base/limits.ts";
 import { Reservation } from "../../base/reservation.ts";
 import { tryLater } from "../../io/retry_info.ts";
 import { type Call, Code, type MessageBody, type Method, RpcError } from "../../io/rpc.ts";
@@ -16,7 +23,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../../io/rpc_local.ts";
-import { answerStream, encoded, jsonInTurns, jsonPieces, paceStream } from "../../rpc/connect/mod.ts";
+import { answerStream, htmlEscaped, jsonInTurns, jsonPieces, paceStream, streamedJson } from "../../rpc/connect/mod.ts";
 import {
   errorHeaders,
   errorResponse,
@@ -56,6 +63,8 @@ interface Route {
 
 /** setTimeout cannot wait longer. */
 const TIMER_MS_MAX = 0x7fff_ffff;
+
+const RESULT_START = utf8('{"result":'), RESULT_END = utf8("}\n");
 
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 const OUT_OF_TIME = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
@@ -117,8 +126,8 @@ async function unary(
     if (!(answer instanceof Uint8Array) && answer.size > WHOLE_ANSWER_SIZE_MAX) {
       return largeResponse(descriptor, answer, reservation);
     }
-    const text = await heldJson(descriptor, answer, reservation);
-    return bodyResponse(new TextEncoder().encode(text), reservation);
+    const json = await jsonInTurns(descriptor.output, await heldBytes(answer, reservation), "proto");
+    return bodyResponse(concatBytes(json), reservation);
   } catch (reason) {
     reservation.end();
     throw reason;
@@ -150,29 +159,21 @@ async function stream(
   const unlink = cancelWith(call, request.signal, context.timeoutMs, options.stopSignal);
   if (!isServerStreaming) void forward(descriptor, request, call, options.maxRequestSize, reservation);
 
-  const encoder = new TextEncoder();
   const finish = () => {
     unlink();
     call.cancel(CANCELED);
     reservation.end();
   };
-  let held = 0;
-  const line = async (message: LocalMessage): Promise<Uint8Array> => {
-    const size = CONNECT_COPIES * (message instanceof Uint8Array ? message.length : message.size);
-    const text = await heldJson(descriptor, message, reservation);
-    held += size;
-    return encoder.encode(`{"result":${htmlEscaped(text)}}\n`);
-  };
 
   // Wait for the first message: a failure before it has an HTTP status of its own.
-  let next: Uint8Array | undefined;
+  const lines = resultLines(descriptor, call, reservation);
+  let start: Uint8Array | undefined;
   try {
-    const message = await call.receive();
-    if (message === undefined) {
+    start = (await lines.next()).value;
+    if (start === undefined) {
       finish();
       return new Response(null, { status: 200 });
     }
-    next = await line(message);
   } catch (reason) {
     finish();
     const status = rpcErrorOf(reason);
@@ -182,24 +183,17 @@ async function stream(
     });
   }
   const body = new ReadableStream<Uint8Array>({
+    start(controller) {
+      controller.enqueue(start!);
+      start = undefined;
+    },
     async pull(controller) {
-      if (next !== undefined) {
-        controller.enqueue(next);
-        next = undefined;
-        return;
-      }
-      reservation.give(held);
-      held = 0;
       try {
-        await paceStream();
-        const message = await call.receive();
-        if (message !== undefined) {
-          controller.enqueue(await line(message));
-          return;
-        }
+        const { done, value } = await lines.next();
+        if (!done) return controller.enqueue(value);
         controller.close();
       } catch (reason) {
-        controller.enqueue(encoder.encode(`{"error":${htmlEscaped(statusJson(rpcErrorOf(reason)))}}\n`));
+        controller.enqueue(utf8(`{"error":${htmlEscaped(statusJson(rpcErrorOf(reason)))}}\n`));
         controller.close();
       }
       finish();
@@ -209,6 +203,29 @@ async function stream(
   return new Response(body, {
     headers: { "content-type": JSON_TYPE, "grpc-metadata-content-type": "application/grpc" },
   });
+}
+
+/** A line for each message of the call. */
+async function* resultLines(
+  { output }: DescMethod,
+  call: LocalStreamCall,
+  reservation: Reservation,
+): AsyncGenerator<Uint8Array, undefined> {
+  for (;;) {
+    const message = await call.receive();
+    if (message === undefined) return;
+    const bytes = await heldBytes(message, reservation);
+    await paceStream(call);
+    const pieces = streamedJson(output, bytes, "proto_escaped");
+    if (bytes.length <= GATEWAY_WHOLE_LINE_SIZE_MAX) {
+      yield concatBytes([RESULT_START, ...await Array.fromAsync(pieces), RESULT_END]);
+    } else {
+      yield RESULT_START;
+      yield* pieces;
+      yield RESULT_END;
+    }
+    reservation.give(CONNECT_COPIES * bytes.length);
+  }
 }
 
 /**
@@ -238,7 +255,7 @@ async function forward(
           return;
         }
         if (!call.write(message)) await call.writable();
-        await paceStream();
+        await paceStream(call);
       }
       reservation.give(held);
       held = 0;
@@ -287,12 +304,10 @@ async function wholeRequest(
   return bytes;
 }
 
-/** Converts a message, and counts it and its JSON. The caller releases both. */
-async function heldJson({ output }: DescMethod, message: LocalMessage, reservation: Reservation): Promise<string> {
+/** Counts a message and its JSON. The caller releases both. */
+async function heldBytes(message: LocalMessage, reservation: Reservation): Promise<Uint8Array> {
   const size = message instanceof Uint8Array ? message.length : message.size;
-  if (reservation.tryHold(CONNECT_COPIES * size)) {
-    return await jsonInTurns(output, await gatherMessage(message), "proto");
-  }
+  if (reservation.tryHold(CONNECT_COPIES * size)) return await gatherMessage(message);
   if (!(message instanceof Uint8Array)) message.close();
   throw TOO_MANY_BYTES;
 }
@@ -311,7 +326,7 @@ function largeResponse(descriptor: DescMethod, body: MessageBody, reservation: R
     body.close();
     throw TOO_MANY_BYTES;
   }
-  const stream = answerStream(encoded(jsonPieces(descriptor.output, body, "proto")), () => {
+  const stream = answerStream(jsonPieces(descriptor.output, body, "proto"), () => {
     body.close();
     reservation.end();
   });
@@ -352,11 +367,4 @@ function rpcErrorOf(reason: unknown): RpcError {
     return new RpcError(Code.INVALID_ARGUMENT, reason.message);
   }
   return statusOf(reason);
-}
-
-/** Streams pass through a second encoder in etcd, which writes these characters as escapes. Outside of strings there are none. */
-function htmlEscaped(json: string): string {
-  return /[<>&\u2028\u2029]/.test(json)
-    ? json.replace(/[<>&\u2028\u2029]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
-    : json;
 }

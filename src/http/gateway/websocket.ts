@@ -10,7 +10,7 @@ import type { MemoryBudget } from "../../base/budget.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { WEBSOCKET_PAUSE_MS } from "../../base/limits.ts";
 import { Reservation } from "../../base/reservation.ts";
-import { paceStream } from "../../rpc/connect/mod.ts";
+import { haveStreamsTime } from "../../rpc/connect/mod.ts";
 import { CloseCode, closeFrame, frame, FrameReader, Opcode } from "./websocket_frames.ts";
 
 export interface WebSocketRequest {
@@ -82,6 +82,9 @@ export async function serveWebSocket(
   if (!gone.signal.aborted) socket.end(closeFrame(CloseCode.NORMAL));
 }
 
+/** One pause for all sockets. With one each, four of them would fill each other's pauses. */
+let pausing: Promise<undefined> | undefined;
+
 /** The client's messages as the body of a request. */
 class MessageStream {
   readonly stream: ReadableStream<Uint8Array>;
@@ -89,6 +92,7 @@ class MessageStream {
   readonly #reservation: Reservation;
   #controller!: ReadableStreamDefaultController<Uint8Array>;
   #isOver = false;
+  #isPausing = false;
   /** Bytes of messages that were not taken yet. */
   #heldSize = 0;
 
@@ -99,9 +103,7 @@ class MessageStream {
       start: (controller) => {
         this.#controller = controller;
       },
-      pull: async () => {
-        // A client that sends more than a turn can take is read with pauses, as floods of HTTP/2 are.
-        if (paceStream() !== undefined) await delay(WEBSOCKET_PAUSE_MS);
+      pull: () => {
         this.#giveBack();
         this.holdBack();
       },
@@ -114,8 +116,8 @@ class MessageStream {
 
   add(payload: Uint8Array, heldSize: number): void {
     this.#heldSize += heldSize;
-    if (this.#isOver) return this.#giveBack();
-    this.#controller.enqueue(payload);
+    if (this.#isOver) this.#giveBack();
+    else this.#controller.enqueue(payload);
     this.holdBack();
   }
 
@@ -124,9 +126,18 @@ class MessageStream {
    * never reads would otherwise make us keep an answer for each ping.
    */
   holdBack(): void {
+    // A client that sends more than a turn can take is read with pauses, as floods of HTTP/2 are.
+    if (!this.#isPausing && !haveStreamsTime()) void this.#pause();
     const isFull = !this.#isOver && (this.#controller.desiredSize ?? 1) <= 0;
-    if (isFull || this.#socket.writableNeedDrain) this.#socket.pause();
+    if (isFull || this.#isPausing || this.#socket.writableNeedDrain) this.#socket.pause();
     else this.#socket.resume();
+  }
+
+  async #pause(): Promise<void> {
+    this.#isPausing = true;
+    await (pausing ??= delay(WEBSOCKET_PAUSE_MS).then(() => pausing = undefined));
+    this.#isPausing = false;
+    this.holdBack();
   }
 
   #giveBack(): void {

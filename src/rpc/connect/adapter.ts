@@ -57,7 +57,7 @@ export function implementationOf(
             throw TOO_MANY_BYTES;
           }
           info.largeAnswer = message;
-          return binaryAnswer(EMPTY_BYTES);
+          return await answerOf(output, EMPTY_BYTES, info);
         }
         hold(info.reservation, message);
         return await answerOf(output, message, info);
@@ -139,11 +139,11 @@ async function* responses(
   try {
     if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
     for (;;) {
-      await paceStream();
       const message = await call.receive();
       if (message === undefined) return;
       const held = hold(info.reservation, message);
       try {
+        await paceStream(call, held / CONNECT_COPIES);
         yield await answerOf(output, message, info);
       } finally {
         info.reservation.give(held);

@@ -3,16 +3,29 @@
 import { setImmediate } from "node:timers";
 import type { DescMessage } from "@bufbuild/protobuf";
 import {
+  GATEWAY_FLOOD_STREAMS,
   JSON_AT_ONCE_SIZE,
   JSON_PIECE_SIZE,
   PIECED_ANSWER_STALL_MS,
   PIECED_ANSWER_TURN_MS,
 } from "../../base/limits.ts";
+import { Pacer } from "../../io/pacer.ts";
 import type { MessageBody } from "../../io/rpc.ts";
-import { type JsonNames, jsonPieces, messageToJson } from "./json_writer.ts";
+import { jsonPieces, type JsonStyle, messageToJson, type Piece } from "./json_writer.ts";
 
-/** Bytes of an answer, or a promise that says when there are more. */
-export type Piece = Uint8Array | Promise<void>;
+/** A pacer for the doors that libraries serve, which run on the runtime's timers. */
+export function runtimePacer(floodCount: number): Pacer {
+  return new Pacer({
+    monotonicMs: () => performance.now(),
+    defer: (callback) => setImmediate(callback),
+    after: (delayMs, callback) => setTimeout(callback, delayMs),
+  }, floodCount);
+}
+
+/** A fast client takes each piece at once, so that without this a large answer would be made and sent in a single turn. */
+const answers = runtimePacer(Infinity);
+/** A watch of a few bytes asks for the whole history, so a few streams could keep the thread busy for ever. */
+const streams = runtimePacer(GATEWAY_FLOOD_STREAMS);
 
 /**
  * Streams `pieces` as fast as the client takes them. `onEnd` runs once: after the last piece, when the client leaves,
@@ -37,8 +50,8 @@ export function answerStream(pieces: Iterator<Piece>, onEnd: () => void): Readab
   const nextPiece = (): IteratorResult<Piece> => isOver ? { done: true, value: undefined } : pieces.next();
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     try {
-      let next = await inTurn(nextPiece);
-      for (; next.value instanceof Promise; next = await inTurn(nextPiece)) await next.value;
+      let next = await answers.wait(pieces).then(nextPiece);
+      for (; next.value instanceof Promise; next = await answers.wait(pieces).then(nextPiece)) await next.value;
       if (isOver) return;
       if (next.done) {
         end();
@@ -52,12 +65,6 @@ export function answerStream(pieces: Iterator<Piece>, onEnd: () => void): Readab
     }
   };
   return new ReadableStream<Uint8Array>({ start: watchStall, pull, cancel: end }, { highWaterMark: 0 });
-}
-
-/** The UTF-8 bytes of pieces of text. */
-export function* encoded(pieces: Generator<string | Promise<void>>): Generator<Piece> {
-  const encoder = new TextEncoder();
-  for (const piece of pieces) yield typeof piece === "string" ? encoder.encode(piece) : piece;
 }
 
 /** The bytes of a message in pieces, each of which belongs to the reader. */
@@ -75,63 +82,48 @@ export function* messagePieces(body: MessageBody): Generator<Piece> {
 }
 
 /** The JSON of a whole message, of a large one in several turns. */
-export async function jsonInTurns(descriptor: DescMessage, message: Uint8Array, names: JsonNames): Promise<string> {
-  if (message.length <= JSON_AT_ONCE_SIZE) return messageToJson(descriptor, message, names);
-  let position = 0;
-  const read = (target: Uint8Array): number => {
-    const part = message.subarray(position, position + target.length);
-    target.set(part);
-    position += part.length;
-    return part.length;
-  };
-  const pieces = jsonPieces(descriptor, { size: message.length, read, close() {} }, names);
-  let text = "";
-  for (let next; !(next = await inTurn(() => pieces.next())).done;) text += next.value;
-  return text;
+export async function jsonInTurns(
+  descriptor: DescMessage,
+  message: Uint8Array,
+  style: JsonStyle,
+): Promise<Uint8Array[]> {
+  if (message.length <= JSON_AT_ONCE_SIZE) return [messageToJson(descriptor, message, style)];
+  return await Array.fromAsync(paced(answers, jsonPieces(descriptor, message, style)));
 }
 
-/** When the first message of a stream was sent in this turn, and the end of the turn. */
-let streaming: { readonly sinceMs: number; readonly over: Promise<void> } | undefined;
+/** The same for a message of a stream, piece by piece as they are asked for. */
+export function streamedJson(
+  descriptor: DescMessage,
+  message: Uint8Array,
+  style: JsonStyle,
+): Uint8Array[] | AsyncGenerator<Uint8Array> {
+  if (message.length <= JSON_AT_ONCE_SIZE) return [messageToJson(descriptor, message, style)];
+  return paced(streams, jsonPieces(descriptor, message, style));
+}
+
+async function* paced(pacer: Pacer, pieces: Generator<Piece>): AsyncGenerator<Uint8Array> {
+  await pacer.wait(pieces);
+  for (const piece of pieces) {
+    yield piece as Uint8Array;
+    await pacer.wait(pieces);
+  }
+}
+
+/** When the first message of a stream was handled in this turn. */
+let streamingSinceMs: number | undefined;
+
+/** Whether streams have not used up their part of this turn. */
+export function haveStreamsTime(): boolean {
+  if (streamingSinceMs !== undefined) return performance.now() - streamingSinceMs < PIECED_ANSWER_TURN_MS;
+  streamingSinceMs = performance.now();
+  setImmediate(() => streamingSinceMs = undefined);
+  return true;
+}
 
 /**
  * To be awaited before each message of a stream. Messages follow each other as promises, which nothing interrupts: thousands
- * of small ones that have queued up would be converted and written in one turn.
+ * that have queued up, or one for each of a thousand streams, would be converted and written in one turn.
  */
-export function paceStream(): Promise<void> | undefined {
-  const nowMs = performance.now();
-  streaming ??= { sinceMs: nowMs, over: new Promise((resolve) => setImmediate(() => resolve(streaming = undefined))) };
-  return nowMs - streaming.sinceMs < PIECED_ANSWER_TURN_MS ? undefined : streaming.over;
-}
-
-/** Functions that make the next pieces of all answers. */
-let waiting: (() => void)[] = [];
-let isScheduled = false;
-
-/**
- * Runs `make` in a later turn of the event loop, with a bound on what such work takes of a turn. A fast client takes each
- * piece at once, so that without this a large answer would be made and sent in a single turn.
- */
-function inTurn<T>(make: () => T): Promise<T> {
-  return new Promise((resolve) => {
-    waiting.push(() => resolve(Promise.try(make)));
-    schedule();
-  });
-}
-
-function schedule(): void {
-  if (isScheduled) return;
-  isScheduled = true;
-  setImmediate(makeSome);
-}
-
-function makeSome(): void {
-  isScheduled = false;
-  const untilMs = performance.now() + PIECED_ANSWER_TURN_MS;
-  const due = waiting;
-  waiting = [];
-  let made = 0;
-  while (made < due.length && (made === 0 || performance.now() < untilMs)) due[made++]();
-  // Older pieces go before those that came meanwhile.
-  waiting = [...due.slice(made), ...waiting];
-  if (waiting.length > 0) schedule();
+export function paceStream(stream: object, size = 0): Promise<void> | undefined {
+  return size <= JSON_AT_ONCE_SIZE && haveStreamsTime() ? undefined : answers.wait(stream);
 }

@@ -12,70 +12,85 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import { JSON_PIECE_SIZE } from "../../base/limits.ts";
 import { WIRE_BYTES, WireError, WireReader } from "../../base/varint.ts";
 import type { MessageBody } from "../../io/rpc.ts";
+import { JsonOutput } from "./json_output.ts";
 
-/** Whether fields are printed by their proto names or their JSON names. */
-export type JsonNames = "proto" | "json";
+/** Fields by their JSON names, by their proto names, or the latter with strings that are `htmlEscaped`. */
+export type JsonStyle = "json" | "proto" | "proto_escaped";
+
+/** Bytes of an answer, or a promise that says when there are more. */
+export type Piece = Uint8Array | Promise<void>;
+
+/** All conversions share it, so each one takes its bytes out before it yields. */
+const output = new JsonOutput();
 
 /** JSON of a whole message. */
-export function messageToJson(descriptor: DescMessage, message: Uint8Array, names: JsonNames): string {
-  return objectText(planOf(descriptor, names), new Source(message), 0, message.length);
+export function messageToJson(descriptor: DescMessage, message: Uint8Array, style: JsonStyle): Uint8Array {
+  try {
+    writeObject(planOf(descriptor, style), new Source(message), 0, message.length);
+    return output.take();
+  } finally {
+    // After a failure the next conversion, another client's, must not begin with a part of this one.
+    output.size = 0;
+  }
 }
 
 /**
  * JSON of a large message, in pieces of about JSON_PIECE_SIZE. The fields of the message itself, and of large ones inside, are
  * printed as they come, and ours write them in the order of their definition. Closing the body is the caller's.
- * A promise in the place of a piece says when the body has more.
  */
-export function* jsonPieces(descriptor: DescMessage, body: MessageBody, names: JsonNames): Generator<TextPiece> {
-  yield yield* objectPieces(planOf(descriptor, names), new BodyWindow(body), body.size, "");
+export function* jsonPieces(
+  descriptor: DescMessage,
+  body: MessageBody | Uint8Array,
+  style: JsonStyle,
+): Generator<Piece> {
+  try {
+    yield* objectPieces(
+      planOf(descriptor, style),
+      new BodyWindow(body),
+      body instanceof Uint8Array ? body.length : body.size,
+    );
+    yield output.take();
+  } finally {
+    output.size = 0;
+  }
 }
 
-type TextPiece = string | Promise<void>;
+/** Escapes what Go's encoder escapes, so that JSON can stand in a page. etcd's gateway does that in streams only. */
+export function htmlEscaped(json: string): string {
+  return json.replace(
+    /[<>&\u2028\u2029]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
 
-/** Prints the message in the next `size` bytes behind `text`. Returns the end, which is too short for a piece. */
-function* objectPieces(
-  plan: MessagePlan,
-  window: BodyWindow,
-  size: number,
-  text: string,
-): Generator<TextPiece, string> {
-  text += "{";
+/** Prints the message in the next `size` bytes. Its end, which is too short for a piece, stays in the output. */
+function* objectPieces(plan: MessagePlan, window: BodyWindow, size: number): Generator<Piece> {
+  output.ascii("{");
   let last: FieldPlan | undefined;
   for (let left = size; left > 0;) {
-    while (!window.fill(Math.min(left, FIELD_HEAD_SIZE_MAX))) yield window.body.whenReadable!();
+    while (!window.fill(Math.min(left, FIELD_HEAD_SIZE_MAX))) yield whileEmpty(window);
     const { tag, headSize, fieldSize } = window.nextField();
     const field = plan.get(tag >>> 3);
     left -= fieldSize;
     if (field?.message !== undefined && fieldSize > JSON_PIECE_SIZE) {
       // A transaction's answer may hold a range of all keys.
       window.start += headSize;
-      text = yield* objectPieces(
-        planOf(field.message, field.names),
-        window,
-        fieldSize - headSize,
-        text + opening(field, last),
-      );
+      writeOpening(field, last);
+      yield* objectPieces(planOf(field.message, field.style), window, fieldSize - headSize);
       last = field;
     } else {
-      while (!window.fill(fieldSize)) yield window.body.whenReadable!();
+      while (!window.fill(fieldSize)) yield whileEmpty(window);
       const source = window.take(fieldSize);
-      if (field === undefined) continue;
-      const value = field.isList ? elementsText(field, tag, source) : valueText(field, source);
-      if (field.omitsZero && value === field.zero) continue;
-      text += opening(field, last) + value;
-      last = field;
+      if (field !== undefined) last = writeField(field, tag, source, last);
     }
-    if (text.length < JSON_PIECE_SIZE) continue;
-    yield text;
-    text = "";
+    if (output.size >= JSON_PIECE_SIZE) yield output.take();
   }
-  return `${text}${closing(last)}}`;
+  writeClosing(last);
 }
 
-/** What stands before a value of `field`, after one of `last`. */
-function opening(field: FieldPlan, last: FieldPlan | undefined): string {
-  if (field === last && field.isList) return ",";
-  return `${closing(last)}${last === undefined ? "" : ","}${field.key}${field.isList ? "[" : ""}`;
+/** What to yield while the body has no more. */
+function whileEmpty({ body }: BodyWindow): Piece {
+  return output.size > 0 ? output.take() : body!.whenReadable!();
 }
 
 interface FieldPlan {
@@ -92,30 +107,34 @@ interface FieldPlan {
   readonly enumNames: ReadonlyMap<number, string> | undefined;
   /** The plan of a field that is a message. Made when needed, because definitions are recursive. */
   readonly message: DescMessage | undefined;
-  readonly names: JsonNames;
+  readonly style: JsonStyle;
 }
 
 type MessagePlan = ReadonlyMap<number, FieldPlan>;
 
-const plans: Record<JsonNames, WeakMap<DescMessage, MessagePlan>> = { proto: new WeakMap(), json: new WeakMap() };
+const plans: Record<JsonStyle, WeakMap<DescMessage, MessagePlan>> = {
+  proto: new WeakMap(),
+  proto_escaped: new WeakMap(),
+  json: new WeakMap(),
+};
 
-function planOf(descriptor: DescMessage, names: JsonNames): MessagePlan {
-  let plan = plans[names].get(descriptor);
+function planOf(descriptor: DescMessage, style: JsonStyle): MessagePlan {
+  let plan = plans[style].get(descriptor);
   if (plan === undefined) {
-    plan = new Map(descriptor.fields.map((field, index) => [field.number, fieldPlan(field, index, names)]));
-    plans[names].set(descriptor, plan);
+    plan = new Map(descriptor.fields.map((field, index) => [field.number, fieldPlan(field, index, style)]));
+    plans[style].set(descriptor, plan);
   }
   return plan;
 }
 
-function fieldPlan(field: DescField, index: number, names: JsonNames): FieldPlan {
+function fieldPlan(field: DescField, index: number, style: JsonStyle): FieldPlan {
   const isList = field.fieldKind === "list";
   const kind = field.message !== undefined ? "message" : field.enum !== undefined ? "enum" : field.scalar!;
   const enumNames = field.enum === undefined
     ? undefined
     : new Map(field.enum.values.map(({ number, name }) => [number, `"${name}"`]));
   return {
-    key: `${JSON.stringify(names === "proto" ? field.name : field.jsonName)}:`,
+    key: `${JSON.stringify(style === "json" ? field.jsonName : field.name)}:`,
     index,
     isList,
     isPackable: kind !== "message" && kind !== ScalarType.STRING && kind !== ScalarType.BYTES,
@@ -124,7 +143,7 @@ function fieldPlan(field: DescField, index: number, names: JsonNames): FieldPlan
     kind,
     enumNames,
     message: field.message,
-    names,
+    style,
   };
 }
 
@@ -148,95 +167,105 @@ class Source {
 }
 
 /** Prints one object. Its fields may come in any order and are printed in that of the definition. */
-function objectText(plan: MessagePlan, source: Source, start: number, end: number): string {
+function writeObject(plan: MessagePlan, source: Source, start: number, end: number): void {
   const { reader } = source;
   const outerEnd = reader.end;
   reader.position = start;
   reader.end = end;
-  let text = "{";
+  output.ascii("{");
+  const openSize = output.size;
   let last: FieldPlan | undefined;
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
     const field = plan.get(tag >>> 3);
-    if (field === undefined) {
-      reader.skip(tag);
-      continue;
+    if (field === undefined) reader.skip(tag);
+    else if (last === undefined || field.index >= last.index) last = writeField(field, tag, source, last);
+    else {
+      output.size = openSize;
+      reader.position = start;
+      last = writeSortedFields(plan, source);
+      break;
     }
-    if (last !== undefined && field.index <= last.index && field !== last) {
-      const sorted = sortedObjectText(plan, source, start, end);
-      reader.end = outerEnd;
-      return sorted;
-    }
-    const value = field.isList ? elementsText(field, tag, source) : valueText(field, source);
-    if (field.omitsZero && value === field.zero) continue;
-    text += opening(field, last) + value;
-    last = field;
   }
+  reader.position = end;
   reader.end = outerEnd;
-  return `${text}${closing(last)}}`;
+  writeClosing(last);
 }
 
-function closing(field: FieldPlan | undefined): string {
-  return field?.isList ? "]" : "";
-}
-
-/** The same for fields out of order, or repeated where only the last counts. */
-function sortedObjectText(plan: MessagePlan, source: Source, start: number, end: number): string {
+/** For fields out of order, or repeated where only the last counts. Returns the last one printed. */
+function writeSortedFields(plan: MessagePlan, source: Source): FieldPlan | undefined {
   const { reader } = source;
-  reader.position = start;
-  reader.end = end;
-  const values: (string | undefined)[] = [];
-  const fields: FieldPlan[] = [];
-  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+  const places: { field: FieldPlan; tag: number; position: number }[][] = [];
+  for (let tag = reader.nextTag(); tag !== 0; reader.skip(tag), tag = reader.nextTag()) {
     const field = plan.get(tag >>> 3);
-    if (field === undefined) {
-      reader.skip(tag);
-      continue;
-    }
-    fields[field.index] = field;
-    const earlier = values[field.index];
-    if (!field.isList) values[field.index] = valueText(field, source);
-    else values[field.index] = `${earlier === undefined ? "" : `${earlier},`}${elementsText(field, tag, source)}`;
-  }
-  const printed: string[] = [];
-  for (const field of fields) {
     if (field === undefined) continue;
-    const value = values[field.index]!;
-    if (field.omitsZero && value === field.zero) continue;
-    printed.push(field.isList ? `${field.key}[${value}]` : `${field.key}${value}`);
+    if (!field.isList) places[field.index] = [];
+    (places[field.index] ??= []).push({ field, tag, position: reader.position });
   }
-  return `{${printed.join(",")}}`;
+  let last: FieldPlan | undefined;
+  for (const { field, tag, position } of places.flat()) {
+    reader.position = position;
+    last = writeField(field, tag, source, last);
+  }
+  return last;
 }
 
-/** One element of a list, or all that are packed together. */
-function elementsText(field: FieldPlan, tag: number, source: Source): string {
-  if (!field.isPackable || (tag & 7) !== WIRE_BYTES) return valueText(field, source);
+/** Prints one value behind one of `last`, or all that are packed together. Returns the field that is now the last. */
+function writeField(field: FieldPlan, tag: number, source: Source, last: FieldPlan | undefined): FieldPlan | undefined {
   const { reader } = source;
-  const packedEnd = reader.length() + reader.position;
-  const values: string[] = [];
-  while (reader.position < packedEnd) values.push(valueText(field, source));
-  return values.join(",");
-}
-
-function valueText(field: FieldPlan, source: Source): string {
-  const { reader } = source;
-  switch (field.kind) {
-    case "message": {
-      const size = reader.length();
-      const end = reader.position + size;
-      const text = objectText(planOf(field.message!, field.names), source, reader.position, end);
-      reader.position = end;
-      return text;
+  if (field.isList && field.isPackable && (tag & 7) === WIRE_BYTES) {
+    for (const end = reader.length() + reader.position; reader.position < end; last = field) {
+      writeOpening(field, last);
+      writeValue(field, source);
     }
+    return last;
+  }
+  const fieldStart = output.size;
+  writeOpening(field, last);
+  const valueStart = output.size;
+  writeValue(field, source);
+  if (!field.omitsZero || !output.isSince(valueStart, field.zero)) return field;
+  output.size = fieldStart;
+  return last;
+}
+
+function writeOpening(field: FieldPlan, last: FieldPlan | undefined): void {
+  if (field === last && field.isList) return output.ascii(",");
+  if (last !== undefined) output.ascii(last.isList ? "]," : ",");
+  output.ascii(field.key);
+  if (field.isList) output.ascii("[");
+}
+
+function writeClosing(last: FieldPlan | undefined): void {
+  output.ascii(last?.isList ? "]}" : "}");
+}
+
+function writeValue(field: FieldPlan, source: Source): void {
+  const { reader, buffer } = source;
+  const { kind } = field;
+  if (!field.isPackable) {
+    const end = reader.length() + reader.position, start = reader.position;
+    reader.position = end;
+    if (field.message !== undefined) return writeObject(planOf(field.message, field.style), source, start, end);
+    if (kind === ScalarType.BYTES) return output.quotedBase64(buffer, start, end);
+    const json = JSON.stringify(buffer.toString("utf8", start, end));
+    return output.utf8(field.style === "proto_escaped" ? htmlEscaped(json) : json);
+  }
+  if (kind === ScalarType.INT64 || kind === ScalarType.UINT64) {
+    const start = reader.position, value = reader.uint64();
+    if (value < 2 ** 31) return output.quotedInteger(value);
+    reader.position = start;
+  }
+  output.ascii(numberText(field, reader));
+}
+
+function numberText(field: FieldPlan, reader: WireReader): string {
+  switch (field.kind) {
     case "enum": {
       const number = reader.int32();
       return field.enumNames!.get(number) ?? String(number);
     }
     case ScalarType.BOOL:
       return reader.bool() ? "true" : "false";
-    case ScalarType.STRING:
-      return JSON.stringify(sliceText(source, "utf8"));
-    case ScalarType.BYTES:
-      return `"${sliceText(source, "base64")}"`;
     case ScalarType.FLOAT:
     case ScalarType.DOUBLE: {
       const value = field.kind === ScalarType.FLOAT ? reader.float() : reader.double();
@@ -246,31 +275,13 @@ function valueText(field: FieldPlan, source: Source): string {
       return String(reader.int32());
     case ScalarType.UINT32:
       return String(reader.uint32());
-    case ScalarType.INT64: {
-      const start = reader.position;
-      const value = reader.int64();
-      if (Number.isSafeInteger(value) && Math.abs(value) < Number.MAX_SAFE_INTEGER) return `"${value}"`;
-      reader.position = start;
+    case ScalarType.INT64:
       return `"${reader.exactInt64()}"`;
-    }
-    case ScalarType.UINT64: {
-      const start = reader.position;
-      const value = reader.uint64();
-      if (value < Number.MAX_SAFE_INTEGER) return `"${value}"`;
-      reader.position = start;
+    case ScalarType.UINT64:
       return `"${reader.exactUint64()}"`;
-    }
     default:
       throw new Error(`${field.key} a number of this kind is in no message of ours`);
   }
-}
-
-function sliceText(source: Source, encoding: "utf8" | "base64"): string {
-  const { reader } = source;
-  const size = reader.length();
-  const start = reader.position;
-  reader.position = start + size;
-  return size === 0 ? "" : source.buffer.toString(encoding, start, start + size);
 }
 
 /** The longest tag, and the longest length or number. */
@@ -278,22 +289,28 @@ const FIELD_HEAD_SIZE_MAX = 5 + 10;
 
 /** The part of a body that was read but not converted. It grows to the size of the largest value. */
 class BodyWindow {
-  readonly body: MessageBody;
+  /** Undefined where all bytes are at hand. */
+  readonly body: MessageBody | undefined;
   /** Where the next field starts. */
   start = 0;
-  #bytes: Uint8Array = new Uint8Array(JSON_PIECE_SIZE);
-  #source = new Source(this.#bytes);
-  #end = 0;
+  #bytes: Uint8Array;
+  #source: Source;
+  #end: number;
   #left: number;
 
-  constructor(body: MessageBody) {
-    this.body = body;
-    this.#left = body.size;
+  constructor(body: MessageBody | Uint8Array) {
+    const isWhole = body instanceof Uint8Array;
+    this.body = isWhole ? undefined : body;
+    this.#bytes = isWhole ? body : new Uint8Array(JSON_PIECE_SIZE);
+    this.#source = new Source(this.#bytes);
+    this.#end = isWhole ? body.length : 0;
+    this.#left = isWhole ? 0 : body.size;
   }
 
   /** Looks at the head of the next field, which must be at hand. */
   nextField(): { tag: number; headSize: number; fieldSize: number } {
-    const reader = new WireReader(this.#bytes, this.start, this.#end);
+    const { reader } = this.#source;
+    reader.reset(this.#bytes, this.start, this.#end);
     const tag = reader.nextTag();
     let length = 0;
     if ((tag & 7) === WIRE_BYTES) length = reader.uint64();
@@ -321,7 +338,7 @@ class BodyWindow {
       this.start = 0;
     }
     while (this.#end - this.start < size) {
-      const read = this.body.read(this.#bytes.subarray(this.#end, this.#end + this.#left));
+      const read = this.body!.read(this.#bytes.subarray(this.#end, this.#end + this.#left));
       if (read === 0) return false;
       this.#end += read;
       this.#left -= read;

@@ -8,8 +8,8 @@ import type { UniversalServerResponse } from "@connectrpc/connect/protocol";
 import { concatBytes } from "../../base/bytes.ts";
 import type { Reservation } from "../../base/reservation.ts";
 import type { MessageBody } from "../../io/rpc.ts";
-import { answerStream, encoded, messagePieces, type Piece } from "./answer_stream.ts";
-import { jsonPieces } from "./json_writer.ts";
+import { answerStream, messagePieces } from "./answer_stream.ts";
+import { jsonPieces, type Piece } from "./json_writer.ts";
 import { ENVELOPE_SIZE } from "./raw_messages.ts";
 
 /** The library's answer with `body` in the place of its empty message. Closes the body, now or later. */
@@ -36,7 +36,7 @@ export async function largeResponse(
     pieces = envelopePieces(body, frame);
   } else if (type.startsWith("application/json")) {
     headers.delete("content-length");
-    pieces = encoded(jsonPieces(descriptor, body, "json"));
+    pieces = jsonPieces(descriptor, body, "json");
   } else {
     headers.set("content-length", String(body.size));
     pieces = messagePieces(body);

@@ -13,7 +13,7 @@
  * Absent on purpose: native gRPC, which has its own engine (a fetch response cannot carry its trailers).
  *
  * Files, in reading order: `router` (requests to calls), `adapter` (one method), `raw_messages`, `large_answer` and `answer_stream` (what goes
- * round the library), `json_writer`.
+ * round the library), `json_bounds`, `json_writer`, `json_output`.
  */
 
 export {
@@ -23,6 +23,6 @@ export {
   type DoorInfo,
   type DoorRequest,
 } from "./router.ts";
-export { answerStream, encoded, jsonInTurns, paceStream } from "./answer_stream.ts";
-export { TOO_MANY_VALUES } from "./raw_messages.ts";
-export { jsonPieces } from "./json_writer.ts";
+export { answerStream, haveStreamsTime, jsonInTurns, paceStream, runtimePacer, streamedJson } from "./answer_stream.ts";
+export { TOO_MANY_VALUES } from "./json_bounds.ts";
+export { htmlEscaped, jsonPieces } from "./json_writer.ts";

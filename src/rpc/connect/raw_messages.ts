@@ -4,9 +4,9 @@
  * compression of answers, errors.
  *
  * - A request in protobuf is taken out of the body, and the library reads an empty message in its place.
- * - A request in JSON is read by the library, unless it has too many values.
- * - Every answer is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON the real text
- *   is its value, and the encoder of texts takes the quotes off again.
+ * - A request in JSON is read by the library, within the bounds of json_bounds.
+ * - Every answer is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON it is empty,
+ *   and the encoder of texts returns the real bytes in its place.
  */
 import { create, type DescMessage, type DescMethod, fromBinary, type Message, toJsonString } from "@bufbuild/protobuf";
 import { StringValueSchema } from "@bufbuild/protobuf/wkt";
@@ -19,32 +19,27 @@ import {
   transformSplitEnvelope,
 } from "@connectrpc/connect/protocol";
 import { compressionGzip } from "@connectrpc/connect-node";
-import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import { HTTP_READ_SIZE, JSON_AT_ONCE_SIZE, JSON_VALUES_MAX } from "../../base/limits.ts";
+import { assert } from "../../base/assert.ts";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { HTTP_READ_SIZE, JSON_AT_ONCE_SIZE } from "../../base/limits.ts";
 import { WireReader } from "../../base/varint.ts";
-import { Code, RpcError } from "../../io/rpc.ts";
 import { jsonInTurns, paceStream } from "./answer_stream.ts";
-
-export const TOO_MANY_VALUES = new RpcError(
-  Code.RESOURCE_EXHAUSTED,
-  `keelson: a request in JSON may have ${JSON_VALUES_MAX} values; divide it, or send it as protobuf`,
-);
+import { checkJsonBounds } from "./json_bounds.ts";
 
 /** Flags and length before a message. */
 export const ENVELOPE_SIZE = 5;
-const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
-const decoder = new TextDecoder();
 
-/** The library knows both options, though the router's type does not have them. */
+/** The JSON of the answer whose value the library has just read. It calls the encoder right after that. */
+let jsonAtHand: Uint8Array | undefined;
+
+/** The library knows this option, though the router's type does not have it. */
 export const JSON_OPTIONS = {
-  textEncoder: { encode: (quoted: string) => utf8(JSON.parse(quoted)) },
-  textDecoder: {
-    decode(json: Uint8Array): string {
-      // One of these stands before each value. Keys and values are base64, which has none of them.
-      let count = 0;
-      for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;
-      if (count > JSON_VALUES_MAX) throw new ConnectError(TOO_MANY_VALUES.message, ConnectCode.ResourceExhausted);
-      return decoder.decode(json);
+  textEncoder: {
+    encode(): Uint8Array {
+      const json = jsonAtHand;
+      assert(json !== undefined, "the library encodes the answer that it has just read");
+      jsonAtHand = undefined;
+      return json;
     },
   },
 } as ConnectRouterOptions["jsonOptions"];
@@ -71,12 +66,20 @@ export function binaryAnswer(bytes: Uint8Array): Message {
 /** What the library sends as the JSON of these bytes. Our own writer knows no maps, which only small messages have. */
 export async function jsonAnswer(output: DescMessage, bytes: Uint8Array): Promise<Message> {
   const isSmall = bytes.length <= JSON_AT_ONCE_SIZE;
-  const value = isSmall ? toJsonString(output, fromBinary(output, bytes)) : await jsonInTurns(output, bytes, "json");
-  return create(StringValueSchema, { value });
+  const json = isSmall
+    ? utf8(toJsonString(output, fromBinary(output, bytes)))
+    : concatBytes(await jsonInTurns(output, bytes, "json"));
+  return Object.defineProperty(create(StringValueSchema), "value", {
+    get() {
+      jsonAtHand = json;
+      return "";
+    },
+  });
 }
 
 /** What a client has sent, on its way through the library. */
 export interface CallInput {
+  readonly descriptor: DescMessage;
   readonly isJson: boolean;
   /** The method takes a stream of requests. */
   readonly isStream: boolean;
@@ -110,7 +113,10 @@ export async function* libraryBody(
   input: CallInput,
 ): AsyncGenerator<Uint8Array> {
   const standIn = (message: Uint8Array) => {
-    if (input.isJson) return message;
+    if (input.isJson) {
+      checkJsonBounds(input.descriptor, message);
+      return message;
+    }
     // Handlers count on `slice` making a copy, which that of node's Buffer does not.
     input.messages.push(new Uint8Array(message.buffer, message.byteOffset, message.length));
     return EMPTY_BYTES;
@@ -129,7 +135,7 @@ export async function* libraryBody(
     yield encodeEnvelope(0, standIn(message));
     if (!input.isStream) continue;
     input.release(ENVELOPE_SIZE + data.length + (flags === 0 ? 0 : message.length));
-    await paceStream();
+    await paceStream(input);
   }
 }
 

@@ -114,8 +114,9 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
   };
 }
 
-function callInput({ methodKind }: DescMethod, headers: Headers, reservation: Reservation): CallInput {
+function callInput({ methodKind, input }: DescMethod, headers: Headers, reservation: Reservation): CallInput {
   return {
+    descriptor: input,
     isJson: isJson(headers),
     isStream: methodKind === "client_streaming" || methodKind === "bidi_streaming",
     messages: [],

@@ -1,4 +1,5 @@
 import {
+  HTTP2_ABORTS_AT_ONCE,
   HTTP2_CONNECTION_WINDOW_SIZE,
   HTTP2_CONTROL_CREDIT_MAX,
   HTTP2_CONTROL_CREDIT_PER_SECOND,
@@ -22,7 +23,7 @@ import { Pings } from "./pings.ts";
 import { DEFAULT_WINDOW_SIZE, ErrorCode, MAX_STREAM_ID, Setting } from "../common/mod.ts";
 import { SendTurns } from "./send_turns.ts";
 import type { Shared } from "./shared.ts";
-import { type AbortCause, StreamTable } from "./stream.ts";
+import { type Http2Stream, StreamTable } from "./stream.ts";
 
 /** The stages of a connection's end. */
 const OPEN = 0;
@@ -99,8 +100,10 @@ export class Http2Connection implements ByteStreamListener {
   onData(bytes: Uint8Array): void {
     if (this.#state === ENDED) return;
     this.#pings.hasRead = true;
-    if (this.#reader.isDeferred) this.#reader.keep(bytes, 0);
-    else if (this.#shared.reads.hasTimeFor(bytes.length)) this.#read(bytes);
+    if (this.#reader.isDeferred) {
+      this.#reader.keep(bytes, 0);
+      if (!this.#reader.wantsMore) this.#socket.pause();
+    } else if (this.#shared.reads.hasTimeFor(bytes.length)) this.#read(bytes);
     else {
       this.#reader.keep(bytes, 0);
       this.#reader.isDeferred = true;
@@ -125,7 +128,7 @@ export class Http2Connection implements ByteStreamListener {
     if (!this.#isConnected) return;
     this.#isConnected = false;
     this.#enter(ENDED);
-    this.#abortStreams("lost");
+    this.#loseStreams();
     this.#writer.close();
     this.#budget.close();
     this.#onClosed(this);
@@ -151,7 +154,7 @@ export class Http2Connection implements ByteStreamListener {
   }
 
   #readLater(): void {
-    this.#socket.pause();
+    if (!this.#reader.wantsMore) this.#socket.pause();
     const read = () => this.#readDeferred();
     if (this.#reader.isFlood) this.#shared.reads.waitAsFlood(read);
     else this.#shared.reads.wait(read);
@@ -257,7 +260,7 @@ export class Http2Connection implements ByteStreamListener {
   /** Ends at once: calls are answered that the server stops, and the socket is closed behind these answers. */
   stop(): void {
     if (this.#state === ENDED) return;
-    this.#abortStreams("stopping");
+    this.#stopStreams();
     this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");
     this.#endOutput();
   }
@@ -280,7 +283,7 @@ export class Http2Connection implements ByteStreamListener {
   #fail(code: ErrorCode, text: string): void {
     if (this.#state === ENDED) return;
     this.#writer.goaway(this.#streams.lastId, code, text);
-    this.#abortStreams("lost");
+    this.#loseStreams();
     this.#endOutput();
   }
 
@@ -294,21 +297,35 @@ export class Http2Connection implements ByteStreamListener {
   #drop(): void {
     if (this.#state !== ENDED) {
       this.#enter(ENDED);
-      this.#abortStreams("lost");
+      this.#loseStreams();
     }
     this.#socket.destroy();
   }
 
-  #abortStreams(cause: AbortCause): void {
+  #stopStreams(): void {
     for (const stream of this.#streams.values()) {
-      if (cause === "stopping") {
-        stream.handler!.onAbort(cause);
-        stream.reset(ErrorCode.CANCEL);
-      } else {
-        this.#streams.close(stream, false);
-        stream.handler!.onAbort(cause);
-      }
+      stream.handler!.onAbort("stopping");
+      stream.reset(ErrorCode.CANCEL);
     }
     this.#turns.clear();
+  }
+
+  #loseStreams(): void {
+    const streams = this.#streams.values();
+    for (const stream of streams) {
+      this.#streams.close(stream, false);
+      if (streams.length <= HTTP2_ABORTS_AT_ONCE) stream.handler!.onAbort("lost");
+      else this.#abortLater(stream);
+    }
+    this.#turns.clear();
+  }
+
+  /** Ending thousands of calls at once would stop all other clients for a third of a second. */
+  #abortLater({ cost, handler }: Http2Stream): void {
+    this.#budget.reserve(cost);
+    this.#shared.aborts.add(this, () => {
+      handler!.onAbort("lost");
+      this.#budget.release(cost);
+    });
   }
 }

@@ -1,6 +1,6 @@
 import type { BudgetShare } from "../../base/budget.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { HTTP2_FLOOD_FRAMES } from "../../base/limits.ts";
+import { HTTP2_BURST_FRAMES, HTTP2_FLOOD_FRAMES, HTTP2_READ_AHEAD_SIZE, HTTP2_READS_AHEAD } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ConnectionError } from "./connection_error.ts";
 import type { FrameHandler } from "./frame_handler.ts";
@@ -21,7 +21,10 @@ export class FrameReader {
   #restSize = 0;
   /** Bytes of the buffer of which the rest is a part. */
   #heldSize = 0;
-  #isFlood: boolean | undefined = undefined;
+  /** Frames that waited when input was last added. */
+  #frameCount: number | undefined = undefined;
+  /** How often input was added since none waited. */
+  #keptCount = 0;
   #isStopped = false;
 
   constructor(handler: FrameHandler, clock: Clock, budget: BudgetShare, turns: ReadTurns) {
@@ -61,20 +64,31 @@ export class FrameReader {
 
   /** Whether the input that waits had more frames than an honest client sends at once. */
   get isFlood(): boolean {
-    if (this.#isFlood !== undefined) return this.#isFlood;
+    return this.#countFrames() > HTTP2_FLOOD_FRAMES;
+  }
+
+  /** The first read of a flood is no larger than an honest burst. The input behind it tells them apart. */
+  get wantsMore(): boolean {
+    if (this.#keptCount > HTTP2_READS_AHEAD || this.#restSize >= HTTP2_READ_AHEAD_SIZE) return false;
+    return this.#countFrames() > HTTP2_BURST_FRAMES && !this.isFlood;
+  }
+
+  #countFrames(): number {
+    if (this.#frameCount !== undefined) return this.#frameCount;
     const rest = this.#rest;
     let count = 0;
     // A length that is too large is refused when its frame is read.
     for (let at = 0; at + FRAME_HEADER_SIZE <= this.#restSize; count++) {
       at += FRAME_HEADER_SIZE + (rest[at + 1] << 8 | rest[at + 2]);
     }
-    return this.#isFlood = count > HTTP2_FLOOD_FRAMES;
+    return this.#frameCount = count;
   }
 
   /** Keeps input for later. */
   keep(bytes: Uint8Array, position: number): void {
     const size = bytes.length - position;
-    this.#isFlood = undefined;
+    this.#frameCount = undefined;
+    this.#keptCount = this.#restSize === 0 ? 1 : this.#keptCount + 1;
     this.#makeRoom(this.#restSize + size);
     this.#rest.set(position === 0 ? bytes : bytes.subarray(position), this.#restSize);
     this.#restSize += size;

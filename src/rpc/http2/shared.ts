@@ -4,6 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 import { BufferPool } from "./buffers.ts";
 import { FlushQueue } from "./flush_queue.ts";
 import { type PingOptions, ProbeTimer } from "./pings.ts";
+import { Pacer } from "../../io/pacer.ts";
 import { ReadTurns } from "../../io/read_turns.ts";
 import type { Application } from "./stream.ts";
 
@@ -34,6 +35,7 @@ export class Shared implements PingOptions {
   readonly flushes: FlushQueue = new FlushQueue();
   readonly probes: ProbeTimer;
   readonly reads: ReadTurns;
+  readonly aborts: Pacer;
 
   /** Unless an option says otherwise: grpc-go's defaults. */
   constructor(options: Http2ServerOptions) {
@@ -47,6 +49,7 @@ export class Shared implements PingOptions {
     this.pingIntervalMinMs = options.pingIntervalMinMs ?? 5000;
     this.permitsPingWithoutStream = options.permitsPingWithoutStream ?? false;
     this.probes = new ProbeTimer(options.clock);
+    this.aborts = new Pacer(options.clock);
     this.reads = new ReadTurns(options.clock, options.isBusy ?? (() => false));
   }
 }

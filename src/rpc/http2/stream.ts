@@ -26,7 +26,10 @@ import type { SendTurns } from "./send_turns.ts";
  */
 export type AbortCause = "reset" | "lost" | "stopping" | "exhausted";
 
-/** What takes a request: one per stream. Calls come one at a time; none comes after `onAbort` or after the handler ended the stream. */
+/**
+ * What takes a request: one per stream. Calls come one at a time; none comes after `onAbort` or after the handler ended the
+ * stream. Only "lost" may come some turns late: until then the stream ignores what the handler does, its end included.
+ */
 export interface StreamHandler {
   /**
    * Body bytes `source[start, end)`, valid until this returns. Returns up to where it took them: short of `end` where it has

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SCRAPE_TURN_MS_MAX } from "../../../src/base/limits.ts";
+import { SCRAPE_PAUSE_MS, SCRAPE_TURN_MS_MAX } from "../../../src/base/limits.ts";
 import { MetricsPage } from "../../../src/cli/metrics/mod.ts";
 import { gauge, type Metric } from "../../../src/cli/metrics_text.ts";
 import type { Clock } from "../../../src/io/clock.ts";
@@ -28,10 +28,12 @@ test("a long page is written in many turns, whole, and by name", async () => {
   expect(turnCount).toBeGreaterThan(pieceCount / (SCRAPE_TURN_MS_MAX + 1) / 2);
 });
 
-test("all who ask at once get one page, and the next one is new", async () => {
+test("all who ask at once get one page, and the next one is new, after a pause", async () => {
   let count = 0;
+  const startMs = performance.now();
   const page = new MetricsPage(systemClock, () => [gauge("a", "A.", ++count)]);
   const [first, second] = await Promise.all([page.read(), page.read()]);
   expect(second).toBe(first);
   expect(new TextDecoder().decode(await page.read())).toContain("a 2\n");
+  expect(performance.now() - startMs).toBeGreaterThanOrEqual(SCRAPE_PAUSE_MS);
 });

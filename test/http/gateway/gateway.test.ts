@@ -45,3 +45,30 @@ test("a number is read in a time that grows with its length, not with its square
     '{"code":3,"message":"proto: (line 1:23): invalid value for int64 field',
   ]);
 });
+
+test("over Connect a very long number is refused before it is read, and a value of digits is not", async () => {
+  const digits = "1".repeat(500_000);
+  const ask = (put: string) =>
+    fetch(`${server.url}/etcdserverpb.KV/Txn`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: `{"success":[{"requestPut":{"key":"YQ==",${put}}}]}`,
+    }).then((answer) => answer.text());
+  expect(await ask(`"lease":"${digits}"`)).toContain("the value of lease is too long for a number");
+  expect(await ask(`"value":"${digits}"`)).not.toContain("invalid_argument");
+});
+
+test("a watch response of several megabytes is one line, although it is sent in pieces", async () => {
+  const post = (path: string, body: unknown) =>
+    fetch(`${server.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
+  const key = btoa("large"), value = btoa("v".repeat(900_000));
+  let revision = 0;
+  for (let i = 0; i < 3; i++) revision = Number((await (await post("kv/put", { key, value })).json()).header.revision);
+  let text = "";
+  const answer = await post("watch", { create_request: { key, start_revision: revision - 2 } });
+  for await (const chunk of answer.body!.pipeThrough(new TextDecoderStream())) {
+    text += chunk;
+    if (text.length > 3 * value.length && text.endsWith("\n")) break;
+  }
+  expect(JSON.parse(text.split("\n")[1]).result.events).toMatchObject(Array(3).fill({ kv: { key, value } }));
+});

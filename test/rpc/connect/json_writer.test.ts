@@ -7,6 +7,7 @@ import {
   toJsonString,
 } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
+import { utf8Text } from "../../../src/base/bytes.ts";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import {
   CompareSchema,
@@ -20,6 +21,9 @@ import type { MessageBody } from "../../../src/io/rpc.ts";
 import { jsonPieces, messageToJson } from "../../../src/rpc/connect/json_writer.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
+const wholeText = (...args: Parameters<typeof messageToJson>) => utf8Text(messageToJson(...args));
+const pieceTexts = (...args: Parameters<typeof jsonPieces>) =>
+  Array.from(jsonPieces(...args), (piece) => utf8Text(piece as Uint8Array));
 
 /** A body that is read in pieces of changing sizes. */
 function bodyOf(message: Uint8Array): MessageBody {
@@ -43,10 +47,11 @@ function check<Desc extends DescMessage>(descriptor: Desc, init: MessageInitShap
   const message = create(descriptor, init);
   const wire = toBinary(descriptor, message);
   const expected = toJsonString(descriptor, message);
-  expect(messageToJson(descriptor, wire, "json")).toBe(expected);
-  expect([...jsonPieces(descriptor, bodyOf(wire), "json")].join("")).toBe(expected);
-  const proto = messageToJson(descriptor, wire, "proto");
-  expect([...jsonPieces(descriptor, bodyOf(wire), "proto")].join("")).toBe(proto);
+  expect(wholeText(descriptor, wire, "json")).toBe(expected);
+  expect(pieceTexts(descriptor, bodyOf(wire), "json").join("")).toBe(expected);
+  expect(pieceTexts(descriptor, wire, "json").join("")).toBe(expected);
+  const proto = wholeText(descriptor, wire, "proto");
+  expect(pieceTexts(descriptor, bodyOf(wire), "proto").join("")).toBe(proto);
   expect(toBinary(descriptor, fromJsonString(descriptor, proto))).toEqual(wire);
 }
 
@@ -86,30 +91,30 @@ test("a long list is the same in one piece and in many", () => {
     RangeResponseSchema,
     create(RangeResponseSchema, { kvs, header: { revision: 7n }, count: 3000n }),
   );
-  const pieces = [...jsonPieces(RangeResponseSchema, bodyOf(wire), "proto")];
+  const pieces = pieceTexts(RangeResponseSchema, bodyOf(wire), "proto");
   expect(pieces.length).toBeGreaterThan(3);
-  expect(Math.max(...pieces.map((piece) => (piece as string).length))).toBeLessThan(100_000);
-  expect(pieces.join("")).toBe(messageToJson(RangeResponseSchema, wire, "proto"));
+  expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(100_000);
+  expect(pieces.join("")).toBe(wholeText(RangeResponseSchema, wire, "proto"));
   const huge = toBinary(
     RangeResponseSchema,
     create(RangeResponseSchema, { kvs: [{ value: new Uint8Array(1_000_000) }] }),
   );
-  expect([...jsonPieces(RangeResponseSchema, bodyOf(huge), "json")].join("")).toBe(
-    messageToJson(RangeResponseSchema, huge, "json"),
+  expect(pieceTexts(RangeResponseSchema, bodyOf(huge), "json").join("")).toBe(
+    wholeText(RangeResponseSchema, huge, "json"),
   );
 });
 
 test("fields are printed in the order of their definition, the last of a repeated one counts, zeros and unknown ones are left out", () => {
   // version 4: 1, key 1: "a", version 4: 2, create_revision 2: 0, unknown 99.
   const wire = Uint8Array.of(0x20, 1, 0x0a, 1, 0x61, 0x20, 2, 0x10, 0, 0x98, 0x06, 1);
-  expect(messageToJson(KeyValueSchema, wire, "proto")).toBe('{"key":"YQ==","version":"2"}');
+  expect(wholeText(KeyValueSchema, wire, "proto")).toBe('{"key":"YQ==","version":"2"}');
   // An unknown number of an enum, and a zero in a oneof.
-  expect(messageToJson(CompareSchema, Uint8Array.of(0x08, 9, 0x20, 0), "proto")).toBe('{"result":9,"version":"0"}');
+  expect(wholeText(CompareSchema, Uint8Array.of(0x08, 9, 0x20, 0), "proto")).toBe('{"result":9,"version":"0"}');
 });
 
 test("a body that ends too early is an error, not an endless read", () => {
   const wire = toBinary(RangeResponseSchema, create(RangeResponseSchema, { kvs: [{ key: bytes("key") }] }));
-  expect(() => [...jsonPieces(RangeResponseSchema, bodyOf(wire.subarray(0, wire.length - 1)), "json")]).toThrow();
+  expect(() => pieceTexts(RangeResponseSchema, bodyOf(wire.subarray(0, wire.length - 1)), "json")).toThrow();
 });
 
 test("large ranges inside a transaction come in pieces, too", () => {
@@ -120,7 +125,36 @@ test("large ranges inside a transaction come in pieces, too", () => {
     TxnResponseSchema,
     create(TxnResponseSchema, { succeeded: true, responses: [range, nested, {}] }),
   );
-  const pieces = [...jsonPieces(TxnResponseSchema, bodyOf(wire), "proto")] as string[];
+  const pieces = pieceTexts(TxnResponseSchema, bodyOf(wire), "proto");
   expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(100_000);
-  expect(pieces.join("")).toBe(messageToJson(TxnResponseSchema, wire, "proto"));
+  expect(pieces.join("")).toBe(wholeText(TxnResponseSchema, wire, "proto"));
+});
+
+test("bytes of every length and integers of every size are written as the library writes them", () => {
+  for (let length = 0; length < 300; length++) {
+    const power = 10n ** BigInt(length % 19);
+    const value = Uint8Array.from({ length }, (_, i) => 37 * i + length);
+    check(KeyValueSchema, { value, version: power, lease: power - 1n, modRevision: 2n ** 31n - 150n + BigInt(length) });
+  }
+});
+
+test("a conversion that waits, or has failed, leaves nothing in that of another client", () => {
+  const kvs = Array.from({ length: 50 }, () => ({ key: bytes("secret") }));
+  const wire = toBinary(RangeResponseSchema, create(RangeResponseSchema, { kvs }));
+  const body = bodyOf(wire);
+  let readCount = 0, text = "";
+  const slow: MessageBody = {
+    ...body,
+    read: (target) => ++readCount % 3 === 0 ? body.read(target) : 0,
+    whenReadable: () => Promise.resolve(),
+  };
+  for (const piece of jsonPieces(RangeResponseSchema, slow, "json")) {
+    if (piece instanceof Uint8Array) text += utf8Text(piece);
+    check(KeyValueSchema, {});
+  }
+  expect(text).toBe(wholeText(RangeResponseSchema, wire, "json"));
+  for (const convert of [wholeText, pieceTexts]) {
+    expect(() => convert(RangeResponseSchema, wire.subarray(0, -1), "json")).toThrow();
+    check(KeyValueSchema, {});
+  }
 });

@@ -8,7 +8,7 @@ import { GrpcRouter, type GrpcRouterOptions } from "../../../src/rpc/grpc/mod.ts
 import { FrameType } from "../../../src/rpc/common/mod.ts";
 import { relayTo } from "../../harness/relay.ts";
 import { ManualClock } from "../clock.ts";
-import { dataOf, type Fields, type Frame, RawPeer, requestCost, requestFields, resetCode } from "../peer.ts";
+import { clocks, dataOf, type Fields, type Frame, RawPeer, requestCost, requestFields, resetCode } from "../peer.ts";
 
 export const GRPC: Fields = [["te", "trailers"], ["content-type", "application/grpc"]];
 
@@ -96,6 +96,7 @@ export function serve(methods: Method[], options: ServeOptions = {}) {
   const clock = new ManualClock();
   const router = new GrpcRouter(methods, { clock, ...options });
   const server = new Http2Server({ application: router, clock, budget: options.budget });
+  clocks.set(server, clock);
   return { clock, router, server, peer: new GrpcPeer(server) };
 }
 
@@ -111,6 +112,7 @@ export function serveThroughRing(methods: Method[], options: ServeOptions = {}) 
       super.serve(withLane(relay, stream, share), undefined, share);
     }
   }({ application: router, clock, budget: options.budget });
+  clocks.set(server, clock);
   const connect = (): GrpcPeer =>
     new class extends GrpcPeer {
       override async settled() {

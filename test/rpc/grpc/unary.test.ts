@@ -460,7 +460,7 @@ describe("memory", () => {
 
   test("messages announced large but never sent cost nothing; those that come are bounded by the budget", async () => {
     const budget = new Budget(2_000_000);
-    const { peer, server } = serve([echo], { budget });
+    const { peer, server, clock } = serve([echo], { budget });
     for (let i = 0; i < 200; i++) peer.data(peer.open("/test.Echo/Echo"), Uint8Array.of(0, 0, 0x3f, 0, 0, 1));
     expect(budget.used).toBe(CALL_COST + 199 * HTTP2_STREAM_COST + 200 * GRPC_MESSAGE_BUFFER_FIRST);
     const id = peer.open("/test.Echo/Echo");
@@ -469,6 +469,7 @@ describe("memory", () => {
     for (let i = 0; i < 100; i++) peer.data(id, chunk);
     expect(await peer.status(id)).toEqual([8, "server has no buffer space left for this call"]);
     peer.stream.listener!.onClose();
+    await clock.settle();
     expect(server.budget.used).toBe(0);
   });
 });

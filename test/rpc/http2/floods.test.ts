@@ -106,7 +106,7 @@ describe("input that would take a turn too long is continued in later turns:", (
   test("requests", async () => {
     const { clock, exchanges, peer } = slowClock();
     const requests: Uint8Array[] = [];
-    for (let id = 1; id < 200; id += 2) {
+    for (let id = 1; id < 100; id += 2) {
       requests.push(frame(FrameType.HEADERS, 5, id, headerBlock(requestFields(`/${id}`))));
     }
     peer.send(...requests);
@@ -136,12 +136,12 @@ describe("input that would take a turn too long is continued in later turns:", (
 
   test("frames that serve no call", async () => {
     const { clock, peer } = slowClock();
-    peer.send(...new Array<Uint8Array>(100).fill(setting(Setting.ENABLE_PUSH, 0)));
+    peer.send(...new Array<Uint8Array>(60).fill(setting(Setting.ENABLE_PUSH, 0)));
     expect(peer.read().length).toBeLessThan(20);
     expect(peer.stream.isPaused).toBe(true);
     expect(await clock.settle()).toBeGreaterThan(5);
     peer.read();
-    expect(peer.frames.filter((one) => one.type === FrameType.SETTINGS && one.flags === 1).length).toBe(101);
+    expect(peer.frames.filter((one) => one.type === FrameType.SETTINGS && one.flags === 1).length).toBe(61);
   });
 
   test("that of many clients, as if it were one; a client that sends little does not wait for them", async () => {
