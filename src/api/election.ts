@@ -43,11 +43,13 @@ async function campaign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Ar
   const lease = await sessionLease(client, givenLease);
   const queue = new LeaseQueue(client, name);
   const key = queue.key(lease);
+  using claim = client.claim(key);
   const { header, succeeded, responses } = await client.txn({
     compare: [createdAt(key, 0n)],
     success: [put(key, value, lease)],
     failure: [{ request: { case: "requestRange", value: { key } } }],
   });
+  claim.confirm();
   let rev = header!.revision;
   try {
     if (!succeeded) {
@@ -60,7 +62,7 @@ async function campaign(client: LocalClient, bytes: Uint8Array): Promise<Uint8Ar
     await queue.waitForHead(rev);
   } catch (reason) {
     // Whether this succeeds makes no difference to the caller; the key ends with its lease at the latest.
-    await resignKey(client, key, rev).catch(() => {});
+    if (claim.isValid) await resignKey(client, key, rev).catch(() => {});
     throw reason;
   }
   const response = { header, leader: { name, key, rev, lease } };

@@ -42,6 +42,7 @@ import {
 } from "../io/rpc_local.ts";
 import type { Caller } from "../member/mod.ts";
 import { ApiError } from "./errors.ts";
+import { type QueueClaim, QueueClaims } from "./queue_claims.ts";
 import type { ServiceMethod } from "./service.ts";
 
 const NO_ROOM = tryLater("keelson: too many calls of this client wait; retry when some of them have ended");
@@ -50,6 +51,7 @@ const NO_ROOM = tryLater("keelson: too many calls of this client wait; retry whe
 export class LocalServices {
   /** The requests of these clients pass no socket, so nothing else keeps thousands of them out of one turn. */
   readonly pacer: Pacer;
+  readonly claims = new QueueClaims();
   readonly #methods: ReadonlyMap<string, ServiceMethod>;
 
   constructor(methods: readonly ServiceMethod[], clock: Clock) {
@@ -96,6 +98,10 @@ export class LocalClient {
   /** Throws the cause if the call has been cancelled. */
   throwIfCancelled(): void {
     if (this.#cancelCause !== undefined) throw this.#cancelCause;
+  }
+
+  claim(key: Uint8Array): QueueClaim {
+    return this.#services.claims.add(key);
   }
 
   range(request: MessageInitShape<typeof RangeRequestSchema>): Promise<MessageShape<typeof RangeResponseSchema>> {
@@ -146,7 +152,8 @@ export class LocalClient {
     responseSchema: Response,
     request: MessageInitShape<Request>,
   ): Promise<MessageShape<Response>> {
-    await this.#services.pacer.wait(this.#call.budget);
+    // A cancelled call only undoes what it did, and has to be quick: its client may be asking another member already.
+    if (this.#cancelCause === undefined) await this.#services.pacer.wait(this.#call.budget);
     const bytes = toBinary(requestSchema, create(requestSchema, request));
     const method = this.#services.unary(path, this.#caller);
     return fromBinary(responseSchema, await callUnary(method, bytes, this.#options()));
@@ -175,7 +182,7 @@ export function localUnaryMethod(
     path,
     access: "request",
     handle: (call: UnaryCall, request, caller) =>
-      seenThroughClient(call, async () => {
+      seenThroughClient(call, request.length, async () => {
         // The request is read after this returns.
         call.reply(await handle(new LocalClient(services, call, caller), request.slice()));
       }),
@@ -193,7 +200,7 @@ export function localStreamMethod(
     path,
     access: "request",
     handle: (call: StreamCall, request, caller) =>
-      seenThroughClient(call, async () => {
+      seenThroughClient(call, request.length, async () => {
         await handle(new LocalClient(services, call, caller), call, request.slice());
         call.end();
       }),
@@ -204,14 +211,16 @@ export function localStreamMethod(
  * etcd's client library turns the errors it knows into values of its own, which carry no status: what a service built on
  * it passes on has the text, and the code UNKNOWN.
  */
-async function seenThroughClient({ budget }: Call, run: () => Promise<void>): Promise<void> {
-  if (!budget.tryReserve(LOCAL_CLIENT_COST)) throw NO_ROOM;
+async function seenThroughClient({ budget }: Call, requestSize: number, run: () => Promise<void>): Promise<void> {
+  // The copy of the request outlives a call that is cancelled.
+  const cost = LOCAL_CLIENT_COST + requestSize;
+  if (!budget.tryReserve(cost)) throw NO_ROOM;
   try {
     await run();
   } catch (reason) {
     const { code, message, details } = statusOf(reason);
     throw new RpcError(message.startsWith("etcdserver: ") ? Code.UNKNOWN : code, message, details);
   } finally {
-    budget.release(LOCAL_CLIENT_COST);
+    budget.release(cost);
   }
 }

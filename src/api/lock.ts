@@ -31,6 +31,7 @@ async function lock(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array>
   const lease = await sessionLease(client, request.lease);
   const queue = new LeaseQueue(client, request.name);
   const key = queue.key(lease);
+  using claim = client.claim(key);
   const head = { request: { case: "requestRange", value: queue.head } } as const;
   const { header, succeeded, responses } = await client.txn({
     compare: [createdAt(key, 0n)],
@@ -38,6 +39,7 @@ async function lock(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array>
     // The lease is in the queue already: its place is taken up again.
     failure: [{ request: { case: "requestRange", value: { key } } }, head],
   });
+  claim.confirm();
   const [own, oldest] = responses.map(({ response }) => response.case === "responseRange" ? response.value.kvs : []);
   const createRevision = succeeded ? header!.revision : own[0].createRevision;
   const isHeld = oldest.length === 0 || oldest[0].createRevision === createRevision;
@@ -50,7 +52,7 @@ async function lock(client: LocalClient, bytes: Uint8Array): Promise<Uint8Array>
     if (found.kvs.length > 0) return lockResponse(found.header, key);
   } catch (reason) {
     // Whether this succeeds makes no difference to the caller; the key ends with its lease at the latest.
-    await client.deleteKey(key).catch(() => {});
+    if (claim.isValid) await client.deleteKey(key).catch(() => {});
     throw reason;
   }
   throw SESSION_EXPIRED;

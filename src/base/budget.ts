@@ -286,7 +286,7 @@ export class BudgetShare implements MemoryBudget {
 
   endCall(cost: number): void {
     this.#countCalls(-1);
-    if (cost > 0) this.release(cost);
+    if (cost > 0 || this.#isClosed) this.release(cost);
   }
 
   /** The same object for all connections from one address. */

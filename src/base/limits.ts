@@ -108,8 +108,8 @@ export const PACED_TASKS_PER_TURN = 128;
 /** Milliseconds of its pause between turns while more tasks wait than honest clients cause; by default so many. */
 export const PACED_PAUSE_MS = 2;
 export const PACED_FLOOD_TASKS = 1200;
-/** The calls of a lost connection end at once if it has at most so many. Otherwise they end over several turns. */
-export const HTTP2_ABORTS_AT_ONCE = 16;
+/** So few tasks are not worth pacing, such as the ends of the calls of most connections that are lost. */
+export const PACED_AT_ONCE_TASKS = 16;
 /**
  * Frames that cost the server work and serve no call (PING, SETTINGS, PRIORITY, empty DATA, our own errors): a connection
  * starts with this credit, regains so much a second, for each call, and 1 for each DATA frame either way (grpc-go pings

@@ -1,4 +1,10 @@
-import { PACED_FLOOD_TASKS, PACED_PAUSE_MS, PACED_TASKS_PER_TURN, PACED_TURN_MS } from "../base/limits.ts";
+import {
+  PACED_AT_ONCE_TASKS,
+  PACED_FLOOD_TASKS,
+  PACED_PAUSE_MS,
+  PACED_TASKS_PER_TURN,
+  PACED_TURN_MS,
+} from "../base/limits.ts";
 import { RingBuffer } from "../base/ring_buffer.ts";
 import type { Clock } from "./clock.ts";
 
@@ -34,6 +40,13 @@ export class Pacer {
     tasks.push(task);
     this.#count++;
     if (this.#startMs === undefined) this.#schedule();
+  }
+
+  /** Runs `task` for each item: at once if they are few. */
+  forEach<Item>(items: readonly Item[], task: (item: Item) => void): void {
+    if (items.length <= PACED_AT_ONCE_TASKS) return items.forEach(task);
+    const owner = {};
+    for (const item of items) this.add(owner, () => task(item));
   }
 
   /** Resolves when it is the owner's turn. */

@@ -173,6 +173,7 @@ describe("an observer", () => {
     const stream = server.stream(observe, { name: utf8("e") });
     expect(await stream.next()).toMatchObject({ kv: { key: utf8("e/1"), value: utf8("v") }, header: { revision: 2n } });
     await server.clock.settle();
-    expect(server.budget.used).toBe(LOCAL_CLIENT_COST + WATCHER_COST + utf8("e/1").length);
+    const requestSize = 3;
+    expect(server.budget.used).toBe(LOCAL_CLIENT_COST + requestSize + WATCHER_COST + utf8("e/1").length);
   });
 });

@@ -78,6 +78,18 @@ describe("a lock", () => {
     expect(utf8Text((await server.clock.run(third.response)).key)).toBe("a/3");
   });
 
+  test("keeps the place of a client that asks again before its first call is known to be lost", async () => {
+    const server = await withLeases(1n, 2n);
+    await startLock(server, "a", 1n);
+    const first = await startLock(server, "a", 2n), again = await startLock(server, "a", 2n);
+    first.call.cancel(CANCELED);
+    await server.clock.settle();
+    expect(await keys(server)).toBe("a/1 a/2");
+    again.call.cancel(CANCELED);
+    await server.clock.settle();
+    expect(await keys(server)).toBe("a/1");
+  });
+
   test("is not had by a lease that ended while it waited", async () => {
     const server = await withLeases(1n, 2n);
     await startLock(server, "a", 1n);

@@ -216,14 +216,14 @@ async function* resultLines(
     if (message === undefined) return;
     const bytes = await heldBytes(message, reservation);
     await paceStream(call);
-    const pieces = streamedJson(output, bytes, "proto_escaped");
-    if (bytes.length <= GATEWAY_WHOLE_LINE_SIZE_MAX) {
-      yield concatBytes([RESULT_START, ...await Array.fromAsync(pieces), RESULT_END]);
-    } else {
-      yield RESULT_START;
-      yield* pieces;
-      yield RESULT_END;
+    const unsent = [RESULT_START];
+    for await (const piece of streamedJson(output, bytes, "proto_escaped")) {
+      // The client has left, and no budget counts this message any more.
+      if (reservation.isOver) return;
+      unsent.push(piece);
+      if (bytes.length > GATEWAY_WHOLE_LINE_SIZE_MAX) yield* unsent.splice(0);
     }
+    yield concatBytes([...unsent.splice(0), RESULT_END]);
     reservation.give(CONNECT_COPIES * bytes.length);
   }
 }

@@ -60,7 +60,7 @@ export async function serveWebSocket(
     message: (payload, heldSize) => messages.add(payload, heldSize),
     ping(payload) {
       socket.write(frame(Opcode.PONG, payload));
-      messages.holdBack();
+      messages.onFrame();
     },
     close(code) {
       if (gone.signal.aborted) return;
@@ -118,6 +118,12 @@ class MessageStream {
     this.#heldSize += heldSize;
     if (this.#isOver) this.#giveBack();
     else this.#controller.enqueue(payload);
+    this.onFrame();
+  }
+
+  /** A client that sends more than a turn can take is read with pauses. Only input begins one, so a read follows each. */
+  onFrame(): void {
+    if (!this.#isPausing && !haveStreamsTime()) void this.#pause();
     this.holdBack();
   }
 
@@ -126,8 +132,6 @@ class MessageStream {
    * never reads would otherwise make us keep an answer for each ping.
    */
   holdBack(): void {
-    // A client that sends more than a turn can take is read with pauses, as floods of HTTP/2 are.
-    if (!this.#isPausing && !haveStreamsTime()) void this.#pause();
     const isFull = !this.#isOver && (this.#controller.desiredSize ?? 1) <= 0;
     if (isFull || this.#isPausing || this.#socket.writableNeedDrain) this.#socket.pause();
     else this.#socket.resume();

@@ -1,5 +1,4 @@
 import {
-  HTTP2_ABORTS_AT_ONCE,
   HTTP2_CONNECTION_WINDOW_SIZE,
   HTTP2_CONTROL_CREDIT_MAX,
   HTTP2_CONTROL_CREDIT_PER_SECOND,
@@ -23,7 +22,7 @@ import { Pings } from "./pings.ts";
 import { DEFAULT_WINDOW_SIZE, ErrorCode, MAX_STREAM_ID, Setting } from "../common/mod.ts";
 import { SendTurns } from "./send_turns.ts";
 import type { Shared } from "./shared.ts";
-import { type Http2Stream, StreamTable } from "./stream.ts";
+import { StreamTable } from "./stream.ts";
 
 /** The stages of a connection's end. */
 const OPEN = 0;
@@ -310,20 +309,15 @@ export class Http2Connection implements ByteStreamListener {
     this.#turns.clear();
   }
 
+  /** Ending thousands of calls at once would stop all other clients for a third of a second. Each counts until it ends. */
   #loseStreams(): void {
     const streams = this.#streams.values();
     for (const stream of streams) {
       this.#streams.close(stream, false);
-      if (streams.length <= HTTP2_ABORTS_AT_ONCE) stream.handler!.onAbort("lost");
-      else this.#abortLater(stream);
+      this.#budget.reserve(stream.cost);
     }
     this.#turns.clear();
-  }
-
-  /** Ending thousands of calls at once would stop all other clients for a third of a second. */
-  #abortLater({ cost, handler }: Http2Stream): void {
-    this.#budget.reserve(cost);
-    this.#shared.aborts.add(this, () => {
+    this.#shared.aborts.forEach(streams, ({ handler, cost }) => {
       handler!.onAbort("lost");
       this.#budget.release(cost);
     });

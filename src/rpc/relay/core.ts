@@ -11,6 +11,7 @@ import {
 import { assert } from "../../base/assert.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Clock } from "../../io/clock.ts";
+import { Pacer } from "../../io/pacer.ts";
 import type { ReadTurns } from "../../io/read_turns.ts";
 import { type MessageBody, type Method, RpcError } from "../../io/rpc.ts";
 import { metadataFromPairs, NO_METADATA } from "../../io/rpc_local.ts";
@@ -46,6 +47,7 @@ const piece = new Uint8Array(RELAY_PIECES_SIZE);
 export class CoreRelay {
   readonly parts: CoreRelayParts;
   readonly link: Link;
+  readonly aborts: Pacer;
   callCount = 0;
   /** Lanes with streams that wait for room. */
   readonly waiting = new RingBuffer<CoreLane>();
@@ -53,6 +55,7 @@ export class CoreRelay {
 
   constructor(parts: CoreRelayParts) {
     this.parts = parts;
+    this.aborts = new Pacer(parts.clock);
     this.link = new Link({ ...parts, later: (flush) => queueMicrotask(flush), onFrame: this.#onFrame });
   }
 
@@ -149,7 +152,7 @@ class CoreLane extends Lane implements CallLane {
 
   override close(): void {
     super.close();
-    for (const call of this.calls.values()) call.cancel(CONNECTION_LOST);
+    this.#relay.aborts.forEach(this.calls.values(), (call) => call.cancel(CONNECTION_LOST));
     for (const { id } of this.#bodies.values()) this.#closeBody(id);
     this.share.release(this.#metadataCost);
     this.share.close();

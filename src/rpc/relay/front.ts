@@ -4,6 +4,7 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { IdMap } from "../../base/id_map.ts";
 import { RELAY_REQUESTS_SIZE_MAX } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
+import { Pacer } from "../../io/pacer.ts";
 import { type Call, type Metadata, type Method, RpcError, type StreamCall, type UnaryCall } from "../../io/rpc.ts";
 import { NO_METADATA } from "../../io/rpc_local.ts";
 import type { Waker } from "../../io/threads.ts";
@@ -36,6 +37,7 @@ export interface FrontClient {
 export class FrontRelay {
   readonly clock: Clock;
   readonly link: Link;
+  readonly aborts: Pacer;
   readonly lanes = new IdMap<FrontLane>();
   /** How often a client was held back. */
   holdCount = 0;
@@ -45,6 +47,7 @@ export class FrontRelay {
 
   constructor(end: LinkEnd, waker: Waker, clock: Clock) {
     this.clock = clock;
+    this.aborts = new Pacer(clock);
     this.link = new Link({
       end,
       waker,
@@ -125,7 +128,8 @@ export class FrontLane extends Lane {
     this.#relay.lanes.delete(this.id);
     this.#keepMetadata(NO_METADATA, "", 0);
     for (const body of this.#bodies.values()) body.fail(CONNECTION_LOST);
-    for (const { call } of this.#calls.values()) call.fail(CONNECTION_LOST.code, CONNECTION_LOST.message);
+    const { code, message } = CONNECTION_LOST;
+    this.#relay.aborts.forEach(this.#calls.values(), ({ call }) => call.fail(code, message));
     this.awaitRoom();
   }
 

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { paceStream } from "../../../src/rpc/connect/mod.ts";
 import { ask, RawConnection, startServer, type TestServer } from "../support.ts";
 
 let server: TestServer;
@@ -66,6 +67,24 @@ test("events come as they happen", async () => {
   await ask(server.url, "/v3/kv/put", { method: "POST", body: '{"key":"ZXZlbnQ=","value":"eA=="}' });
   expect(await connection.until((text) => text.includes('"events"'))).toContain('"key":"ZXZlbnQ="');
   connection.socket.destroy();
+});
+
+test("a socket is read while other streams use up their time in every turn", async () => {
+  let isBusy = true;
+  const busy = (async () => {
+    while (isBusy) await paceStream(server);
+  })();
+  const connection = await open("/v3/watch");
+  try {
+    for (let id = 1; id <= 20; id++) {
+      connection.send(frame(1, `{"create_request":{"key":"YQ==","watch_id":${id}}}`));
+      await connection.until((text) => text.includes(`"watch_id":"${id}"`));
+    }
+  } finally {
+    isBusy = false;
+    await busy;
+    connection.socket.destroy();
+  }
 });
 
 test("an error is a message too, and the end of the connection", async () => {
