@@ -108,9 +108,10 @@ export const SCREENS: readonly ScreenCase[] = [
       // Through the tree: to its last row, into that folder, and back to it.
       await press(page, "g", "o", "g", "k");
       const tree = page.getByRole("tree");
+      await tree.getByRole("treeitem").first().waitFor();
       await tree.focus();
       await press(page, "End", "ArrowRight");
-      await page.getByRole("treeitem", { expanded: true }).first().waitFor();
+      await page.getByRole("treeitem", { level: 2 }).first().waitFor();
       await press(page, "ArrowRight", "ArrowLeft", "ArrowLeft");
       await page.waitForFunction(() => document.querySelector('[role="treeitem"][aria-expanded="true"]') === null);
     },

@@ -40,11 +40,23 @@ async function enable(cluster: Cluster): Promise<void> {
   await gateway(a.clientUrl, "auth/user/add", ROOT);
   await gateway(b.clientUrl, "auth/user/grant", { user: "root", role: "root" });
   await gateway(c.clientUrl, "auth/enable", {});
-  cluster.token = await logIn(a, ROOT);
+  cluster.token = await logIn(cluster, a, ROOT);
 }
 
-async function logIn({ clientUrl }: Member, user: { name: string; password: string }): Promise<string> {
-  return (await gateway<{ token: string }>(clientUrl, "auth/authenticate", user)).token;
+async function logIn(
+  cluster: Cluster,
+  { clientUrl }: Member,
+  user: { name: string; password: string },
+): Promise<string> {
+  const { token } = await gateway<{ token: string }>(clientUrl, "auth/authenticate", user);
+  // A token names the entry before its own, and etcd waits only for that one.
+  for (const member of cluster.members.filter(({ kind }) => kind === "etcd")) {
+    await until(`${member} knows the token`, async () => {
+      await gateway(member.clientUrl, "kv/range", { key: btoa(`${user.name}/`) }, token);
+      return true;
+    });
+  }
+  return token;
 }
 
 /** A user comes, works with all members, gets another password and goes: each member knows of it at once. */
@@ -58,7 +70,7 @@ async function useUser(cluster: Cluster, through: Member, name: string): Promise
   });
   await administer("user/add", { name, password: name });
   await administer("user/grant", { user: name, role: name });
-  const token = await logIn(through, { name, password: name });
+  const token = await logIn(cluster, through, { name, password: name });
   for (const member of cluster.members) {
     await gateway(member.clientUrl, "kv/put", { key: btoa(`${name}/${member.name}`) }, token);
     await expectRefusal(member, "kv/put", { key: btoa("other") }, token, "permission denied");

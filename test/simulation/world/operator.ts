@@ -201,6 +201,6 @@ export function backUp(world: World, process: Process): void {
   });
 }
 
-function isNowhere(peerUrls: readonly string[]): boolean {
+export function isNowhere(peerUrls: readonly string[]): boolean {
   return nameOf(peerUrls[0]).startsWith(NOWHERE);
 }

@@ -12,10 +12,12 @@ import { RecordView } from "../../../src/mvcc/mod.ts";
 import { urlAsker } from "../../../src/peer/mod.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
 import { type Machine, peerUrlOf, type Process } from "./machine.ts";
+import { isNowhere } from "./operator.ts";
 import type { Random } from "./random.ts";
 import { MEMBERS_MIN, type World } from "./world.ts";
 
 const NAME = "auditor";
+const SERVES_AGAIN = "log: this member's data is that of the majority; it serves again";
 const START_MS_MIN = 5000;
 const START_MS_MAX = 38_000;
 const REVISION_MIN = 10;
@@ -50,7 +52,8 @@ export class Spoiler {
     const isShared =
       world.machines.filter(({ process }) => process?.isReady && process.member!.keyspace.store.revision > REVISION_MIN)
           .length >= MEMBERS_MIN &&
-      world.newestMembers().filter(({ isLearner }) => !isLearner).length - world.openRemovalCount >= MEMBERS_MIN;
+      world.newestMembers().filter(({ isLearner, peerUrls }) => !isLearner && !isNowhere(peerUrls)).length -
+            world.openRemovalCount >= MEMBERS_MIN;
     if (process === undefined || !isShared || !this.#flip(process)) {
       return void world.scheduler.after(RETRY_MS, () => this.#spoil());
     }
@@ -96,6 +99,8 @@ export class Spoiler {
       if (this.#quarantined !== process) world.coverage.count("members in quarantine");
       this.#quarantined = process;
     }
+    // A quarantine across a crash may have lasted less than a look. A second one would be for good.
+    if (world.coverage.counts.has(SERVES_AGAIN)) this.#quarantined ??= process;
     // Before, what was spoiled may just have been overwritten, and it goes on.
     if (this.#quarantined === undefined || member.isInQuarantine) return;
     const { appliedIndex } = member.raftStatus;
