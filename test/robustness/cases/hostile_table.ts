@@ -4,6 +4,7 @@
  * a well-behaved client waits meanwhile. It prints one table, and fails where a row passes a bound. docs/hostile-clients.md
  * has the table, too: `--write-docs` renews it, and without that the case checks that no row is missing there.
  */
+import { readFileSync } from "node:fs";
 import type { Lap } from "../bystander_process.ts";
 import { type Case, check } from "../context.ts";
 import { type Attack, connectSilently, sendMuch, sendUnread, type Target, trickle } from "../hostile/clients.ts";
@@ -22,6 +23,10 @@ const SILENT_CLIENTS = 10_000;
 /** Puts, and as many reads: three laps have 600 calls, of which six take longer than the 99th percentile. */
 const PUTS_PER_LAP = 100;
 const SETTLE_MS = 300;
+const LOOK_SETTLE_MS = 30;
+/** A member that serves only the well-behaved client works for less than this part of the time. */
+const CALM_FRACTION = 0.2;
+const CALM_WAIT_MS_MAX = 30_000;
 const CONNECT_PAUSE_MS = 4;
 /** A row within its bounds counts, however many tries it took. */
 const TRIES_MAX = 3;
@@ -114,8 +119,10 @@ async function attackDoor(
     const endMs = performance.now() + lookMs;
     await attack(target, conversation, () => performance.now() > endMs);
     check(subject.server.isRunning, `${conversation.name}: the process has ended`);
-    const { puts, reads } = await subject.bystander.lap();
-    const lapMs = Math.max(puts.longestMs, reads.longestMs);
+    await untilCalm(subject.server.pid, LOOK_SETTLE_MS);
+    // Not the longest alone: any request may meet one garbage collection.
+    const { callsMs } = await subject.bystander.lap();
+    const lapMs = callsMs.toSorted((a, b) => b - a).slice(0, 3).reduce((sum, ms) => sum + ms, 0);
     if (lapMs <= longestMs) continue;
     longestMs = lapMs;
     worst = conversation;
@@ -155,7 +162,7 @@ async function measure(
 ): Promise<Measured> {
   const quiet: Lap[] = [], attacked: Lap[] = [];
   for (let i = 0; i < laps; i++) {
-    await delay(SETTLE_MS);
+    await untilCalm(server.pid, SETTLE_MS);
     await bystander.lap();
     quiet.push(await bystander.lap(PUTS_PER_LAP));
     let isOver = false;
@@ -169,6 +176,17 @@ async function measure(
   const heldSize = server.memory().peak - startSize;
   await server.stop("SIGKILL");
   return { heldSize, quietMs: p99Of(quiet), attackedMs: p99Of(attacked) };
+}
+
+/** Waits for the work that attacks have left behind. It would count for the next request, or for the quiet figure. */
+async function untilCalm(pid: number, stepMs: number): Promise<void> {
+  const workedMs = () => parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8")) / 1e6;
+  for (let ms = 0; ms < CALM_WAIT_MS_MAX; ms += stepMs) {
+    const beforeMs = workedMs();
+    await delay(stepMs);
+    if (workedMs() - beforeMs < CALM_FRACTION * stepMs) return;
+  }
+  check(false, `the member is still busy ${CALM_WAIT_MS_MAX} ms after an attack`);
 }
 
 function p99Of(laps: readonly Lap[]): number {
