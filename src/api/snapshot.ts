@@ -10,6 +10,7 @@
 import {
   SNAPSHOT_BLOCK_SIZE,
   SNAPSHOT_FLOOD_STREAMS,
+  SNAPSHOT_PAUSE_MS,
   SNAPSHOT_STALL_MS,
   SNAPSHOT_STREAMS_MAX,
 } from "../base/limits.ts";
@@ -47,7 +48,7 @@ export function snapshotMethod(
   options: SnapshotOptions,
 ): ServiceMethod {
   let openCount = 0;
-  const pacer = new Pacer(options.clock, SNAPSHOT_FLOOD_STREAMS);
+  const pacer = new Pacer(options.clock, SNAPSHOT_FLOOD_STREAMS, SNAPSHOT_PAUSE_MS);
   return {
     kind: "server_streaming",
     path,
@@ -113,6 +114,7 @@ class SnapshotStream {
   /** Sends the file. Returns false if the call ended before. */
   async #sendFile(): Promise<boolean> {
     const { size } = this.#snapshot;
+    await this.#pacer.wait(this);
     let block = new Uint8Array(Math.min(SNAPSHOT_BLOCK_SIZE, size));
     let spare = new Uint8Array(block.length);
     let reading = this.#snapshot.read(block, 0);

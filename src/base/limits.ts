@@ -88,6 +88,12 @@ export const ADDRESS_SHARE_MS = 0.5;
 export const ADDRESS_READS_PER_TURN = 32;
 /** An address counts as alone when no other one has sent for so many milliseconds. */
 export const ADDRESS_ALONE_MS = 1000;
+/** A connection trickles after so many reads in a row of at most so many bytes, and until a read brings so many. */
+export const TRICKLE_READS = 8;
+export const TRICKLE_SIZE = 4;
+export const TRICKLE_END_SIZE = 64;
+/** Milliseconds for which its bytes then gather before each read. */
+export const TRICKLE_PAUSE_MS = 100;
 /** Milliseconds for which a WebSocket is not read after streams have used up their part of a turn. */
 export const WEBSOCKET_PAUSE_MS = 4;
 /** A connection floods when so many frames wait: more than 1,200 calls. An honest client waits for answers before. */
@@ -516,8 +522,9 @@ export const PEER_DESCRIPTORS_FRACTION = 1 / 16;
 
 /** Maintenance.Snapshot: streams at once, each of which holds a file and two blocks; one more is answered RESOURCE_EXHAUSTED. */
 export const SNAPSHOT_STREAMS_MAX = 16;
-/** More than so many are sent with pauses. */
-export const SNAPSHOT_FLOOD_STREAMS = 4;
+/** More than so many are sent with pauses of so many milliseconds. */
+export const SNAPSHOT_FLOOD_STREAMS = 2;
+export const SNAPSHOT_PAUSE_MS = 10;
 /** ... bytes read, hashed and queued in one turn; the next block follows when the client has taken enough of this one... */
 export const SNAPSHOT_BLOCK_SIZE = 256 * 1024;
 /** ... and milliseconds in which a client takes nothing of it; then the stream ends and the file is let go. */
@@ -786,7 +793,7 @@ export const REQUESTER_KNOWN_SIZE_MAX = 64;
 /** Milliseconds of a turn that writing the page may take; then others get theirs. */
 export const SCRAPE_TURN_MS_MAX = 0.5;
 /** Milliseconds between the end of one page of metrics and the beginning of the next. */
-export const SCRAPE_PAUSE_MS = 20;
+export const SCRAPE_PAUSE_MS = 50;
 /** Versions that clients say they have, and the length of one, that are counted by name; all others are counted together. */
 export const CLIENT_VERSIONS_MAX = 32;
 export const CLIENT_VERSION_SIZE_MAX = 64;

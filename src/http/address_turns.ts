@@ -4,10 +4,20 @@
  *
  * While several addresses send, each gets ADDRESS_SHARE_MS of a turn. Its other connections keep their input for a later
  * turn, in order. The thread never idles for that, and an address that is alone is not measured at all.
+ *
+ * A read of one byte costs as much as one of a whole request. So a connection that trickles is read only now and then.
  */
 import { assert } from "../base/assert.ts";
 import type { BudgetShare } from "../base/budget.ts";
-import { ADDRESS_ALONE_MS, ADDRESS_READS_PER_TURN, ADDRESS_SHARE_MS } from "../base/limits.ts";
+import {
+  ADDRESS_ALONE_MS,
+  ADDRESS_READS_PER_TURN,
+  ADDRESS_SHARE_MS,
+  TRICKLE_END_SIZE,
+  TRICKLE_PAUSE_MS,
+  TRICKLE_READS,
+  TRICKLE_SIZE,
+} from "../base/limits.ts";
 import { RingBuffer } from "../base/ring_buffer.ts";
 import type { Clock } from "../io/clock.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../io/net.ts";
@@ -49,6 +59,10 @@ export class AddressTurns {
 
   wait(address: object, stream: QueuedStream): void {
     this.#useOf(address).waiting.push(stream);
+  }
+
+  waitAfterPause(address: object, stream: QueuedStream): void {
+    this.#clock.after(TRICKLE_PAUSE_MS, () => this.wait(address, stream));
   }
 
   #useOf(address: object): Use {
@@ -100,6 +114,7 @@ class QueuedStream implements ByteStream, ByteStreamListener {
   #kept: Uint8Array | undefined = undefined;
   #isEndKept = false;
   #isPaused = false;
+  #tinyReadCount = 0;
 
   constructor(turns: AddressTurns, stream: ByteStream, share: BudgetShare) {
     this.remoteAddress = stream.remoteAddress;
@@ -112,10 +127,20 @@ class QueuedStream implements ByteStream, ByteStreamListener {
   onData(bytes: Uint8Array): void {
     assert(this.#kept === undefined, "a paused stream delivers nothing");
     const share = this.#share;
-    if (this.#turns.tryBegin(share.address) || !share.tryReserve(bytes.length)) return this.#listener.onData(bytes);
+    const isTrickle = this.#isTrickle(bytes.length);
+    if ((!isTrickle && this.#turns.tryBegin(share.address)) || !share.tryReserve(bytes.length)) {
+      return this.#listener.onData(bytes);
+    }
     this.#kept = new Uint8Array(bytes);
     this.#stream.pause();
-    this.#turns.wait(share.address, this);
+    if (isTrickle) this.#turns.waitAfterPause(share.address, this);
+    else this.#turns.wait(share.address, this);
+  }
+
+  #isTrickle(size: number): boolean {
+    const isTiny = this.#tinyReadCount < TRICKLE_READS ? size <= TRICKLE_SIZE : size < TRICKLE_END_SIZE;
+    this.#tinyReadCount = isTiny ? this.#tinyReadCount + 1 : 0;
+    return this.#tinyReadCount >= TRICKLE_READS;
   }
 
   /** Its turn has come. If the listener has paused meanwhile, `resume` asks for another one. */

@@ -19,6 +19,7 @@ type PacerClock = Pick<Clock, "monotonicMs" | "defer"> & { after(delayMs: number
 export class Pacer {
   readonly #clock: PacerClock;
   readonly #floodCount: number;
+  readonly #pauseMs: number;
   /** By owner, the next one first. */
   readonly #tasks = new Map<object, RingBuffer<() => void>>();
   #count = 0;
@@ -28,7 +29,8 @@ export class Pacer {
   #startMs: number | undefined = undefined;
 
   /** While more than `floodCount` tasks wait it pauses, so that the collector and the compilers get a processor. */
-  constructor(clock: PacerClock, floodCount = PACED_FLOOD_TASKS) {
+  constructor(clock: PacerClock, floodCount = PACED_FLOOD_TASKS, pauseMs = PACED_PAUSE_MS) {
+    this.#pauseMs = pauseMs;
     this.#floodCount = floodCount;
     this.#clock = clock;
   }
@@ -65,7 +67,7 @@ export class Pacer {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - (this.#startMs ??= nowMs) < PACED_TURN_MS) this.#take()();
     if (--this.#dueCount > 0) return;
-    if (this.#count > this.#floodCount) this.#clock.after(PACED_PAUSE_MS, () => this.#schedule());
+    if (this.#count > this.#floodCount) this.#clock.after(this.#pauseMs, () => this.#schedule());
     else this.#schedule();
   };
 

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import { Budget } from "../../src/base/budget.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
-import { ADDRESS_SHARE_MS } from "../../src/base/limits.ts";
+import { ADDRESS_SHARE_MS, TRICKLE_END_SIZE, TRICKLE_PAUSE_MS, TRICKLE_READS } from "../../src/base/limits.ts";
 import { AddressTurns } from "../../src/http/address_turns.ts";
 import type { Clock } from "../../src/io/clock.ts";
+import { ManualClock } from "../rpc/clock.ts";
 import { MemoryStream } from "../rpc/peer.ts";
 
 /** Every read takes a whole share. */
@@ -61,4 +62,17 @@ test("input that waits is dropped with its connection, held while its listener p
   paused.stream.resume();
   settle();
   expect([heard, budget.used]).toEqual([["x", "a", "c", "end"], 0]);
+});
+
+test("a connection that trickles is read with pauses, until it sends more", async () => {
+  const clock = new ManualClock(), socket = new MemoryStream();
+  let size = 0;
+  new AddressTurns(clock).adopt(socket, new Budget().share("10.0.0.1:1"))
+    .listen({ onData: (bytes) => size += bytes.length, onEnd() {}, onDrain() {}, onClose() {} });
+  for (let i = 0; i < TRICKLE_READS; i++) socket.listener!.onData(new Uint8Array(1));
+  await clock.advance(TRICKLE_PAUSE_MS - 1);
+  expect([size, socket.isPaused]).toEqual([TRICKLE_READS - 1, true]);
+  await clock.advance(1);
+  socket.listener!.onData(new Uint8Array(TRICKLE_END_SIZE));
+  expect([size, socket.isPaused]).toEqual([TRICKLE_READS + TRICKLE_END_SIZE, false]);
 });

@@ -44,6 +44,8 @@ export class PageReader {
   readonly node: Node;
   readonly #source: PageSource;
   readonly #blockSize: number;
+  /** Bytes of one read in order. Two of them can be kept. */
+  readonly #runSize: number;
   readonly #runs: Run[] = [];
   readonly #keptSizeMax: number;
   #keptSize = 0;
@@ -57,6 +59,7 @@ export class PageReader {
     this.#source = source;
     this.#keptSizeMax = keptSizeMax;
     this.#blockSize = source.compared === undefined ? Math.max(PLAIN_BLOCK_SIZE, source.pageSize) : CHUNK_SIZE;
+    this.#runSize = Math.min(BOLT_READ_SIZE, keptSizeMax / 2);
     this.node = new Node(source.file.path);
   }
 
@@ -140,7 +143,7 @@ export class PageReader {
   async #load(block: number): Promise<Run> {
     const isInOrder = this.#isInOrder(block);
     const ahead = this.#ahead?.block === block ? this.#ahead.run : undefined;
-    const size = isInOrder ? BOLT_READ_SIZE : this.#blockSize;
+    const size = isInOrder ? this.#runSize : this.#blockSize;
     // Taken only once, because its buffer is used again for other blocks.
     if (ahead !== undefined) this.#ahead = undefined;
     const run = await (ahead ?? this.#read(block, size));
@@ -154,7 +157,7 @@ export class PageReader {
     if (isInOrder && next * this.#blockSize < this.#source.size) {
       // An error becomes the promise's value. Nobody may ever wait for this read, and then it must not be an unhandled
       // rejection.
-      const read = this.#read(next, BOLT_READ_SIZE).catch((error: Error) => error);
+      const read = this.#read(next, this.#runSize).catch((error: Error) => error);
       this.#ahead = { block: next, run: read };
     }
     return run;

@@ -4,12 +4,12 @@
  * original file.
  */
 
-import { BOLT_READ_SIZE } from "../../base/limits.ts";
+import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";
 import { encodeMeta, type Meta } from "./format.ts";
 import { PageReader, type PageSource } from "./pages.ts";
 
-/** One piece is being copied from while the next is read. */
-const KEPT_SIZE = 2 * BOLT_READ_SIZE;
+/** One piece is being copied from while the next is read. They are small, since many clients may begin at once. */
+const KEPT_SIZE = 2 * SNAPSHOT_BLOCK_SIZE;
 
 export class BoltSnapshot {
   readonly size: number;
