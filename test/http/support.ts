@@ -107,6 +107,8 @@ export async function startServer(
     name: "default",
     dataDirectory: "data",
     walDirectory: "",
+    // The simulated disk holds four segments in memory, and the collector allows garbage in proportion to that.
+    walSegmentSize: 1 << 20,
     peerUrls: ["http://127.0.0.1:2380"],
     clientUrls: ["http://127.0.0.1:2379"],
     clusterToken: "etcd-cluster",

@@ -3,6 +3,7 @@ import type { Case, Context } from "../context.ts";
 import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { Cluster, until } from "../cluster/cluster.ts";
+import { gateway } from "../cluster/gateway.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
@@ -66,7 +67,7 @@ async function findOut(context: Context, leaderKind: Kind, victimKind: Kind): Pr
   const cluster = await Cluster.start(context, [leaderKind, victimKind, victimKind], {
     flags: [...FLAGS, ...WHILE_IT_RUNS],
   });
-  const [leader, , victim] = cluster.members as [Member, Member, Member];
+  const [leader, sound, victim] = cluster.members as [Member, Member, Member];
   await cluster.moveLeader(leader);
   await load(leader);
   await cluster.compare();
@@ -81,17 +82,19 @@ async function findOut(context: Context, leaderKind: Kind, victimKind: Kind): Pr
   clearTimeout(timer);
   if (code !== 1) throw new Error(`${victim}, spoiled, ended with ${code}\n${victim.logTail()}`);
 
-  // Without that check it takes part, until the leader compares what compactions have hashed.
+  // The sound follower must have its hash first. Else the leader finds no majority, and raises the alarm for everybody.
+  const { header } = await cluster.ask<{ header: { revision: string } }>("kv/put", { key: btoa("last") });
+  await gateway(sound.clientUrl, "kv/compaction", { revision: header.revision, physical: true });
+
+  // Without the check at its start the victim takes part, until the leader compares what compactions have hashed.
   await cluster.restart(victim);
   await cluster.moveLeader(leader);
-  const traffic = await Traffic.start(context, cluster);
   await until(`the alarm of ${victim} is raised`, async () => {
     const { alarms } = await cluster.ask<{ alarms?: { memberID: string; alarm: string }[] }>("maintenance/alarm", {});
     const raised = alarms?.find(({ alarm }) => alarm === "CORRUPT");
     if (raised !== undefined && raised.memberID !== victimId) throw new Error(`of ${raised.memberID}, not ${victimId}`);
     return raised !== undefined;
   }, () => leader.logTail());
-  await traffic.stop();
   await cluster.stop();
   return `${victimKind}, spoiled, is refused at its start with exit code ${code}, and found out by ${leaderKind}`;
 }

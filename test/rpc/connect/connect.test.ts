@@ -247,9 +247,9 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
       other.reserve(BUDGET - 50_000);
       try {
         const error = await errorOf(kv().put({ value: new Uint8Array(200_000) }));
-        // On HTTP/2 the engine is the first to refuse, by resetting the stream.
-        const expected = protocol === "Connect on HTTP/2" ? ConnectCode.Internal : ConnectCode.ResourceExhausted;
-        expect(error.code).toBe(expected);
+        // On HTTP/2 the engine may be the first to refuse, by resetting the stream: that depends on how the bytes arrive.
+        const byEngine = protocol === "Connect on HTTP/2" ? [ConnectCode.Internal] : [];
+        expect([ConnectCode.ResourceExhausted, ...byEngine]).toContain(error.code);
       } finally {
         other.release(BUDGET - 50_000);
       }
