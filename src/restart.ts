@@ -23,9 +23,9 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
   /**
    * With that growth and the default, a third, every second collection is a full one, which stops the member for 10 ms. With
-   * this one comes only after the old objects have grown by 30 %.
+   * this ratio, one comes only when old objects have left less than a fifth of the heap free.
    */
-  BUN_JSC_minEdenToOldGenerationRatio: "0.28",
+  BUN_JSC_minEdenToOldGenerationRatio: "0.2",
   /**
    * Despite its name: young objects are collected after so many bytes were allocated. Otherwise garbage grows with the data,
    * since the collector counts slabs as heap: hostile clients made a member hold 400 MB where its budget counted 110.

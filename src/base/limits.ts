@@ -101,13 +101,17 @@ export const HTTP2_FLOOD_FRAMES = 2400;
 /** Behind so many frames that wait, the socket is read so many more times, up to this size, to see whether a flood follows. */
 export const HTTP2_BURST_FRAMES = 64;
 export const HTTP2_READS_AHEAD = 16;
-export const HTTP2_READ_AHEAD_SIZE = 256 * 1024;
+export const HTTP2_READ_AHEAD_SIZE = 512 * 1024;
+/** While answers to a flood wait, it is still read once in so many turns: its pings and resets must arrive. */
+export const HTTP2_FLOOD_SENDS_PER_READ = 8;
 /** For so many milliseconds after a small read, the share is only as long as half of all else in a turn, or this part of it. */
 export const READ_CALM_MS = 100;
 export const READ_SHORT_FRACTION = 1 / 8;
 /** Floods then pause after each read, so many times as long as it took, and at most so many milliseconds. */
 export const READ_FLOOD_PAUSE_FACTOR = 4;
-export const READ_FLOOD_PAUSE_MS_MAX = 20;
+export const READ_FLOOD_PAUSE_MS_MAX = 50;
+/** The factor for a flood whose calls or answers pile up. Most of the work for it comes after its turn. */
+export const READ_PILING_PAUSE_FACTOR = 24;
 /** Milliseconds of a turn for the tasks of one `Pacer`, and the most tasks in them. */
 export const PACED_TURN_MS = 0.25;
 export const PACED_TASKS_PER_TURN = 128;
@@ -353,9 +357,9 @@ export const LEASE_CHECKPOINTS_MAX = 1000;
 // io/rpc_local, rpc/connect and http: calls that do not come through the HTTP/2 engine.
 
 /** Bytes a handler may queue on a streaming call from code; above it `send` returns false until the caller has taken enough. */
-export const LOCAL_STREAM_HIGH_WATER = 1024 * 1024;
+export const LOCAL_STREAM_HIGH_WATER = 128 * 1024;
 /** The handler is told to go on below this. */
-export const LOCAL_STREAM_LOW_WATER = 256 * 1024;
+export const LOCAL_STREAM_LOW_WATER = 32 * 1024;
 /** What each message in between counts beside its bytes. */
 export const LOCAL_MESSAGE_COST = 128;
 /** What a call of Lock or Election counts, which is a client of this member itself and may wait for as long as its caller. */

@@ -4,6 +4,7 @@ import {
   READ_CALM_MS,
   READ_FLOOD_PAUSE_FACTOR,
   READ_FLOOD_PAUSE_MS_MAX,
+  READ_PILING_PAUSE_FACTOR,
   READ_SHARE_MS,
   READ_SHARE_MS_MIN,
   READ_SHORT_FRACTION,
@@ -13,6 +14,9 @@ import type { Clock } from "./clock.ts";
 
 /** Shorter reads are not counted: those of clients that send one request at a time. */
 const COUNTED_MS_MIN = 0.25;
+
+/** Whether a flood's calls end as fast as they come. Those that stay open, such as watches, cost far more than their reading. */
+export type FloodTurn = "answered" | "piling_up";
 
 /**
  * Shares the time for reading between the connections of a server. A turn of the event loop has one share for all of them
@@ -48,8 +52,8 @@ export class ReadTurns {
   #directMs: number | undefined = undefined;
   #directFraction = 1;
   /** Floods that pause. The first one stays here while it is read. */
-  readonly #floods: (() => void)[] = [];
-  #isFloodRead = false;
+  readonly #floods: (() => FloodTurn)[] = [];
+  #floodTurn: FloodTurn | undefined = undefined;
   /** When little input was last read. */
   #smallReadMs = -Infinity;
 
@@ -89,24 +93,26 @@ export class ReadTurns {
     this.#schedule(this.#clock.monotonicMs());
   }
 
-  /** As `wait`, for a connection that floods. */
-  waitAsFlood(read: () => void): void {
-    if (!this.#doOthersAsk(this.#clock.monotonicMs())) this.wait(read);
-    else if (this.#floods.push(read) === 1) this.#pauseFloods(0);
+  /** Whether somebody has just sent little. */
+  get doOthersAsk(): boolean {
+    return this.#doOthersAsk(this.#clock.monotonicMs());
+  }
+
+  /** As `wait`, with a pause before it: for a connection that floods while others ask. */
+  waitAsFlood(read: () => FloodTurn): void {
+    if (this.#floods.push(read) === 1) this.#pauseFloods(0);
   }
 
   #doOthersAsk(nowMs: number): boolean {
     return nowMs - this.#smallReadMs <= READ_CALM_MS;
   }
 
-  #pauseFloods(readMs: number): void {
-    const pauseMs = Math.min(READ_FLOOD_PAUSE_FACTOR * readMs, READ_FLOOD_PAUSE_MS_MAX);
+  #pauseFloods(pauseMs: number): void {
     this.#clock.after(pauseMs, () => this.wait(this.#readFlood));
   }
 
   readonly #readFlood = (): void => {
-    this.#isFloodRead = true;
-    this.#floods[0]();
+    this.#floodTurn = this.#floods[0]();
   };
 
   /** The runtime runs the promises of the reads between the two callbacks. */
@@ -153,9 +159,10 @@ export class ReadTurns {
     const readMs = this.#settledMs - this.#lastReadMs;
     if (this.#directMs > 0) this.#directFraction = this.#directMs / readMs;
     this.#directMs = undefined;
-    if (!this.#isFloodRead) return;
-    this.#isFloodRead = false;
+    if (this.#floodTurn === undefined) return;
+    const factor = this.#floodTurn === "piling_up" ? READ_PILING_PAUSE_FACTOR : READ_FLOOD_PAUSE_FACTOR;
+    this.#floodTurn = undefined;
     this.#floods.shift();
-    if (this.#floods.length > 0) this.#pauseFloods(readMs);
+    if (this.#floods.length > 0) this.#pauseFloods(Math.min(factor * readMs, READ_FLOOD_PAUSE_MS_MAX));
   };
 }

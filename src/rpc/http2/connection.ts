@@ -3,6 +3,7 @@ import {
   HTTP2_CONTROL_CREDIT_MAX,
   HTTP2_CONTROL_CREDIT_PER_SECOND,
   HTTP2_DRAIN_PING_TIMEOUT_MS,
+  HTTP2_FLOOD_SENDS_PER_READ,
   HTTP2_LINGER_MS,
   HTTP2_OUTPUT_BACKLOG_MAX,
   HTTP2_PREFACE_TIMEOUT_MS,
@@ -12,6 +13,7 @@ import {
 } from "../../base/limits.ts";
 import type { BudgetShare } from "../../base/budget.ts";
 import type { ByteStream, ByteStreamListener } from "../../io/net.ts";
+import type { FloodTurn } from "../../io/read_turns.ts";
 import { ConnectionError } from "./connection_error.ts";
 import { CreditBucket } from "./credit.ts";
 import { FrameHandler } from "./frame_handler.ts";
@@ -54,6 +56,9 @@ export class Http2Connection implements ByteStreamListener {
   /** Whether reading from the client has stopped because the client does not read. */
   #isBacklogged = false;
   #isFlushDeferred = false;
+  /** Of the present flood: the most calls that were still open after a pause, and the turns in which answers waited. */
+  #floodOpenMax = 0;
+  #floodSendCount = 0;
 
   constructor(shared: Shared, socket: ByteStream, share: BudgetShare, onClosed: (connection: Http2Connection) => void) {
     const { clock } = shared;
@@ -154,10 +159,26 @@ export class Http2Connection implements ByteStreamListener {
 
   #readLater(): void {
     if (!this.#reader.wantsMore) this.#socket.pause();
-    const read = () => this.#readDeferred();
-    if (this.#reader.isFlood) this.#shared.reads.waitAsFlood(read);
-    else this.#shared.reads.wait(read);
+    const { reads } = this.#shared;
+    if (!this.#reader.isFlood || !reads.doOthersAsk) {
+      this.#floodOpenMax = 0;
+      return reads.wait(() => this.#readDeferred());
+    }
+    this.#turns.isPaused = true;
+    reads.waitAsFlood(this.#serveFlood);
   }
+
+  /** A flood is read and answered only in its turns. Answers come first, or they would pile up. */
+  readonly #serveFlood = (): FloodTurn => {
+    const isPilingUp = this.#streams.size > this.#floodOpenMax;
+    if (isPilingUp) this.#floodOpenMax = this.#streams.size;
+    this.#turns.isPaused = false;
+    const onlySends = this.#turns.isWaiting && ++this.#floodSendCount % HTTP2_FLOOD_SENDS_PER_READ !== 0;
+    this.#flush();
+    if (onlySends) this.#readLater();
+    else this.#readDeferred();
+    return isPilingUp || onlySends ? "piling_up" : "answered";
+  };
 
   #readDeferred(): void {
     if (this.#state === ENDED || this.#socket.isHeldUntil?.(() => this.#readLater())) return;

@@ -77,8 +77,8 @@ export class FrameReader {
     if (this.#frameCount !== undefined) return this.#frameCount;
     const rest = this.#rest;
     let count = 0;
-    // A length that is too large is refused when its frame is read.
-    for (let at = 0; at + FRAME_HEADER_SIZE <= this.#restSize; count++) {
+    // The preface may still be among the input. A length that is too large is refused when its frame is read.
+    for (let at = CLIENT_PREFACE.length - this.#prefaceSize; at + FRAME_HEADER_SIZE <= this.#restSize; count++) {
       at += FRAME_HEADER_SIZE + (rest[at + 1] << 8 | rest[at + 2]);
     }
     return this.#frameCount = count;

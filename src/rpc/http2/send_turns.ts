@@ -17,6 +17,8 @@ import type { SendQueue } from "./send_queue.ts";
 export class SendTurns {
   /** What the client allows all streams together. */
   window = DEFAULT_WINDOW_SIZE;
+  /** The connection floods, and waits for its next turn. Only small messages are sent meanwhile. */
+  isPaused = false;
   readonly #writer: FrameWriter;
   readonly #credit: CreditBucket;
   #first: SendQueue | undefined = undefined;
@@ -29,12 +31,12 @@ export class SendTurns {
 
   /** A stream could send at once if it were its turn. */
   get isWaiting(): boolean {
-    return this.#first !== undefined && this.window > 0 && !this.#writer.isBlocked;
+    return this.#first !== undefined && this.window > 0 && !this.#writer.isBlocked && !this.isPaused;
   }
 
   /** Whether a message of `size` may go to the output ahead of the streams that wait for their turn. */
   hasRoomFor(size: number): boolean {
-    if (size > this.window) return false;
+    if (size > this.window || (this.isPaused && size > HTTP2_SLICE_SIZE)) return false;
     if (this.#writer.isBlocked && this.#writer.waitingSize + size > HTTP2_OUTPUT_BUFFER_SIZE) return false;
     // While others wait and window is scarce, everybody waits for a turn: nobody starves.
     return this.#first === undefined || this.window - size >= HTTP2_OUTPUT_BUFFER_SIZE;

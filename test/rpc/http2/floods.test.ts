@@ -1,9 +1,9 @@
 /** Input that is cheap to send and dear to take: it ends its connection, or is taken in portions. */
 import { describe, expect, test } from "bun:test";
 import { concatBytes } from "../../../src/base/bytes.ts";
-import { HTTP2_CONTROL_CREDIT_MAX, HTTP2_RESET_CREDIT_MAX } from "../../../src/base/limits.ts";
+import { HTTP2_CONTROL_CREDIT_MAX, HTTP2_FLOOD_FRAMES, HTTP2_RESET_CREDIT_MAX } from "../../../src/base/limits.ts";
 import { ErrorCode } from "../../../src/rpc/http2/mod.ts";
-import { FrameType, Setting } from "../../../src/rpc/common/mod.ts";
+import { CLIENT_PREFACE, FrameType, Setting } from "../../../src/rpc/common/mod.ts";
 import { frame, goaway, headerBlock, RawPeer, requestFields, uint32 } from "../peer.ts";
 import { makePlain, setting, windowUpdate } from "./plain.ts";
 
@@ -181,6 +181,61 @@ describe("input that would take a turn too long is continued in later turns:", (
     isBusy = false;
     await clock.turn();
     expect(exchanges.length).toBe(201);
+  });
+});
+
+describe("while another client asks, a flood of calls", () => {
+  const CALLS = HTTP2_FLOOD_FRAMES + 100;
+
+  /** The flood comes with the connection's first bytes, and those have to wait. */
+  async function startFlood() {
+    let isBusy = true, readings = 0;
+    const { server, clock, exchanges } = makePlain({ isBusy: () => isBusy });
+    // Work takes time, and pauses take none. So the other client's request stays a recent one.
+    clock.monotonicMs = () => 0.01 * readings++;
+    new RawPeer(server);
+    const peer = new RawPeer(server, false), block = headerBlock(requestFields("/"));
+    peer.send(
+      CLIENT_PREFACE,
+      setting(Setting.INITIAL_WINDOW_SIZE, 1 << 30),
+      windowUpdate(0, 1 << 30),
+      ...Array.from({ length: CALLS }, (_, i) => frame(FrameType.HEADERS, 5, 2 * i + 1, block)),
+    );
+    isBusy = false;
+    await clock.advance(0);
+    const takeDataSize = () =>
+      peer.read().reduce((sum, one) => sum + (one.type === FrameType.DATA ? one.payload.length : 0), 0);
+    return { clock, exchanges, takeDataSize };
+  }
+
+  test("is read with pauses from its first byte on, and to its end", async () => {
+    const { clock, exchanges } = await startFlood();
+    expect(exchanges.length).toBeLessThan(100);
+    await clock.advance(5000);
+    expect(exchanges.length).toBe(CALLS);
+  });
+
+  test("is read more slowly if its calls stay open", async () => {
+    const answered = await startFlood(), open = await startFlood();
+    for (let i = 0; i < 100; i++) {
+      for (const exchange of answered.exchanges) if (!exchange.isClosed) exchange.end();
+      await answered.clock.advance(0.5);
+      await open.clock.advance(0.5);
+    }
+    expect(open.exchanges.length).toBeLessThan(answered.exchanges.length / 3);
+  });
+
+  test("gets small answers at once, and large ones in its turns", async () => {
+    const { clock, exchanges, takeDataSize } = await startFlood();
+    for (const [i, size] of [100, 50_000, 5_000_000].entries()) {
+      exchanges[i].respond(200, []);
+      exchanges[i].write(new Uint8Array(size));
+    }
+    await clock.settle();
+    expect(takeDataSize()).toBe(100);
+    await clock.advance(5000);
+    expect(takeDataSize()).toBe(5_050_000);
+    expect(exchanges.length).toBe(CALLS);
   });
 });
 
