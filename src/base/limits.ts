@@ -92,6 +92,8 @@ export const ADDRESS_ALONE_MS = 1000;
 export const TRICKLE_READS = 8;
 export const TRICKLE_SIZE = 4;
 export const TRICKLE_END_SIZE = 64;
+/** After so many reads it is judged anew: whole requests can be smaller than that, too. */
+export const TRICKLE_READS_MAX = 40;
 /** Milliseconds for which its bytes then gather before each read. */
 export const TRICKLE_PAUSE_MS = 100;
 /** Milliseconds for which a WebSocket is not read after streams have used up their part of a turn. */

@@ -16,6 +16,7 @@ import {
   TRICKLE_END_SIZE,
   TRICKLE_PAUSE_MS,
   TRICKLE_READS,
+  TRICKLE_READS_MAX,
   TRICKLE_SIZE,
 } from "../base/limits.ts";
 import { RingBuffer } from "../base/ring_buffer.ts";
@@ -139,7 +140,7 @@ class QueuedStream implements ByteStream, ByteStreamListener {
 
   #isTrickle(size: number): boolean {
     const isTiny = this.#tinyReadCount < TRICKLE_READS ? size <= TRICKLE_SIZE : size < TRICKLE_END_SIZE;
-    this.#tinyReadCount = isTiny ? this.#tinyReadCount + 1 : 0;
+    this.#tinyReadCount = isTiny ? (this.#tinyReadCount + 1) % TRICKLE_READS_MAX : 0;
     return this.#tinyReadCount >= TRICKLE_READS;
   }
 

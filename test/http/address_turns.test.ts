@@ -1,7 +1,13 @@
 import { expect, test } from "bun:test";
 import { Budget } from "../../src/base/budget.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
-import { ADDRESS_SHARE_MS, TRICKLE_END_SIZE, TRICKLE_PAUSE_MS, TRICKLE_READS } from "../../src/base/limits.ts";
+import {
+  ADDRESS_SHARE_MS,
+  TRICKLE_END_SIZE,
+  TRICKLE_PAUSE_MS,
+  TRICKLE_READS,
+  TRICKLE_READS_MAX,
+} from "../../src/base/limits.ts";
 import { AddressTurns } from "../../src/http/address_turns.ts";
 import type { Clock } from "../../src/io/clock.ts";
 import { ManualClock } from "../rpc/clock.ts";
@@ -75,4 +81,15 @@ test("a connection that trickles is read with pauses, until it sends more", asyn
   await clock.advance(1);
   socket.listener!.onData(new Uint8Array(TRICKLE_END_SIZE));
   expect([size, socket.isPaused]).toEqual([TRICKLE_READS + TRICKLE_END_SIZE, false]);
+});
+
+test("a connection that has trickled once is soon read at once again, however small its requests", async () => {
+  const clock = new ManualClock(), socket = new MemoryStream();
+  new AddressTurns(clock).adopt(socket, new Budget().share("10.0.0.1:1"))
+    .listen({ onData() {}, onEnd() {}, onDrain() {}, onClose() {} });
+  for (let i = 0; i <= TRICKLE_READS_MAX; i++) {
+    await clock.advance(TRICKLE_PAUSE_MS);
+    socket.listener!.onData(new Uint8Array(i < TRICKLE_READS ? 1 : 24));
+  }
+  expect(socket.isPaused).toBe(false);
 });

@@ -160,11 +160,11 @@ export class Http2Connection implements ByteStreamListener {
   #readLater(): void {
     if (!this.#reader.wantsMore) this.#socket.pause();
     const { reads } = this.#shared;
-    if (!this.#reader.isFlood || !reads.doOthersAsk) {
+    if (!this.#reader.isFlood || !reads.doOthersAsk || this.#state !== OPEN) {
       this.#floodOpenMax = 0;
       return reads.wait(() => this.#readDeferred());
     }
-    this.#turns.isPaused = true;
+    this.#turns.pace = "paused";
     reads.waitAsFlood(this.#serveFlood);
   }
 
@@ -172,13 +172,23 @@ export class Http2Connection implements ByteStreamListener {
   readonly #serveFlood = (): FloodTurn => {
     const isPilingUp = this.#streams.size > this.#floodOpenMax;
     if (isPilingUp) this.#floodOpenMax = this.#streams.size;
-    this.#turns.isPaused = false;
-    const onlySends = this.#turns.isWaiting && ++this.#floodSendCount % HTTP2_FLOOD_SENDS_PER_READ !== 0;
+    // The answer to our ping may lie behind the input that we put off.
+    this.#pings.hasRead = true;
+    this.#turns.pace = "turn";
     this.#flush();
+    this.#turns.pace = "free";
+    const onlySends = this.#turns.isWaiting && ++this.#floodSendCount % HTTP2_FLOOD_SENDS_PER_READ !== 0;
     if (onlySends) this.#readLater();
     else this.#readDeferred();
     return isPilingUp || onlySends ? "piling_up" : "answered";
   };
+
+  /** Sends what only the pause has held back. A stream that ends with a queue is reset, and its client learns no reason. */
+  #endPause(): void {
+    if (this.#turns.pace !== "paused") return;
+    this.#turns.pace = "free";
+    this.#flush();
+  }
 
   #readDeferred(): void {
     if (this.#state === ENDED || this.#socket.isHeldUntil?.(() => this.#readLater())) return;
@@ -253,6 +263,7 @@ export class Http2Connection implements ByteStreamListener {
 
   /** Starts a graceful end: tells the client, serves what it has sent, then ends. */
   drain(): void {
+    this.#endPause();
     if (this.#state !== OPEN) return;
     this.#enter(DRAINING);
     this.#writer.goaway(MAX_STREAM_ID, ErrorCode.NO_ERROR, "");
@@ -279,6 +290,7 @@ export class Http2Connection implements ByteStreamListener {
 
   /** Ends at once: calls are answered that the server stops, and the socket is closed behind these answers. */
   stop(): void {
+    this.#endPause();
     if (this.#state === ENDED) return;
     this.#stopStreams();
     this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");

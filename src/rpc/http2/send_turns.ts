@@ -17,8 +17,8 @@ import type { SendQueue } from "./send_queue.ts";
 export class SendTurns {
   /** What the client allows all streams together. */
   window = DEFAULT_WINDOW_SIZE;
-  /** The connection floods, and waits for its next turn. Only small messages are sent meanwhile. */
-  isPaused = false;
+  /** A connection that floods is in its turn, or paused until the next one. In a pause only small messages are sent. */
+  pace: "free" | "turn" | "paused" = "free";
   readonly #writer: FrameWriter;
   readonly #credit: CreditBucket;
   #first: SendQueue | undefined = undefined;
@@ -31,12 +31,12 @@ export class SendTurns {
 
   /** A stream could send at once if it were its turn. */
   get isWaiting(): boolean {
-    return this.#first !== undefined && this.window > 0 && !this.#writer.isBlocked && !this.isPaused;
+    return this.#first !== undefined && this.window > 0 && !this.#writer.isBlocked && this.pace !== "paused";
   }
 
   /** Whether a message of `size` may go to the output ahead of the streams that wait for their turn. */
   hasRoomFor(size: number): boolean {
-    if (size > this.window || (this.isPaused && size > HTTP2_SLICE_SIZE)) return false;
+    if (size > this.window || (this.pace === "paused" && size > HTTP2_SLICE_SIZE)) return false;
     if (this.#writer.isBlocked && this.#writer.waitingSize + size > HTTP2_OUTPUT_BUFFER_SIZE) return false;
     // While others wait and window is scarce, everybody waits for a turn: nobody starves.
     return this.#first === undefined || this.window - size >= HTTP2_OUTPUT_BUFFER_SIZE;

@@ -154,8 +154,13 @@ export class Http2Stream extends SendQueue {
 
   #awaitTurn(): boolean {
     this.#table.turns.add(this);
-    if (this.queuedSize >= HTTP2_SEND_HIGH_WATER) this.#needsDrain = true;
+    if (this.queuedSize >= HTTP2_SEND_HIGH_WATER || this.#isPaced) this.#needsDrain = true;
     return !this.#needsDrain;
+  }
+
+  /** A flood's streams queue one message each. Else our own pauses would use up the client's budget. */
+  get #isPaced(): boolean {
+    return this.#table.turns.pace !== "free";
   }
 
   /** Completes the response after what is queued, with trailers or without. Nothing may be written after it. */
@@ -187,7 +192,7 @@ export class Http2Stream extends SendQueue {
   onSent(): void {
     if (this.isQueueEmpty && this.isEnding) {
       this.#finish();
-    } else if (this.#needsDrain && this.queuedSize <= HTTP2_SEND_LOW_WATER) {
+    } else if (this.#needsDrain && this.queuedSize <= (this.#isPaced ? 0 : HTTP2_SEND_LOW_WATER)) {
       this.#needsDrain = false;
       this.handler!.onDrain();
     }

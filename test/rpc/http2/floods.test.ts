@@ -205,7 +205,7 @@ describe("while another client asks, a flood of calls", () => {
     await clock.advance(0);
     const takeDataSize = () =>
       peer.read().reduce((sum, one) => sum + (one.type === FrameType.DATA ? one.payload.length : 0), 0);
-    return { clock, exchanges, takeDataSize };
+    return { server, clock, exchanges, takeDataSize };
   }
 
   test("is read with pauses from its first byte on, and to its end", async () => {
@@ -223,6 +223,14 @@ describe("while another client asks, a flood of calls", () => {
       await open.clock.advance(0.5);
     }
     expect(open.exchanges.length).toBeLessThan(answered.exchanges.length / 3);
+  });
+
+  test("queues one large message for each call, and gets it before a drain begins", async () => {
+    const { server, exchanges, takeDataSize } = await startFlood();
+    exchanges[0].respond(200, []);
+    expect(exchanges[0].write(new Uint8Array(20_000))).toBe(false);
+    void server.drain(100);
+    expect(takeDataSize()).toBe(20_000);
   });
 
   test("gets small answers at once, and large ones in its turns", async () => {
