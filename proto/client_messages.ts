@@ -12,11 +12,22 @@ import { Lease } from "../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../src/gen/etcdserverpb/watch_pb.ts";
 import { Inspect } from "../src/gen/keelson/v1/inspect_pb.ts";
+import { Namespaces } from "../src/gen/keelson/v1/namespace_pb.ts";
 import { Watch as KeelsonWatch } from "../src/gen/keelson/v1/watch_pb.ts";
 
 export const TABLES_FILE = "src/client/messages/tables.ts";
 
-const SERVICES: readonly DescService[] = [KV, Watch, Lease, Cluster, Maintenance, Auth, KeelsonWatch, Inspect];
+const SERVICES: readonly DescService[] = [
+  KV,
+  Watch,
+  Lease,
+  Cluster,
+  Maintenance,
+  Auth,
+  KeelsonWatch,
+  Inspect,
+  Namespaces,
+];
 
 /** Exported names that differ from the message's own, which another package has taken. */
 const NAMES: Readonly<Record<string, string>> = {

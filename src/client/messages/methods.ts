@@ -131,3 +131,19 @@ export const Auth = {
     tables.HeaderResponse,
   ),
 } as const;
+
+function namespaces<Request, Response>(
+  name: string,
+  request: Schema<Request>,
+  response: Schema<Response>,
+): Method<Request, Response> {
+  return { path: `/keelson.v1.Namespaces/${name}`, request, response, isRepeatable: name === "List" || name === "Get" };
+}
+
+export const Namespaces = {
+  create: namespaces("Create", tables.NamespaceCreateRequest, tables.NamespaceResponse),
+  list: namespaces("List", tables.NamespaceListRequest, tables.NamespaceListResponse),
+  get: namespaces("Get", tables.NamespaceGetRequest, tables.NamespaceResponse),
+  update: namespaces("Update", tables.NamespaceUpdateRequest, tables.NamespaceResponse),
+  delete: namespaces("Delete", tables.NamespaceDeleteRequest, tables.NamespaceResponse),
+} as const;

@@ -17,6 +17,7 @@ export {
   Lease,
   Maintenance,
   type Method,
+  Namespaces,
   Watch,
 } from "./methods.ts";
 export { type Init, type Schema } from "./schema.ts";

@@ -808,3 +808,86 @@ export const Line = schema("Line", () => ({
   values: repeated(float(3)),
 }));
 export type Line = Of<typeof Line>;
+
+export const NamespaceCreateRequest = schema("NamespaceCreateRequest", () => ({
+  name: bytes(1),
+  prefix: bytes(2),
+  each: bool(3),
+  limits: message(4, () => NamespaceLimits),
+}));
+export type NamespaceCreateRequest = Of<typeof NamespaceCreateRequest>;
+
+export const NamespaceLimits = schema("NamespaceLimits", () => ({
+  bytes: uint64(1),
+  keys: uint64(2),
+  requests_per_second: uint64(3),
+}));
+export type NamespaceLimits = Of<typeof NamespaceLimits>;
+
+export const NamespaceResponse = schema("NamespaceResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  namespace: message(2, () => Namespace),
+  children: repeated(message(3, () => NamespaceChild)),
+  has_more_children: bool(4),
+}));
+export type NamespaceResponse = Of<typeof NamespaceResponse>;
+
+export const Namespace = schema("Namespace", () => ({
+  name: bytes(1),
+  prefix: bytes(2),
+  each: bool(3),
+  limits: message(4, () => NamespaceLimits),
+  usage: message(5, () => NamespaceUsage),
+  is_counting: bool(6),
+  child_count: uint64(7),
+}));
+export type Namespace = Of<typeof Namespace>;
+
+export const NamespaceUsage = schema("NamespaceUsage", () => ({
+  live_bytes: uint64(1),
+  keys: uint64(2),
+  history_bytes: uint64(3),
+}));
+export type NamespaceUsage = Of<typeof NamespaceUsage>;
+
+export const NamespaceChild = schema("NamespaceChild", () => ({
+  prefix: bytes(1),
+  usage: message(2, () => NamespaceUsage),
+}));
+export type NamespaceChild = Of<typeof NamespaceChild>;
+
+export const NamespaceListRequest = schema("NamespaceListRequest", () => ({}));
+export type NamespaceListRequest = Of<typeof NamespaceListRequest>;
+
+export const NamespaceListResponse = schema("NamespaceListResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  namespaces: repeated(message(2, () => Namespace)),
+  ignored: repeated(message(3, () => IgnoredNamespace)),
+}));
+export type NamespaceListResponse = Of<typeof NamespaceListResponse>;
+
+export const IgnoredNamespace = schema("IgnoredNamespace", () => ({
+  name: bytes(1),
+  reason: string(2),
+}));
+export type IgnoredNamespace = Of<typeof IgnoredNamespace>;
+
+export const NamespaceGetRequest = schema("NamespaceGetRequest", () => ({
+  name: bytes(1),
+  children_after: bytes(2),
+  children_limit: uint32(3),
+}));
+export type NamespaceGetRequest = Of<typeof NamespaceGetRequest>;
+
+export const NamespaceUpdateRequest = schema("NamespaceUpdateRequest", () => ({
+  name: bytes(1),
+  bytes: optional(uint64(2)),
+  keys: optional(uint64(3)),
+  requests_per_second: optional(uint64(4)),
+}));
+export type NamespaceUpdateRequest = Of<typeof NamespaceUpdateRequest>;
+
+export const NamespaceDeleteRequest = schema("NamespaceDeleteRequest", () => ({
+  name: bytes(1),
+}));
+export type NamespaceDeleteRequest = Of<typeof NamespaceDeleteRequest>;
