@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// callFlags are what put and txn have in common.
+// callFlags are what put, get, list and txn have in common.
 type callFlags struct {
 	endpoint    string
 	clients     int
@@ -23,6 +23,8 @@ type callFlags struct {
 	keySize     int
 	valueSize   int
 	keys        string
+	prefix      string
+	tenants     int
 	timeout     time.Duration
 	rate        int
 	duration    time.Duration
@@ -39,9 +41,11 @@ func parseCallFlags(name string, arguments []string) callFlags {
 	flags.IntVar(&f.keySize, "key-size", 8, "bytes of a key")
 	flags.IntVar(&f.valueSize, "val-size", 256, "bytes of a value")
 	flags.StringVar(&f.keys, "keys", "random", "random, sequential, or registry (/registry/<namespace>/<random>)")
+	flags.StringVar(&f.prefix, "prefix", "", "put before every key")
+	flags.IntVar(&f.tenants, "tenants", 0, "spread the keys over this many folders below the prefix: 0000/, 0001/, ...")
 	flags.DurationVar(&f.timeout, "timeout", 0, "deadline of each call")
 	flags.IntVar(&f.rate, "rate", 0, "calls per second, each timed from when it was due; 0: as fast as they go")
-	flags.DurationVar(&f.duration, "duration", 0, "with --rate: how long, in place of --total")
+	flags.DurationVar(&f.duration, "duration", 0, "how long, in place of --total")
 	flags.StringVar(&f.user, "user", "", "who has logged in (see login): the password is the name")
 	_ = flags.Parse(arguments)
 	f.endpoint = *endpoint
@@ -61,6 +65,27 @@ func putCommand(arguments []string) (result, error) {
 	})
 }
 
+// getCommand reads single keys, linearizably.
+func getCommand(arguments []string) (result, error) {
+	f := parseCallFlags("get", arguments)
+	return f.run(func(ctx context.Context, client *clientv3.Client, i int) error {
+		_, err := client.Get(ctx, f.key(i))
+		return err
+	})
+}
+
+// listCommand reads all keys with the prefix in one request, and expects as many as the key space has.
+func listCommand(arguments []string) (result, error) {
+	f := parseCallFlags("list", arguments)
+	return f.run(func(ctx context.Context, client *clientv3.Client, _ int) error {
+		response, err := client.Get(ctx, f.prefix, clientv3.WithPrefix())
+		if err == nil && len(response.Kvs) != f.keySpace {
+			return fmt.Errorf("%q has %d keys, not %d", f.prefix, len(response.Kvs), f.keySpace)
+		}
+		return err
+	})
+}
+
 // txnCommand writes a key if its version is not what it never is: a compare and a put in one transaction.
 func txnCommand(arguments []string) (result, error) {
 	f := parseCallFlags("txn", arguments)
@@ -76,6 +101,21 @@ func txnCommand(arguments []string) (result, error) {
 }
 
 func (f callFlags) key(i int) string {
+	if f.tenants > 0 {
+		return fmt.Sprintf("%s%04d/%s", f.prefix, i%f.tenants, f.name(i/f.tenants))
+	}
+	return f.prefix + f.name(i)
+}
+
+// isOver says whether call i is one too many. Without a rate, a duration ends the run by the clock.
+func (f callFlags) isOver(i int, began time.Time) bool {
+	if f.duration > 0 && f.rate == 0 {
+		return time.Since(began) >= f.duration
+	}
+	return i >= f.total
+}
+
+func (f callFlags) name(i int) string {
 	switch f.keys {
 	case "sequential":
 		return fmt.Sprintf("%0*d", f.keySize, i%f.keySpace)
@@ -121,7 +161,7 @@ func (f callFlags) run(do func(ctx context.Context, client *clientv3.Client, i i
 			var firstMine error
 			for {
 				i := int(next.Add(1)) - 1
-				if i >= f.total {
+				if f.isOver(i, began) {
 					break
 				}
 				ctx, cancel := context.Background(), context.CancelFunc(func() {})

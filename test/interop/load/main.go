@@ -3,7 +3,7 @@
 // who survive a leader, a member that catches up, new connections with certificates, logins. Each subcommand prints one line of JSON
 // with what it measured on the client's side.
 //
-// Files in reading order: main (subcommands, results), calls (put, txn), pages, watch, large_range, ready, leaderless, caught_up, connections, login.
+// Files in reading order: main (subcommands, results), calls (put, get, list, txn), pages, watch, large_range, ready, leaderless, caught_up, connections, login.
 package main
 
 import (
@@ -39,6 +39,8 @@ type result struct {
 
 var commands = map[string]func(arguments []string) (result, error){
 	"put":         putCommand,
+	"get":         getCommand,
+	"list":        listCommand,
 	"txn":         txnCommand,
 	"pages":       pagesCommand,
 	"watch":       watchCommand,
@@ -53,7 +55,7 @@ var commands = map[string]func(arguments []string) (result, error){
 
 func main() {
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: load put|txn|pages|watch|large-range|ready|leaderless|caught-up|connections|users|login --endpoint HOST:PORT [flags]")
+		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|pages|watch|large-range|ready|leaderless|caught-up|connections|users|login --endpoint HOST:PORT [flags]")
 		os.Exit(2)
 	}
 	r, err := commands[os.Args[1]](os.Args[2:])
