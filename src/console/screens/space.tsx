@@ -6,7 +6,7 @@ import { ask } from "../parts/ask.tsx";
 import { base64, type Commands, inspect, typescript } from "../parts/command.tsx";
 import { count, size } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
-import { keyBytes, keyText } from "../parts/key_text.ts";
+import { keyBytes, keyText } from "../../base/key_text.ts";
 import { notify } from "../parts/notice.tsx";
 import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
-import { keyBytes } from "../../parts/key_text.ts";
+import { keyBytes } from "../../../base/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";

@@ -6,7 +6,7 @@ import { CopyButton } from "../../parts/command.tsx";
 import { SHOWN_SIZE_MAX } from "../../parts/decode_value.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { keyBytes, keyText } from "../../parts/key_text.ts";
+import { keyBytes, keyText } from "../../../base/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
