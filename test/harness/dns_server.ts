@@ -14,8 +14,8 @@ const NO_SUCH_NAME = 3;
 export interface DnsServerOptions {
   readonly host?: string;
   readonly port?: number;
-  /** Addresses of IPv4 by name. */
-  readonly hosts?: Readonly<Record<string, string>>;
+  /** IPv4 addresses by name. Read for every query, so a test can change them while the server runs. */
+  readonly hosts?: Readonly<Record<string, string | readonly string[]>>;
 }
 
 /** `services` by their names: "_etcd-client._tcp.example.com". Returns the address to ask, and how to stop. */
@@ -32,7 +32,7 @@ export async function startDnsServer(
     const found = type === SRV
       ? (services[name.toLowerCase()] ?? []).map((service) => answer(SRV, serviceData(service)))
       : type === A && known !== undefined
-      ? [answer(A, Buffer.from(known.split(".").map(Number)))]
+      ? [known].flat().map((address) => answer(A, Buffer.from(address.split(".").map(Number))))
       : [];
     const header = Buffer.alloc(12);
     query.copy(header, 0, 0, 2);

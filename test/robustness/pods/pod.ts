@@ -1,0 +1,209 @@
+/**
+ * A pod as a kubelet makes it: network, mount and UTS namespaces that outlive its container, a read-only root with its
+ * own /etc/hosts and /etc/resolv.conf, and volumes. The namespaces belong to a process that ends with the test's.
+ */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import type { End } from "../server.ts";
+
+/** What a container sees of this machine, read-only and at the same paths: the programs, and what they link to. */
+const SHARED = ["/bin", "/sbin", "/lib", "/lib64", "/usr", PROJECT_DIRECTORY];
+const UNKNOWN_HARDWARE = "02:00:00:00:ff:ff";
+const COMMAND_MS_MAX = 60_000;
+
+export interface Mount {
+  /** A file or directory of this machine. */
+  readonly source: string;
+  /** Its path in the pod. */
+  readonly target: string;
+  readonly isReadOnly?: boolean;
+}
+
+export interface PodOptions {
+  /** The host name. Containers log to NAME.log in the case's directory, after earlier pods of that name. */
+  readonly name: string;
+  /** The pod's fully qualified name is NAME.DOMAIN, in its /etc/hosts. */
+  readonly domain?: string;
+  /** The search list of its resolver. */
+  readonly search?: readonly string[];
+  readonly mounts?: readonly Mount[];
+}
+
+export interface ContainerOptions {
+  /** Apart from PATH, a container inherits no variables. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** User and group ID. Default: root. */
+  readonly user?: number;
+}
+
+export interface CommandResult {
+  /** Null: it hung. */
+  readonly code: number | null;
+  readonly output: string;
+  readonly errors: string;
+}
+
+interface Place {
+  readonly address: string;
+  readonly gateway: string;
+  readonly bridge: string;
+  /** The name of the pod's interface on the bridge. */
+  readonly link: string;
+  readonly directory: string;
+}
+
+export class Pod {
+  readonly name: string;
+  readonly address: string;
+  readonly logPath: string;
+  readonly #holder: ChildProcess;
+  readonly #link: string;
+  readonly #logStart: number;
+  #container: ChildProcess | undefined;
+  #end: Promise<End> = Promise.resolve({ code: null, signal: null });
+  #isDeleted = false;
+
+  static async create(place: Place, options: PodOptions): Promise<Pod> {
+    const root = join(place.directory, "pod-root");
+    mkdirSync(root, { recursive: true });
+    const holder = spawn("unshare", ["--net", "--mount", "--uts", "sh", "-ec", setupScript(root, place, options)]);
+    await new Promise((resolve, reject) => {
+      let errors = "";
+      holder.stderr.on("data", (text) => errors += text);
+      holder.stdout.once("data", resolve);
+      holder.once("error", reject);
+      holder.once("close", () => reject(new Error(`cannot create pod ${options.name}: ${errors}`)));
+    });
+    const pod = new Pod(place, options.name, holder);
+    // The hardware address follows from the IP address, so that ARP caches stay right when an address is reused.
+    const hardware = `02:00:00:00:00:${Number(place.address.split(".")[3]).toString(16).padStart(2, "0")}`;
+    const inside = ["peer", "name", "eth0", "address", hardware, "netns", String(holder.pid)];
+    await ip(["link", "add", place.link, "up", "master", place.bridge, "type", "veth", ...inside]);
+    await pod.#ip("addr", "add", `${place.address}/24`, "dev", "eth0");
+    await pod.#ip("link", "set", "eth0", "up");
+    return pod;
+  }
+
+  private constructor(place: Place, name: string, holder: ChildProcess) {
+    this.name = name;
+    this.address = place.address;
+    this.logPath = join(place.directory, `${name}.log`);
+    this.#logStart = existsSync(this.logPath) ? readFileSync(this.logPath).length : 0;
+    this.#holder = holder;
+    this.#link = place.link;
+  }
+
+  get isRunning(): boolean {
+    return this.#container !== undefined;
+  }
+
+  get isDeleted(): boolean {
+    return this.#isDeleted;
+  }
+
+  /** Starts the container. Resolves when it has ended; it can then be started again, at the same address. */
+  start(command: readonly string[], options: ContainerOptions = {}): Promise<End> {
+    const log = openSync(this.logPath, "a");
+    const env = environmentOf(options);
+    const child = spawn("nsenter", this.#entering(command, options), { env, stdio: ["ignore", log, log] });
+    closeSync(log);
+    this.#container = child;
+    return this.#end = new Promise((resolve, reject) => {
+      child.once("error", reject);
+      child.once("exit", (code, signal) => {
+        this.#container = undefined;
+        resolve({ code, signal });
+      });
+    });
+  }
+
+  async stop(signal: "SIGTERM" | "SIGKILL"): Promise<End> {
+    this.#container?.kill(signal);
+    return await this.#end;
+  }
+
+  /** Runs a command beside the container, like `kubectl exec`. */
+  exec(command: readonly string[], options: ContainerOptions = {}): Promise<CommandResult> {
+    const settings = { env: environmentOf(options), timeout: COMMAND_MS_MAX, killSignal: "SIGKILL" as const };
+    return new Promise((resolve) => {
+      execFile("nsenter", this.#entering(command, options), settings, (error, output, errors) => {
+        resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : null, output, errors });
+      }).stdin?.end();
+    });
+  }
+
+  /** What the containers of this pod have written. */
+  log(): string {
+    return existsSync(this.logPath) ? readFileSync(this.logPath).subarray(this.#logStart).toString() : "";
+  }
+
+  /** Packets to the other pod are lost without notice, until `reconnect`. The other direction still works. */
+  async cutFrom(other: Pod): Promise<void> {
+    await this.#ip("neigh", "replace", other.address, "lladdr", UNKNOWN_HARDWARE, "nud", "permanent", "dev", "eth0");
+  }
+
+  async reconnect(): Promise<void> {
+    await this.#ip("neigh", "flush", "dev", "eth0", "nud", "permanent");
+  }
+
+  /** Kills the container if it runs. From then on, packets to the pod's address get no response. */
+  async delete(): Promise<void> {
+    if (this.#isDeleted) return;
+    this.#isDeleted = true;
+    await this.stop("SIGKILL");
+    await ip(["link", "del", this.#link]);
+    this.#holder.kill("SIGKILL");
+  }
+
+  #entering(command: readonly string[], { user }: ContainerOptions): string[] {
+    const identity = user === undefined ? [] : [`--setuid=${user}`, `--setgid=${user}`];
+    return [`--target=${this.#holder.pid}`, "--net", "--mount", "--uts", "--root", "--wd", ...identity, ...command];
+  }
+
+  #ip(...args: string[]): Promise<void> {
+    return ip(args, ["nsenter", `--target=${this.#holder.pid}`, "--net"]);
+  }
+}
+
+export async function ip(args: readonly string[], wrapper: readonly string[] = []): Promise<void> {
+  const [program, ...words] = [...wrapper, "ip", ...args];
+  await promisify(execFile)(program!, words);
+}
+
+function environmentOf({ environment }: ContainerOptions): Record<string, string> {
+  return { PATH: "/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin", ...environment };
+}
+
+/** Runs in the new namespaces, so none of its mounts is visible outside. It prints a line when the pod is ready. */
+function setupScript(root: string, { address, gateway }: Place, options: PodOptions): string {
+  const { name, domain, search = [], mounts = [] } = options;
+  const shared = SHARED.filter((path) => existsSync(path)).map((path) => ({
+    source: path,
+    target: path,
+    isReadOnly: true,
+  }));
+  const files = {
+    "hosts": `127.0.0.1 localhost\n${address} ${domain === undefined ? "" : `${name}.${domain} `}${name}`,
+    "resolv.conf": `nameserver ${gateway}${search.length === 0 ? "" : `\nsearch ${search.join(" ")}`}`,
+    "nsswitch.conf": "hosts: files dns",
+  };
+  return [
+    `mount -t tmpfs -o mode=755 pod ${quoted(root)}; cd ${quoted(root)}; mkdir etc proc dev tmp`,
+    "mount --rbind /proc proc; mount --rbind /dev dev",
+    ...Object.entries(files).map(([file, text]) => `echo ${quoted(text)} > etc/${file}`),
+    ...[...shared, ...mounts].map(({ source, target, isReadOnly }: Mount) => {
+      const from = quoted(source), to = quoted(`.${target}`);
+      return `if [ -d ${from} ]; then mkdir -p ${to}; else mkdir -p "$(dirname ${to})"; touch ${to}; fi; ` +
+        `mount --bind ${isReadOnly ? "-o ro" : ""} ${from} ${to}`;
+    }),
+    `mount -o remount,bind,ro ${quoted(root)}; echo ${quoted(name)} > /proc/sys/kernel/hostname; ip link set lo up`,
+    "exec chroot . sh -c 'echo ready; exec cat'",
+  ].join("\n");
+}
+
+function quoted(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
+}
