@@ -16,29 +16,13 @@
  *
  * Read: types; options, raft; state with log, storage_progress, apply_progress and tracker/; dispatch with terms, then the
  * families: ticks, election, roles, proposal, sending, replication, following, read_index, transfer, configuration with
- * conf_change/, storage_messages; last ready and text.
+ * conf_change/, storage_messages; last ready.
  */
 export * from "./types.ts";
-export { changeConfState, decodeConfChange } from "./conf_change/mod.ts";
+export { decodeConfChange } from "./conf_change/mod.ts";
 export { RaftLog } from "./log.ts";
 export type { RaftOptions } from "./options.ts";
 export type { StepOutcome } from "./outcome.ts";
 export { Raft } from "./raft.ts";
-export {
-  configurationText,
-  type Progress,
-  ProgressState,
-  progressText,
-  type ProgressTracker,
-  trackerText,
-} from "./tracker/mod.ts";
-export {
-  entriesText,
-  entryText,
-  messageText,
-  messageTypeText,
-  readyText,
-  roleText,
-  type StorageMessage,
-} from "./text.ts";
+export { type Progress, ProgressState, type ProgressTracker } from "./tracker/mod.ts";
 export { RAFT_READS_MAX } from "./read_queue.ts";

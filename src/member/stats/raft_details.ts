@@ -1,7 +1,14 @@
 import { idText } from "../../membership/mod.ts";
-import { ProgressState, type Raft, roleText } from "../../raft/mod.ts";
+import { ProgressState, type Raft, type Role } from "../../raft/mod.ts";
 
-const PROGRESS_NAMES: Readonly<Record<ProgressState, string>> = {
+export const ROLE_NAMES: Readonly<Record<Role, string>> = {
+  follower: "StateFollower",
+  "pre-candidate": "StatePreCandidate",
+  candidate: "StateCandidate",
+  leader: "StateLeader",
+};
+
+export const PROGRESS_NAMES: Readonly<Record<ProgressState, string>> = {
   [ProgressState.PROBE]: "StateProbe",
   [ProgressState.REPLICATE]: "StateReplicate",
   [ProgressState.SNAPSHOT]: "StateSnapshot",
@@ -20,7 +27,7 @@ export function raftDetails(raft: Raft, appliedIndex: number): Readonly<Record<s
     vote: idText(raft.hardState.vote),
     commit: raft.commitIndex,
     lead: idText(raft.leader),
-    raftState: roleText(raft.role),
+    raftState: ROLE_NAMES[raft.role],
     applied: appliedIndex,
     progress: Object.fromEntries(progress),
     leadtransferee: idText(raft.transferee),

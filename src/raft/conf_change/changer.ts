@@ -1,4 +1,3 @@
-import { assert } from "../../base/assert.ts";
 import { type ConfChange, ConfChangeTransition, ConfChangeType, type ConfChangeV2, type ConfState } from "../types.ts";
 import { type ChangeResult, Draft } from "./draft.ts";
 import { checkConfiguration } from "./invariants.ts";
@@ -47,13 +46,6 @@ export function leaveJoint(current: ConfState): ChangeResult {
   const draft = new Draft(current);
   draft.leaveOutgoing();
   return draft.finish(false);
-}
-
-/** Makes a simple change that is known to be possible, as when committed entries are read again. */
-export function changeConfState(current: ConfState, change: ConfChange): ConfState {
-  const result = changeSimple(current, [change]);
-  assert(result.error === undefined, `a committed membership change is possible: ${result.error}`);
-  return result.configuration;
 }
 
 function isJoint(configuration: ConfState): boolean {

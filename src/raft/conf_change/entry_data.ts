@@ -29,18 +29,6 @@ export function isLeaveJoint({ transition, changes }: ConfChangeV2): boolean {
   return transition === ConfChangeTransition.AUTO && changes.length === 0;
 }
 
-/** "v1 l2 r3 u4": voters, learners, removals, updates. */
-export function confChangesText(changes: readonly ConfChange[]): string {
-  return changes.map(({ type, memberId }) => `${LETTERS[type] ?? "unknown"}${memberId}`).join(" ");
-}
-
-const LETTERS: Readonly<Record<number, string>> = {
-  [ConfChangeType.ADD_NODE]: "v",
-  [ConfChangeType.ADD_LEARNER_NODE]: "l",
-  [ConfChangeType.REMOVE_NODE]: "r",
-  [ConfChangeType.UPDATE_NODE]: "u",
-};
-
 const V1_TYPE = wireTag(2, WIRE_VARINT);
 const V1_MEMBER_ID = wireTag(3, WIRE_VARINT);
 const V2_TRANSITION = wireTag(1, WIRE_VARINT);

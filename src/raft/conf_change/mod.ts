@@ -13,7 +13,7 @@
  *
  * Read: invariants, draft, changer, restore, entry_data.
  */
-export { changeConfiguration, changeConfState, changeSimple, enterJoint, leaveJoint } from "./changer.ts";
+export { changeConfiguration, changeSimple, enterJoint, leaveJoint } from "./changer.ts";
 export { type ChangeResult, type ConfigurationChange } from "./draft.ts";
 export { restoreConfiguration } from "./restore.ts";
-export { confChangesText, decodeConfChange, isLeaveJoint } from "./entry_data.ts";
+export { decodeConfChange, isLeaveJoint } from "./entry_data.ts";

@@ -6,12 +6,6 @@ export type Vote = typeof Vote[keyof typeof Vote];
 export const VoteResult = { PENDING: 1, LOST: 2, WON: 3 } as const;
 export type VoteResult = typeof VoteResult[keyof typeof VoteResult];
 
-const VOTE_RESULT_TEXTS = ["", "VotePending", "VoteLost", "VoteWon"] as const;
-
-export function voteResultText(result: VoteResult): string {
-  return VOTE_RESULT_TEXTS[result];
-}
-
 /** The greatest index that a majority of `voters` (slots of `acknowledged`) has acknowledged; Infinity without voters. */
 export function majorityCommittedIndex(voters: readonly number[], acknowledged: ArrayLike<number>): number {
   const count = voters.length;

@@ -9,8 +9,7 @@
  * 2. A voter that has not been heard of has acknowledged 0.
  * 3. What a joint quorum has decided, both of its halves have decided.
  *
- * Read: majority, joint, text.
+ * Read: majority, joint.
  */
-export { majorityCommittedIndex, majorityVoteResult, Vote, VoteResult, voteResultText } from "./majority.ts";
+export { majorityCommittedIndex, majorityVoteResult, Vote, VoteResult } from "./majority.ts";
 export { EMPTY_QUORUM, jointCommittedIndex, type JointQuorum, jointVoteResult } from "./joint.ts";
-export { acknowledgementsText, indexText, jointText, majorityText } from "./text.ts";

@@ -9,9 +9,8 @@
  * 3. A slot is valid until the next `install`; a `Progress` lives as long as its member stays in the configuration.
  * 4. What is in flight is bounded by count and by bytes (one message may go over the latter).
  *
- * Read: inflights, progress, tracker, text.
+ * Read: inflights, progress, tracker.
  */
 export { Inflights } from "./inflights.ts";
 export { Progress, ProgressState } from "./progress.ts";
 export { ProgressTracker, type TrackerChange, type TrackerOptions } from "./tracker.ts";
-export { configurationText, progressText, trackerText } from "./text.ts";

@@ -15,7 +15,8 @@ const ROOT = 0;
 const FAILED = 256;
 const EMITS = 0x100;
 
-const codes = new Uint32Array(CODE_LENGTHS.length);
+/** The code of each symbol. Only decoding is implemented: responses use plain literals. */
+export const HUFFMAN_CODES: Uint32Array = new Uint32Array(CODE_LENGTHS.length);
 const steps = new Uint32Array((FAILED + 1) * 16);
 /** 1 for states in which a string may end: fewer than eight bits read since the last symbol, all of them ones. */
 const mayEnd = new Uint8Array(FAILED + 1);
@@ -29,7 +30,7 @@ function buildTables(): void {
   for (const symbol of order) {
     code *= 2 ** (CODE_LENGTHS[symbol] - length);
     length = CODE_LENGTHS[symbol];
-    codes[symbol] = code++;
+    HUFFMAN_CODES[symbol] = code++;
   }
 
   // The binary tree: inner nodes 0..255 are the automaton's states, leaves are ~symbol.
@@ -37,14 +38,14 @@ function buildTables(): void {
   for (const symbol of order) {
     let node = ROOT;
     for (let bit = CODE_LENGTHS[symbol] - 1; bit > 0; bit--) {
-      const side = codes[symbol] >>> bit & 1;
+      const side = HUFFMAN_CODES[symbol] >>> bit & 1;
       if (children[node][side] === FAILED) {
         children.push([FAILED, FAILED]);
         children[node][side] = children.length - 1;
       }
       node = children[node][side];
     }
-    children[node][codes[symbol] & 1] = ~symbol;
+    children[node][HUFFMAN_CODES[symbol] & 1] = ~symbol;
   }
 
   for (let state = 0; state < FAILED; state++) {
@@ -89,35 +90,4 @@ export function huffmanDecode(source: Uint8Array, start: number, end: number, ta
     state = step >> 9;
   }
   return mayEnd[state] === 1 ? size : -1;
-}
-
-/** Size of `source` when coded. */
-export function huffmanEncodedSize(source: Uint8Array): number {
-  let bits = 0;
-  for (let i = 0; i < source.length; i++) bits += CODE_LENGTHS[source[i]];
-  return bits + 7 >> 3;
-}
-
-/** Writes the code of `source` to `target` at `offset`; returns the offset behind it. */
-export function huffmanEncode(source: Uint8Array, target: Uint8Array, offset: number): number {
-  let pending = 0;
-  let bits = 0;
-  for (let i = 0; i < source.length; i++) {
-    const length = CODE_LENGTHS[source[i]];
-    // Seven bits can be left over, and a code has up to thirty: two steps keep every shift below 32 bits.
-    let rest = length;
-    while (rest > 0) {
-      const take = rest < 16 ? rest : 16;
-      rest -= take;
-      pending = pending << take | codes[source[i]] >>> rest & 0xffff >> 16 - take;
-      bits += take;
-      while (bits >= 8) {
-        bits -= 8;
-        target[offset++] = pending >> bits & 0xff;
-      }
-      pending &= 0xff;
-    }
-  }
-  if (bits > 0) target[offset++] = (pending << 8 - bits | 0xff >> bits) & 0xff;
-  return offset;
 }

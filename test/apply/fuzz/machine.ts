@@ -11,12 +11,13 @@ import { readMeta, restoreState } from "../../../src/member/database/restore.ts"
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
 import { Membership } from "../../../src/membership/mod.ts";
 import type { CompactionJob } from "../../../src/mvcc/mod.ts";
-import { changeConfState, type ConfState } from "../../../src/raft/mod.ts";
+import { type ConfState } from "../../../src/raft/mod.ts";
 import { BoltDatabase, BoltWriter } from "../../../src/storage/bolt/mod.ts";
 import type { Part } from "../../../src/wire/mod.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { recordsOf } from "../../lease/support.ts";
 import type { FuzzedEntry } from "./requests.ts";
+import { changeConfState } from "../../raft/conf_change/change_conf_state.ts";
 
 export interface MachineOptions {
   /** Somebody waits for the responses: they are made and read. */

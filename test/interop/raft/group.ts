@@ -1,15 +1,7 @@
-import {
-  APPEND_THREAD,
-  entriesText,
-  type Message,
-  messageText,
-  MessageType,
-  readyText,
-  type StepOutcome,
-  type StorageMessage,
-} from "../../../src/raft/mod.ts";
+import { APPEND_THREAD, type Message, MessageType, type StepOutcome } from "../../../src/raft/mod.ts";
 import { ELECTION_TICKS, GroupMember, type GroupMemberOptions } from "./group_member.ts";
 import { Output } from "./output.ts";
+import { entriesText, messageText, readyText, type StorageMessage } from "../../raft/text/messages.ts";
 
 export interface Delivery {
   readonly to: bigint;

@@ -13,8 +13,8 @@ import {
   type RaftOptions,
   type Ready,
   type Snapshot,
-  type StorageMessage,
 } from "../../../src/raft/mod.ts";
+import { type StorageMessage } from "../../raft/text/messages.ts";
 
 export interface GroupMemberOptions {
   readonly raft: Omit<RaftOptions, "log" | "hardState" | "applied" | "random" | "electionTicks">;

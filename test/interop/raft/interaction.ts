@@ -3,21 +3,14 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
 import { ConfChangeSchema, ConfChangeV2Schema } from "../../../src/gen/raftpb/raft_pb.ts";
-import {
-  ConfChangeTransition,
-  EMPTY_CONF_STATE,
-  EntryType,
-  messageText,
-  MessageType,
-  messageTypeText,
-  newMessage,
-  roleText,
-  trackerText,
-} from "../../../src/raft/mod.ts";
+import { ConfChangeTransition, EMPTY_CONF_STATE, EntryType, MessageType, newMessage } from "../../../src/raft/mod.ts";
 import { parseConfChanges } from "../../raft/conf_change/notation.ts";
 import { type Delivery, Group, outcomeText } from "./group.ts";
 import type { GroupMember } from "./group_member.ts";
 import { type Directive, unknown } from "./script.ts";
+import { messageText, messageTypeText } from "../../raft/text/messages.ts";
+import { trackerText } from "../../raft/text/tracker.ts";
+import { ROLE_NAMES } from "../../../src/member/stats/raft_details.ts";
 
 type Command = (group: Group, directive: Directive) => void;
 
@@ -167,7 +160,7 @@ function proposeEntry(group: Group, { raft }: GroupMember, data: Uint8Array, typ
 function printStates(group: Group): void {
   for (const { id, raft } of group.members) {
     const voter = raft.progress.isVoter(id) ? "(Voter)" : "(Non-Voter)";
-    group.output.write(`${id}: ${roleText(raft.role)} ${voter} Term:${raft.term} Lead:${raft.leader}\n`);
+    group.output.write(`${id}: ${ROLE_NAMES[raft.role]} ${voter} Term:${raft.term} Lead:${raft.leader}\n`);
   }
 }
 

@@ -1,17 +1,15 @@
 /** Runs the scripts of quorum/testdata. */
 
 import {
-  acknowledgementsText,
-  indexText,
   jointCommittedIndex,
   type JointQuorum,
   jointVoteResult,
   majorityCommittedIndex,
   majorityVoteResult,
   Vote,
-  voteResultText,
 } from "../../../src/raft/quorum/mod.ts";
 import { type Directive, unknown } from "./script.ts";
+import { acknowledgementsText, indexText, voteResultText } from "../../raft/text/quorum.ts";
 
 interface Case {
   /** All voters in the order in which they are named, without repetition: the position is the slot. */

@@ -4,10 +4,8 @@ import fc from "fast-check";
 import { ConfChangeSchema, ConfChangeV2Schema } from "../../../src/gen/raftpb/raft_pb.ts";
 import {
   changeConfiguration,
-  changeConfState,
   type ChangeResult,
   changeSimple,
-  confChangesText,
   type ConfigurationChange,
   decodeConfChange,
   enterJoint,
@@ -15,7 +13,6 @@ import {
   leaveJoint,
   restoreConfiguration,
 } from "../../../src/raft/conf_change/mod.ts";
-import { configurationText } from "../../../src/raft/tracker/mod.ts";
 import {
   type ConfChange,
   ConfChangeTransition,
@@ -25,6 +22,9 @@ import {
   EntryType,
 } from "../../../src/raft/types.ts";
 import { parseConfChanges } from "./notation.ts";
+import { confChangesText } from "../text/messages.ts";
+import { configurationText } from "../text/tracker.ts";
+import { changeConfState } from "./change_conf_state.ts";
 
 const type = fc.constantFrom<ConfChangeType>(...Object.values(ConfChangeType));
 const memberId = fc.bigInt({ min: 2n, max: 9n });
@@ -150,8 +150,8 @@ test("a change of a kind nobody knows is refused, unless it is for member 0", ()
   expect(textOf(changeSimple(stateOf("v1"), [{ ...unknown, memberId: 0n }]))).toBe("voters=(1)");
 });
 
-test("a committed change that cannot be made is an error of ours", () => {
-  expect(() => changeConfState(stateOf("v1"), { type: ConfChangeType.REMOVE_NODE, memberId: 1n })).toThrow(
+test("the last voter cannot be removed", () => {
+  expect(changeSimple(stateOf("v1"), [{ type: ConfChangeType.REMOVE_NODE, memberId: 1n }]).error).toBe(
     "removed all voters",
   );
 });

@@ -1,16 +1,14 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import {
-  acknowledgementsText,
-  indexText,
   jointCommittedIndex,
-  jointText,
   jointVoteResult,
   majorityCommittedIndex,
   majorityVoteResult,
   Vote,
   VoteResult,
 } from "../../../src/raft/quorum/mod.ts";
+import { acknowledgementsText, indexText, jointText } from "../text/quorum.ts";
 
 const SLOTS = 7;
 const voters = fc.uniqueArray(fc.nat(SLOTS - 1));

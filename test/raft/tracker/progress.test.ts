@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { Inflights, Progress, ProgressState, progressText } from "../../../src/raft/tracker/mod.ts";
+import { Inflights, Progress, ProgressState } from "../../../src/raft/tracker/mod.ts";
+import { progressText } from "../text/tracker.ts";
 
 function newProgress(next: number, inflightsMax = 3): Progress {
   return new Progress(1n, next, false, new Inflights(inflightsMax, 0));

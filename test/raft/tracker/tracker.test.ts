@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
 import { VoteResult } from "../../../src/raft/quorum/mod.ts";
-import { configurationText, ProgressTracker, trackerText } from "../../../src/raft/tracker/mod.ts";
+import { ProgressTracker } from "../../../src/raft/tracker/mod.ts";
 import { changeSimple, enterJoint, leaveJoint, restoreConfiguration } from "../../../src/raft/conf_change/mod.ts";
 import type { ChangeResult } from "../../../src/raft/conf_change/mod.ts";
 import { EMPTY_CONF_STATE } from "../../../src/raft/types.ts";
 import { parseConfChanges } from "../conf_change/notation.ts";
+import { configurationText, trackerText } from "../text/tracker.ts";
 
 function install(tracker: ProgressTracker, change: ChangeResult, lastIndex = 10): void {
   if (change.error !== undefined) throw new Error(change.error);

@@ -1,17 +1,12 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { hex, utf8, utf8Text } from "../../../src/base/bytes.ts";
-import {
-  huffmanDecode,
-  huffmanDecodedSizeMax,
-  huffmanEncode,
-  huffmanEncodedSize,
-} from "../../../src/rpc/http2/huffman.ts";
+import { HUFFMAN_CODES, huffmanDecode, huffmanDecodedSizeMax } from "../../../src/rpc/http2/huffman.ts";
+import { HUFFMAN_CODE_LENGTHS } from "../../../src/rpc/common/mod.ts";
 
 function encode(bytes: Uint8Array): Uint8Array {
-  const coded = new Uint8Array(huffmanEncodedSize(bytes));
-  expect(huffmanEncode(bytes, coded, 0)).toBe(coded.length);
-  return coded;
+  const bits = Array.from(bytes, (byte) => HUFFMAN_CODES[byte].toString(2).padStart(HUFFMAN_CODE_LENGTHS[byte], "0"));
+  return Uint8Array.from(bits.join("").match(/.{1,8}/g) ?? [], (octet) => parseInt(octet.padEnd(8, "1"), 2));
 }
 
 function decode(coded: Uint8Array): Uint8Array | undefined {

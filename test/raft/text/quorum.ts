@@ -1,5 +1,7 @@
 /** Text forms, as etcd's raft prints them in logs, status and test scripts. */
 
+import type { VoteResult } from "../../../src/raft/quorum/mod.ts";
+
 /** Voters in ascending order as "(1 2 a)". */
 export function majorityText(ids: readonly bigint[]): string {
   return `(${ids.map((id) => id.toString(16)).join(" ")})`;
@@ -29,4 +31,10 @@ export function acknowledgementsText(ids: readonly bigint[], indexes: readonly (
     text += `${bar} ${String(index ?? 0).padStart(5)}    (id=${ids[i].toString(16)})\n`;
   }
   return text;
+}
+
+const VOTE_RESULT_TEXTS = ["", "VotePending", "VoteLost", "VoteWon"] as const;
+
+export function voteResultText(result: VoteResult): string {
+  return VOTE_RESULT_TEXTS[result];
 }

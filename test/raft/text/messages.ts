@@ -1,9 +1,11 @@
 /** Text forms of raft's values, as etcd's raft prints them in logs and test scripts. */
 
-import { confChangesText, decodeConfChange } from "./conf_change/mod.ts";
+import { decodeConfChange } from "../../../src/raft/mod.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
+  type ConfChange,
+  ConfChangeType,
   type ConfState,
   type Entry,
   EntryType,
@@ -13,10 +15,10 @@ import {
   NO_MEMBER,
   type ReadState,
   type Ready,
-  type Role,
   type Snapshot,
   type SoftState,
-} from "./types.ts";
+} from "../../../src/raft/types.ts";
+import { ROLE_NAMES } from "../../../src/member/stats/raft_details.ts";
 
 /** What a driver and its storage tell each other, written as messages: a Ready's append or apply, and what comes of it. */
 export interface StorageMessage extends Message {
@@ -28,13 +30,6 @@ const ENTRY_TYPES: Readonly<Record<EntryType, string>> = {
   [EntryType.NORMAL]: "EntryNormal",
   [EntryType.CONF_CHANGE]: "EntryConfChange",
   [EntryType.CONF_CHANGE_V2]: "EntryConfChangeV2",
-};
-
-const ROLES: Readonly<Record<Role, string>> = {
-  follower: "StateFollower",
-  "pre-candidate": "StatePreCandidate",
-  candidate: "StateCandidate",
-  leader: "StateLeader",
 };
 
 const MESSAGE_TYPES: Readonly<Record<MessageType, string>> = {
@@ -63,10 +58,6 @@ const MESSAGE_TYPES: Readonly<Record<MessageType, string>> = {
   [MessageType.STORAGE_APPLY_RESPONSE]: "MsgStorageApplyResp",
   [MessageType.FORGET_LEADER]: "MsgForgetLeader",
 };
-
-export function roleText(role: Role): string {
-  return ROLES[role];
-}
 
 export function messageTypeText(type: MessageType): string {
   return MESSAGE_TYPES[type];
@@ -118,7 +109,7 @@ export function entryText(entry: Entry): string {
 }
 
 function softStateText({ leader, role }: SoftState): string {
-  return `Lead:${leader} State:${roleText(role)}`;
+  return `Lead:${leader} State:${ROLE_NAMES[role]}`;
 }
 
 function hardStateText({ term, vote, commit }: HardState): string {
@@ -156,3 +147,15 @@ function quote(data: Uint8Array): string {
   }
   return `${text}"`;
 }
+
+/** "v1 l2 r3 u4": voters, learners, removals, updates. */
+export function confChangesText(changes: readonly ConfChange[]): string {
+  return changes.map(({ type, memberId }) => `${LETTERS[type] ?? "unknown"}${memberId}`).join(" ");
+}
+
+const LETTERS: Readonly<Record<number, string>> = {
+  [ConfChangeType.ADD_NODE]: "v",
+  [ConfChangeType.ADD_LEARNER_NODE]: "l",
+  [ConfChangeType.REMOVE_NODE]: "r",
+  [ConfChangeType.UPDATE_NODE]: "u",
+};

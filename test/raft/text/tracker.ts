@@ -1,15 +1,9 @@
 /** Text forms, as etcd's raft prints them in logs, status and test scripts. */
 
-import { jointText, majorityText } from "../quorum/mod.ts";
-import type { ConfState } from "../types.ts";
-import { type Progress, ProgressState } from "./progress.ts";
-import type { ProgressTracker } from "./tracker.ts";
-
-const STATE_TEXTS: Record<ProgressState, string> = {
-  [ProgressState.PROBE]: "StateProbe",
-  [ProgressState.REPLICATE]: "StateReplicate",
-  [ProgressState.SNAPSHOT]: "StateSnapshot",
-};
+import { PROGRESS_NAMES } from "../../../src/member/stats/raft_details.ts";
+import type { ConfState } from "../../../src/raft/mod.ts";
+import type { Progress, ProgressTracker } from "../../../src/raft/tracker/mod.ts";
+import { jointText, majorityText } from "./quorum.ts";
 
 /** "voters=(1 2)&&(1) learners=(3) learners_next=(4) autoleave"; what is empty is left out. Lists ascend. */
 export function configurationText(configuration: ConfState): string {
@@ -22,7 +16,7 @@ export function configurationText(configuration: ConfState): string {
 
 /** "StateReplicate match=4 next=6 inflight=1", with a word for whatever is out of the ordinary. */
 export function progressText(progress: Progress): string {
-  let text = `${STATE_TEXTS[progress.state]} match=${progress.match} next=${progress.next}`;
+  let text = `${PROGRESS_NAMES[progress.state]} match=${progress.match} next=${progress.next}`;
   if (progress.isLearner) text += " learner";
   if (progress.isPaused) text += " paused";
   if (progress.pendingSnapshot > 0) text += ` pendingSnap=${progress.pendingSnapshot}`;
