@@ -5,38 +5,15 @@
  * millisecond): then ticks, appends and other requests get their turn.
  */
 export const JOB_STEP_BUDGET = 4096;
-/** First allocation for a WebSocket message that arrives in pieces; it doubles as bytes really arrive. */
-export const WEBSOCKET_MESSAGE_BUFFER_FIRST = 1024;
 /** etcd's allowance beyond `--max-request-bytes` for a watch response before it is fragmented, and for a received message. */
 export const WATCH_FRAGMENT_OVERHEAD = 512 * 1024;
 /** Milliseconds a connection may take to send a request's header block, or stay idle before it (etcd: 5 min for the former); then it is closed. */
 export const HTTP_HEADER_TIMEOUT_MS = 5 * 60 * 1000;
-/** Connections held before the member is ready to serve; more are dropped. */
-export const HTTP_EARLY_CONNECTIONS_MAX = 1024;
-/** keelson.v1.Watch: milliseconds of silence after which a heartbeat is due whatever happens (15 s are promised)... */
-export const BROWSER_WATCH_HEARTBEAT_MS = 12_000;
-/** ... after which the watchers are asked how far they are, for the heartbeat to say it... */
-export const BROWSER_WATCH_PROGRESS_MS = 9000;
-/** ... and between looks at the clock. */
-export const BROWSER_WATCH_TICK_MS = 1000;
-/** ... bytes read, hashed and queued in one turn; the next block follows when the client has taken enough of this one... */
+/** Bytes of a database snapshot that are read, hashed and queued at once. */
 export const SNAPSHOT_BLOCK_SIZE = 256 * 1024;
-/** ... and milliseconds in which a client takes nothing of it; then the stream ends and the file is let go. */
-export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
-/** snapshot save: bytes written to the file at once... */
-export const SNAPSHOT_WRITE_SIZE = 1024 * 1024;
-/** ... and writes under way at once; with more, the stream is not read. */
-export const SNAPSHOT_WRITES_MAX = 2;
-/** Tools that work on files: bytes read at once... */
+/** Bytes per read in tools that work on files. */
 export const FILE_READ_SIZE = 1024 * 1024;
-/** ... bytes of the buffers that hold the rows of a file to be written anew; a full one is followed by the next... */
-export const ROW_CHUNK_SIZE = 4 * 1024 * 1024;
-/** ... rows and keys for which `hashkv` has room at first; it doubles when full... */
-export const HASHED_ROWS_MIN = 65536;
-/** ... and milliseconds between tries to lock a file, until --timeout is over. */
-export const FILE_LOCK_RETRY_MS = 50;
-/** Bytes of a login to the console, and of the name in it; of longer names in other logins the log shows as much. */
-export const LOGIN_REQUEST_SIZE_MAX = 4096;
+/** Maximum size of the user name in a console login; the server log truncates longer names of other logins. */
 export const LOGIN_NAME_SIZE_MAX = 1024;
 /** Attempts of a call that may be repeated (etcd's figure). */
 export const CLIENT_ATTEMPTS_MAX = 100;

@@ -1,8 +1,12 @@
 import { equalBytes } from "../base/bytes.ts";
-import { SNAPSHOT_WRITE_SIZE, SNAPSHOT_WRITES_MAX } from "../base/limits.ts";
 import type { File } from "../io/disk.ts";
 import { systemCrypto } from "../io/system/mod.ts";
 import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
+
+/** Bytes per write to the file. */
+const SNAPSHOT_WRITE_SIZE = 1024 * 1024;
+/** Writes in flight; beyond this the stream is not read. */
+const SNAPSHOT_WRITES_MAX = 2;
 
 const DIGEST_SIZE = 32;
 

@@ -2,10 +2,11 @@
 
 import { Buffer } from "node:buffer";
 import { concatBytes, utf8 } from "../base/bytes.ts";
-import { HTTP_EARLY_CONNECTIONS_MAX } from "../base/limits.ts";
 import type { ByteStream } from "../io/net.ts";
 import { isFromBrowser } from "./access.ts";
 
+/** Connections held before the member is ready to serve; more are dropped. */
+const HTTP_EARLY_CONNECTIONS_MAX = 1024;
 /** The one request that does not wait, because it asks why the member is not ready. */
 const REPORT_REQUEST = /^GET \/readyz\?verbose\S* HTTP\/1\.[01]\r\n/;
 

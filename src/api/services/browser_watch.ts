@@ -1,5 +1,4 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import { BROWSER_WATCH_HEARTBEAT_MS, BROWSER_WATCH_PROGRESS_MS, BROWSER_WATCH_TICK_MS } from "../../base/limits.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, writeVarint } from "../../base/varint.ts";
 import {
   WatchProgressRequestSchema,
@@ -22,6 +21,12 @@ import { countWatchCreates, watchCreatesIn } from "../../wire/mod.ts";
 import { decodeStreamed } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
+/** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
+const BROWSER_WATCH_HEARTBEAT_MS = 12_000;
+/** Silence after which progress is requested from the watchers, so that the heartbeat can report it. */
+const BROWSER_WATCH_PROGRESS_MS = 9000;
+/** Interval at which the heartbeat and progress deadlines are checked. */
+const BROWSER_WATCH_TICK_MS = 1000;
 /** Watchers that one request for several of them creates in a turn. */
 const BROWSER_WATCH_CREATES_PER_TURN = 64;
 /** After a larger response, the watch of a browser waits for its turn. */

@@ -7,7 +7,7 @@
  *   SnapshotResponse { 1a 20 SHA-256 of it all  22 size version }
  */
 
-import { SNAPSHOT_BLOCK_SIZE, SNAPSHOT_STALL_MS } from "../../base/limits.ts";
+import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { formatSize } from "../../base/size.ts";
 import { utf8 } from "../../base/bytes.ts";
@@ -22,6 +22,8 @@ import type { DatabaseSnapshot, MemberDatabase } from "../../member/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
+/** A stream whose client reads nothing for this long ends, which releases the file. */
+export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
 /** Maintenance.Snapshot: streams at once, each of which holds a file and two blocks; one more is answered RESOURCE_EXHAUSTED. */
 export const SNAPSHOT_STREAMS_MAX = 16;
 

@@ -1,10 +1,12 @@
 /** Database files as the commands open them. */
 
-import { FILE_LOCK_RETRY_MS } from "../../base/limits.ts";
 import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+
+/** Interval between attempts to lock the file, until --timeout expires. */
+const FILE_LOCK_RETRY_MS = 50;
 
 /** Throws a CommandError in Go's words unless there is something at `path`. */
 export async function requireFile(path: string): Promise<void> {

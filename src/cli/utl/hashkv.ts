@@ -3,13 +3,15 @@
 import { utf8 } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeySet } from "../../base/key_set.ts";
-import { HASHED_ROWS_MIN } from "../../base/limits.ts";
 import { Bucket, MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { type HashKv, printerOf } from "../../terminal/output/mod.ts";
 import { requireFile, withDatabase } from "./database.ts";
 import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
+
+/** Initial capacity for rows and keys; it doubles when full. */
+const HASHED_ROWS_MIN = 65536;
 
 export async function hashFile({ flags, arguments: paths, console }: Invocation): Promise<number> {
   const printer = printerOf(flags);

@@ -6,8 +6,10 @@
  * A file is written anew from these: they take what the member that starts on it will need anyway.
  */
 
-import { ROW_CHUNK_SIZE } from "../../base/limits.ts";
 import type { BoltBucket, BoltRow, BucketSource, RowCursor } from "../../storage/bolt/mod.ts";
+
+/** Bytes of each buffer that holds rows. */
+const ROW_CHUNK_SIZE = 4 * 1024 * 1024;
 
 const HEAD_SIZE = 8;
 

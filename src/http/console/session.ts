@@ -1,7 +1,10 @@
 import { utf8 } from "../../base/bytes.ts";
-import { LOGIN_NAME_SIZE_MAX, LOGIN_REQUEST_SIZE_MAX } from "../../base/limits.ts";
+import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { Code, retryAfterHeader, retryAfterMs, RpcError, statusOf } from "../../rpc/call/mod.ts";
 import type { Central, CentralClient, Credentials } from "../central.ts";
+
+/** Maximum size of a login request. */
+const LOGIN_REQUEST_SIZE_MAX = 4096;
 
 const JSON_TYPE = "application/json";
 

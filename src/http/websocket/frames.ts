@@ -6,8 +6,10 @@
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { GATEWAY_BODY_SIZE_MAX } from "../limits.ts";
-import { WEBSOCKET_MESSAGE_BUFFER_FIRST } from "../../base/limits.ts";
 import type { Reservation } from "../../admission/mod.ts";
+
+/** First allocation for a message that arrives in pieces; it doubles as bytes arrive. */
+const WEBSOCKET_MESSAGE_BUFFER_FIRST = 1024;
 
 // Opcodes and close codes (frozen).
 export const Opcode = { CONTINUATION: 0x0, TEXT: 0x1, BINARY: 0x2, CLOSE: 0x8, PING: 0x9, PONG: 0xa } as const;

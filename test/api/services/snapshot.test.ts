@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
-import { SNAPSHOT_STREAMS_MAX, snapshotMethod } from "../../../src/api/services/snapshot.ts";
-import { SNAPSHOT_BLOCK_SIZE, SNAPSHOT_STALL_MS } from "../../../src/base/limits.ts";
+import { SNAPSHOT_STALL_MS, SNAPSHOT_STREAMS_MAX, snapshotMethod } from "../../../src/api/services/snapshot.ts";
+import { SNAPSHOT_BLOCK_SIZE } from "../../../src/base/limits.ts";
 import { type SnapshotResponse, SnapshotResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { Clock } from "../../../src/io/clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
