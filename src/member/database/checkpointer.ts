@@ -47,6 +47,7 @@ import { OpenedSnapshot } from "./opened_snapshot.ts";
 import type { Shelving } from "./shelving.ts";
 import { encodeV2Store } from "./v2_store.ts";
 import { RefreshPolicy } from "./refresh_policy.ts";
+import { Scheduler } from "../../admission/mod.ts";
 
 /** Wait after a checkpoint that failed; it doubles with each further failure, up to the second figure. */
 const CHECKPOINT_RETRY_MS = 1000;
@@ -443,7 +444,7 @@ export class Checkpointer {
   }
 
   #turn(): Promise<void> {
-    return new Promise((resolve) => this.#parts.options.clock.defer(resolve));
+    return Scheduler.of(this.#parts.options.clock).wait(undefined);
   }
 
   #pace(pin: Pin): WritePace {

@@ -23,6 +23,7 @@ import { confStateOf, type MemberOptions } from "../core/mod.ts";
 import { encodeV2Store } from "./v2_store.ts";
 import { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
 import { shelfOf } from "./shelving.ts";
+import { Scheduler } from "../../admission/mod.ts";
 
 export interface DatabaseTarget {
   readonly keyspace: Keyspace;
@@ -66,7 +67,7 @@ export async function createDatabase(
   const leases = new LeaseRows(state.leases);
   while (!leases.prepare(1));
   const buckets = [KeyBucket.whole(target.keyspace.store, state), ...otherBuckets(state, leases, -1)];
-  const pace = { turn: () => new Promise<void>((resolve) => options.clock.defer(resolve)), check: () => {} };
+  const pace = { turn: () => Scheduler.of(options.clock).wait(undefined), check: () => {} };
   await read(database.path, () => database.rewrite(buckets, pace));
   return checkpointState(target, EMPTY_META, 0, 0);
 }

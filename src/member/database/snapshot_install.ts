@@ -11,6 +11,7 @@ import type { Checkpointer } from "./checkpointer.ts";
 import { checkpointState } from "./database_start.ts";
 import type { Replica } from "../core/mod.ts";
 import { readMeta, restoreState } from "./restore.ts";
+import { Scheduler } from "../../admission/mod.ts";
 
 export interface SnapshotInstallParts {
   readonly clock: Clock;
@@ -86,7 +87,7 @@ export class SnapshotInstall {
 
   #turn(): Promise<void> {
     this.#checkGoesOn();
-    return new Promise((resolve) => this.#parts.clock.defer(resolve));
+    return Scheduler.of(this.#parts.clock).wait(undefined);
   }
 
   #checkGoesOn(): void {
