@@ -16,3 +16,16 @@ function roundHalfToEven(value: number): number {
   const floor = Math.floor(value);
   return value - floor === 0.5 && floor % 2 === 0 ? floor : Math.round(value);
 }
+
+/**
+ * Reads "1000", "500MB", "1.5GiB", or "2Gi" as Kubernetes writes it. Undefined for any other text, for a size beyond 2^53,
+ * and for a positive size below one byte, which must not turn into 0.
+ */
+export function parseSize(text: string): number | undefined {
+  const match = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])(i)?)?b?$/i.exec(text);
+  if (match === null) return undefined;
+  const [, amount, unit, binary] = match;
+  const exponent = unit === undefined ? 0 : "kmgtp".indexOf(unit.toLowerCase()) + 1;
+  const size = Number(amount) * (binary === undefined ? 1000 : 1024) ** exponent;
+  return size > Number.MAX_SAFE_INTEGER || (size > 0 && size < 1) ? undefined : Math.round(size);
+}

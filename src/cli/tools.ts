@@ -15,6 +15,7 @@ import {
   CLUSTER_COMMANDS,
   DEFRAG,
   KEY_COMMANDS,
+  NAMESPACE,
   SNAPSHOT_SAVE,
   UTILITY_COMMANDS,
 } from "./ctl/mod.ts";
@@ -166,6 +167,7 @@ const KEELSON: Command = {
       examples: ["snapshot save backup.db", "snapshot restore backup.db --data-dir new.etcd"],
       subcommands: [withFileFlags(SNAPSHOT_RESTORE), SNAPSHOT_SAVE, withFileFlags(SNAPSHOT_STATUS)],
     },
+    NAMESPACE,
     BACKUP,
     RECOVER,
     { ...withFileFlags(HASH_KV), group: "Cluster" },

@@ -1,8 +1,9 @@
-/** Keys, leases, members, users and roles, as a member knows them. */
+/** Keys, leases, members, namespaces, users and roles, as a member knows them. */
 
 import { utf8 } from "../../base/bytes.ts";
+import { keyText } from "../../base/key_text.ts";
 import { type Caller, EtcdError, prefixEnd } from "../../client/mod.ts";
-import { Auth, Cluster, KV, Lease } from "../../client/messages/mod.ts";
+import { Auth, Cluster, KV, Lease, Namespaces } from "../../client/messages/mod.ts";
 import { CommandError, type Console } from "../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../terminal/output/mod.ts";
 import type { Candidate, NameSource } from "./candidates.ts";
@@ -32,6 +33,11 @@ export function namesFrom(console: Console): NameSource {
         case "member": {
           const { members } = await caller.call(Cluster.memberList, {}, { signal });
           return members.map(({ ID, name }) => ({ text: ID.toString(16), about: name || "not started yet" }));
+        }
+        case "namespace": {
+          const { namespaces } = await caller.call(Namespaces.list, {}, { signal });
+          return namespaces.map((one) => ({ text: keyText(one.name), about: keyText(one.prefix) }))
+            .filter(({ text }) => text.startsWith(prefix)).slice(0, COMPLETIONS_MAX);
         }
         case "user":
           return (await caller.call(Auth.userList, {}, { signal })).users.map((text) => ({ text }));

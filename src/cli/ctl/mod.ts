@@ -8,7 +8,7 @@
  * 2. A file appears under its name only complete, compared with its digest, and durable.
  *
  * Read in this order: key_flags, commands/; numbers, input, words; keys, txn, watch, leases, locks, members, endpoints,
- * maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench.
+ * maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench; namespace/.
  */
 
 export {
@@ -20,3 +20,4 @@ export {
   SNAPSHOT_SAVE,
   UTILITY_COMMANDS,
 } from "./commands/mod.ts";
+export { NAMESPACE } from "./namespace/mod.ts";

@@ -8,7 +8,7 @@ export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "strin
 export type FlagValue = boolean | number | bigint | string | readonly string[];
 
 /** What a shell may offer for a value: names that a member is asked for, files, or one of these texts. */
-export type Completed = "file" | "key" | "lease" | "member" | "role" | "user" | readonly string[];
+export type Completed = "file" | "key" | "lease" | "member" | "namespace" | "role" | "user" | readonly string[];
 
 export interface Flag {
   readonly name: string;

@@ -1,0 +1,101 @@
+/** `namespace create`, `update` and `delete`. */
+
+import { equalBytes, prefixEnd } from "../../../base/bytes.ts";
+import { keyText } from "../../../base/key_text.ts";
+import { KV, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
+import { openSession, type Session } from "../../../session/mod.ts";
+import { CommandError, type Console, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { readLines } from "../input.ts";
+import { badArguments } from "../numbers.ts";
+import { isJson } from "../../overview/mod.ts";
+import { readBytes, readLimits, readName } from "./arguments.ts";
+import { namespaceJson, warningsText } from "./report.ts";
+import { addRole, hasRole, roleName } from "./role.ts";
+import { callService } from "./service.ts";
+
+export async function createNamespace(invocation: Invocation): Promise<number> {
+  const { flags, console } = invocation;
+  const name = readName(invocation, "create"), limits = readLimits(flags);
+  const prefix = readBytes(flags.string("prefix")), each = flags.boolean("each");
+  if (prefix.length === 0) throw badArguments("namespace create requires --prefix, such as --prefix /acme/");
+  if (each && flags.boolean("role")) {
+    throw badArguments("--role cannot be used with --each: one role would give every tenant the keys of all others");
+  }
+  const role = flags.boolean("role") ? roleName(name) : undefined;
+  const session = await openSession(invocation);
+  const asJson = isJson(session.display.format);
+  const needsRole = role !== undefined && !await hasRole(session, role, prefix);
+  const namespace = (await callService(session, Namespaces.create, { name, prefix, each, limits })).namespace!;
+  if (needsRole) await addRole(session, role, prefix);
+  if (asJson) return printJson(console, { ...namespaceJson(namespace), role });
+  console.out(`Namespace ${keyText(name)} created\n`);
+  if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);
+  if (!namespace.is_counting) console.error(warningsText(namespace));
+  return ExitCode.SUCCESS;
+}
+
+export async function updateNamespace(invocation: Invocation): Promise<number> {
+  const { flags, console } = invocation;
+  const name = readName(invocation, "update"), limits = readLimits(flags);
+  if (Object.keys(limits).length === 0) {
+    throw badArguments("namespace update requires --bytes, --keys or --requests-per-second");
+  }
+  const session = await openSession(invocation);
+  const asJson = isJson(session.display.format);
+  const namespace = (await callService(session, Namespaces.update, { name, ...limits })).namespace!;
+  if (asJson) return printJson(console, namespaceJson(namespace));
+  console.out(`Namespace ${keyText(name)} updated\n`);
+  console.error(warningsText(namespace));
+  return ExitCode.SUCCESS;
+}
+
+export async function deleteNamespace(invocation: Invocation): Promise<number> {
+  const { flags, console } = invocation;
+  const name = readName(invocation, "delete");
+  const session = await openSession(invocation);
+  const asJson = isJson(session.display.format);
+  // Keys go first: if the command is interrupted, the definition still names the prefix and it can be run again.
+  const deletedKeys = flags.boolean("delete-keys") ? await deleteKeys(invocation, session, name) : undefined;
+  const { prefix } = (await callService(session, Namespaces.delete, { name })).namespace!;
+  if (asJson) {
+    return printJson(console, { name: keyText(name), prefix: keyText(prefix), deletedKeys: deletedKeys ?? 0 });
+  }
+  const keys = deletedKeys === undefined ? "; its keys were kept" : ` with ${keysText(deletedKeys)}`;
+  console.out(`Namespace ${keyText(name)} deleted${keys}\n`);
+  return ExitCode.SUCCESS;
+}
+
+/** Returns how many keys were deleted. */
+async function deleteKeys({ flags, console }: Invocation, session: Session, name: Uint8Array): Promise<number> {
+  const read = async () => (await callService(session, Namespaces.get, { name, children_limit: 1 })).namespace!;
+  const namespace = await read();
+  const range = { key: namespace.prefix, range_end: prefixEnd(namespace.prefix) };
+  if (!flags.boolean("yes")) {
+    const { count } = await session.call(KV.range, { ...range, count_only: true });
+    await confirm(console, namespace, Number(count));
+    if (!equalBytes((await read()).prefix, namespace.prefix)) {
+      throw new CommandError(ExitCode.ERROR, "the namespace has another prefix now; nothing was deleted");
+    }
+  }
+  return Number((await session.call(KV.deleteRange, range)).deleted);
+}
+
+/** Throws a CommandError unless the user agrees. */
+async function confirm(console: Console, { prefix, each }: Namespace, count: number): Promise<void> {
+  const what = `${keysText(count)} with the prefix ${keyText(prefix)}${each ? ", of all its children" : ""}`;
+  if (!console.isInputTerminal) throw badArguments(`this would delete ${what}; pass --yes to confirm`);
+  console.error(`Delete ${what}? [y/N] `);
+  const lines = readLines(console.input());
+  const { value: answer } = await lines.next();
+  await lines.return();
+  if (!/^y(es)?$/i.test(answer?.trim() ?? "")) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
+}
+
+function keysText(count: number): string {
+  return count === 1 ? "1 key" : `${count} keys`;
+}
+
+function printJson(console: Console, value: object): number {
+  console.out(`${JSON.stringify(value)}\n`);
+  return ExitCode.SUCCESS;
+}

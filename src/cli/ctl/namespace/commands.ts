@@ -1,0 +1,95 @@
+import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
+
+const LIMIT_FLAGS: readonly Flag[] = [
+  {
+    name: "bytes",
+    kind: "string",
+    defaultValue: "",
+    usage: "maximum size of the live keys and values, such as 500MB or 2GiB (0: unlimited)",
+  },
+  { name: "keys", kind: "uint64", defaultValue: 0n, usage: "maximum number of keys (0: unlimited)" },
+  {
+    name: "requests-per-second",
+    kind: "uint64",
+    defaultValue: 0n,
+    usage: "maximum rate of key-value requests on each member (0: unlimited)",
+  },
+];
+
+export const NAMESPACE: Command = {
+  name: "namespace",
+  group: "Cluster",
+  summary: "Manages quotas and rate limits for key prefixes",
+  description: "A namespace is a key prefix with limits of its own. These commands need the root role.\n" +
+    "In names and prefixes, \\xNN stands for any byte and \\\\ for a backslash.",
+  examples: ["namespace create acme --prefix /acme/ --bytes 2GiB", "namespace list"],
+  subcommands: [{
+    name: "create",
+    argumentsUsage: "<name> --prefix <prefix> [options]",
+    completes: [],
+    summary: "Creates a namespace",
+    description: "Creates a namespace. Existing keys with the prefix count towards its limits.\n" +
+      "Namespaces cannot overlap.",
+    examples: [
+      "namespace create acme --prefix /acme/ --bytes 2GiB --role",
+      "namespace create tenants --prefix / --each --keys 500000",
+    ],
+    flags: [
+      {
+        name: "prefix",
+        kind: "string",
+        defaultValue: "",
+        usage: "prefix of its keys; \\xNN stands for any byte",
+        completes: "key",
+      },
+      ...LIMIT_FLAGS,
+      {
+        name: "each",
+        kind: "bool",
+        defaultValue: false,
+        usage: "apply the limits separately to every child (up to the next /) of the prefix, present or future",
+      },
+      {
+        name: "role",
+        kind: "bool",
+        defaultValue: false,
+        usage: "also create a role of the same name that can read and write the prefix",
+      },
+    ],
+    run: async (invocation) => (await import("./change.ts")).createNamespace(invocation),
+  }, {
+    name: "delete",
+    argumentsUsage: "<name> [options]",
+    completes: ["namespace"],
+    summary: "Deletes a namespace, and keeps its keys unless asked",
+    examples: ["namespace delete acme", "namespace delete acme --delete-keys"],
+    flags: [
+      { name: "delete-keys", kind: "bool", defaultValue: false, usage: "also delete every key with its prefix" },
+      { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask before deleting keys" },
+    ],
+    run: async (invocation) => (await import("./change.ts")).deleteNamespace(invocation),
+  }, {
+    name: "get",
+    argumentsUsage: "<name>",
+    completes: ["namespace"],
+    summary: "Shows a namespace's limits, usage and children",
+    examples: ["namespace get acme", "namespace get tenants -w json"],
+    run: async (invocation) => (await import("./show.ts")).getNamespace(invocation),
+  }, {
+    name: "list",
+    completes: [],
+    summary: "Lists all namespaces with their limits and usage",
+    examples: ["namespace list"],
+    run: async (invocation) => (await import("./show.ts")).listNamespaces(invocation),
+  }, {
+    name: "update",
+    argumentsUsage: "<name> [options]",
+    completes: ["namespace"],
+    summary: "Changes a namespace's limits",
+    description: "Changes the given limits and keeps the others. A quota below the present usage\n" +
+      "deletes nothing: writes that would add to the usage are refused.",
+    examples: ["namespace update acme --bytes 4GiB", "namespace update acme --keys 0"],
+    flags: LIMIT_FLAGS,
+    run: async (invocation) => (await import("./change.ts")).updateNamespace(invocation),
+  }],
+};

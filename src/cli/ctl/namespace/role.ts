@@ -1,0 +1,47 @@
+/** The role of `namespace create --role`. */
+
+import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
+import { Auth } from "../../../client/messages/mod.ts";
+import type { Session } from "../../../session/mod.ts";
+import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
+import { badArguments } from "../numbers.ts";
+
+/** Permission.Type of authpb. */
+const READ_WRITE = 2;
+
+/** Throws a CommandError if no role can have this name. */
+export function roleName(name: Uint8Array): string {
+  const role = utf8Text(name);
+  if (!equalBytes(utf8(role), name)) throw badArguments("--role needs a name that is valid UTF-8");
+  if (role === "root") throw badArguments('--role cannot be used with the name "root": that role has full access');
+  return role;
+}
+
+/**
+ * Whether the role exists with exactly this permission, as it does when a namespace is deleted and created again. Throws a
+ * CommandError for any other role of that name: its users would gain access to the namespace.
+ */
+export async function hasRole(session: Session, role: string, prefix: Uint8Array): Promise<boolean> {
+  if (!(await session.call(Auth.roleList, {})).roles.includes(role)) return false;
+  const { perm: [only, ...others] } = await session.call(Auth.roleGet, { role });
+  const isSame = others.length === 0 && only?.permType === READ_WRITE && equalBytes(only.key, prefix) &&
+    equalBytes(only.range_end, prefixEnd(prefix));
+  if (isSame) return true;
+  throw new CommandError(
+    ExitCode.ERROR,
+    `role ${JSON.stringify(role)} already exists with other permissions; nothing was created\n` +
+      'Choose another name, or omit --role and use "role grant-permission".',
+  );
+}
+
+export async function addRole(session: Session, role: string, prefix: Uint8Array): Promise<void> {
+  const perm = { permType: READ_WRITE, key: prefix, range_end: prefixEnd(prefix) };
+  try {
+    await session.call(Auth.roleAdd, { name: role });
+    await session.call(Auth.roleGrantPermission, { name: role, perm });
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    const advice = 'The namespace was created. Complete its role with "role add" and "role grant-permission".';
+    throw new CommandError(error.code, `${error.message}\n${advice}`);
+  }
+}

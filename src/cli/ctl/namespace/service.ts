@@ -1,0 +1,31 @@
+/** Calls of `keelson.v1.Namespaces`, which only some members of a mixed cluster serve. */
+
+import type { Init, Method } from "../../../client/messages/mod.ts";
+import type { Session } from "../../../session/mod.ts";
+import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
+
+/** How a session reports, in etcdctl's words, an error that is not etcd's own. */
+const RPC_ERROR = /^rpc error: code = (\w+) desc = (?:keelson: )?/;
+
+/** If the chosen endpoint lacks the service, tries each of the others. Throws a CommandError. */
+export async function callService<Request, Response>(
+  session: Session,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+): Promise<Response> {
+  const { endpoints } = session.settings;
+  for (const endpoint of [undefined, ...endpoints.length > 1 ? endpoints : []]) {
+    try {
+      return await (endpoint === undefined ? session : session.at(endpoint)).call(method, request);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      if (RPC_ERROR.exec(error.message)?.[1] === "Unimplemented") continue;
+      throw new CommandError(error.code, error.message.replace(RPC_ERROR, ""));
+    }
+  }
+  throw new CommandError(
+    ExitCode.BAD_FEATURE,
+    `namespaces are not supported by ${endpoints.join(", ")}\n` +
+      "Pass a Keelson member in --endpoints. etcd, proxies and older versions of Keelson have no namespaces.",
+  );
+}

@@ -1,0 +1,48 @@
+/** `namespace list` and `namespace get`. */
+
+import { keyText } from "../../../base/key_text.ts";
+import { Namespaces } from "../../../client/messages/mod.ts";
+import { openSession } from "../../../session/mod.ts";
+import { ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { expectArguments } from "../numbers.ts";
+import { isJson } from "../../overview/mod.ts";
+import { readName } from "./arguments.ts";
+import { listText, namespaceJson, namespaceText, warningsText } from "./report.ts";
+import { callService } from "./service.ts";
+
+export async function listNamespaces(invocation: Invocation): Promise<number> {
+  const { console } = invocation;
+  expectArguments(invocation, 0, "namespace list does not accept any arguments");
+  const session = await openSession(invocation);
+  const asJson = isJson(session.display.format);
+  const response = await callService(session, Namespaces.list, {});
+  const { namespaces } = response;
+  const ignored = response.ignored.map(({ name, reason }) => ({ name: keyText(name), reason }));
+  if (asJson) {
+    console.out(`${JSON.stringify({ namespaces: namespaces.map((one) => namespaceJson(one)), ignored })}\n`);
+    return ExitCode.SUCCESS;
+  }
+  console.out(namespaces.length === 0 ? "No namespaces\n" : listText(namespaces));
+  console.error(namespaces.map(warningsText).join(""));
+  for (const { name, reason } of ignored) {
+    console.error(`Warning: the definition of ${name} is ignored (${reason}); "namespace delete" removes it\n`);
+  }
+  return ExitCode.SUCCESS;
+}
+
+export async function getNamespace(invocation: Invocation): Promise<number> {
+  const { console } = invocation;
+  const name = readName(invocation, "get");
+  const session = await openSession(invocation);
+  const asJson = isJson(session.display.format);
+  let page = await callService(session, Namespaces.get, { name });
+  const children = [...page.children];
+  while (page.has_more_children) {
+    page = await callService(session, Namespaces.get, { name, children_after: children.at(-1)!.prefix });
+    children.push(...page.children);
+  }
+  const namespace = page.namespace!;
+  console.out(asJson ? `${JSON.stringify(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
+  if (!asJson) console.error(warningsText(namespace));
+  return ExitCode.SUCCESS;
+}
