@@ -50,6 +50,8 @@ export interface Measurements {
   readonly certificateRemainingMs?: number;
   /** Only with --backup-to. In a cluster, one member stores the backup and the others report nothing restorable. */
   readonly backup?: { readonly lagMs: number; readonly isRestorable: boolean };
+  /** Only with --cluster-peers: what its autopilot refuses to do at present, and why. */
+  readonly autopilotRefusal?: string;
 }
 
 export interface ClusterHealth {
@@ -190,6 +192,9 @@ function measuredFindings(about: string, measured: Measurements, nameById: (id: 
   const findings: Finding[] = [];
   const warn = (text: string, remedy: string) => findings.push({ severity: "warning", about, text, remedy });
   const shown = (ms: number) => formatDuration(Math.round(ms * 10) / 10);
+  if (measured.autopilotRefusal !== undefined) {
+    warn(`autopilot: ${measured.autopilotRefusal}`, "remove the cause; the autopilot then continues by itself");
+  }
   if (fsyncP99Ms !== undefined) {
     const text = `has a p99 WAL fsync latency of ${shown(fsyncP99Ms)}`;
     if (fsyncP99Ms > FSYNC_WARNING_MS) warn(text, SLOW_DISK_REMEDY);

@@ -12,10 +12,12 @@ export interface ProcessFiguresParts {
   readonly budget: Budget;
   readonly expiries: readonly Expiry[];
   readonly backup: BackupFigures | undefined;
+  readonly autopilot?: ProcessFigures["autopilot"];
   readonly peers: PeerStatistics;
 }
 
-export function processFigures({ methods, budget, expiries, backup, peers }: ProcessFiguresParts): ProcessFigures {
+export function processFigures(parts: ProcessFiguresParts): ProcessFigures {
+  const { methods, budget, expiries, backup, autopilot, peers } = parts;
   const { user, system } = process.cpuUsage();
   const sums = { callCount: 0, failedCallCount: 0, receivedSize: 0, sentSize: 0 };
   for (const { figures } of methods) {
@@ -31,6 +33,7 @@ export function processFigures({ methods, budget, expiries, backup, peers }: Pro
     processorSeconds: (user + system) / 1e6,
     connectionCount: budget.connections.used,
     ...(backup !== undefined && { backup }),
+    ...(autopilot !== undefined && { autopilot }),
     peerLatencies: Array.from(peers.entries(), ([memberId, { roundTripSeconds }]) => {
       return { memberId, p99Ms: roundTripSeconds.quantile(0.99) * 1000 };
     }),

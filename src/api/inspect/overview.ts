@@ -25,11 +25,13 @@ import {
 } from "../../membership/mod.ts";
 import { fromApply } from "../errors.ts";
 import { decodeStreamMessage, fail } from "../request.ts";
-import type { ClusterEvents } from "./events.ts";
+import type { ClusterEvent, ClusterEvents } from "./events.ts";
 
 /** Milliseconds between two overviews of the cluster, and between two looks whether there is reason for one at once. */
 const OVERVIEW_INTERVAL_MS = 2000;
 const OVERVIEW_LOOK_MS = 250;
+
+const AUTOPILOT_EVENTS_MAX = 50;
 
 /** The smallest query that counts them. */
 const ALL_KEYS = { prefix: EMPTY_BYTES, delimiter: utf8("/"), after: EMPTY_BYTES, limit: 1, revision: 0 };
@@ -145,6 +147,7 @@ export class Overviews {
       },
       backup: backupOf(seen),
       events: this.#events?.recent(),
+      autopilotEvents: autopilotEventsOf(seen),
       summary: text,
       isServing,
       clusterId,
@@ -153,6 +156,13 @@ export class Overviews {
       keyCount: BigInt(usage.keyCount),
     };
   }
+}
+
+/** Whichever member leads acts for the cluster, so no single member knows every action. */
+function autopilotEventsOf(seen: readonly Seen[]): ClusterEvent[] {
+  return seen.flatMap(({ member, state }) =>
+    (state?.autopilot?.events ?? []).map((event) => ({ ...event, text: `${nameOf(member)}: ${event.text}` }))
+  ).sort((a, b) => Number(b.timeMs - a.timeMs)).slice(0, AUTOPILOT_EVENTS_MAX);
 }
 
 /** That of the archiver which does the work; else of any, which tells that none does. */
@@ -177,7 +187,10 @@ function stateOf({ member, state }: Seen, newest: bigint, leader: bigint): Messa
     clientUrls: [...member.clientUrls],
   };
   if (state === undefined) return { ...known, problem: problemOf(member) };
-  if (state.isKeelson) return { ...state, ...known, entriesBehind: newest - state.appliedIndex };
+  if (state.isKeelson) {
+    const autopilot = state.autopilot && { ...state.autopilot, events: [] };
+    return { ...state, ...known, autopilot, entriesBehind: newest - state.appliedIndex };
+  }
   const role = member.isLearner ? Role.LEARNER : member.id === leader ? Role.LEADER : Role.FOLLOWER;
   return { ...state, ...known, role };
 }
@@ -214,8 +227,9 @@ function healthOf(seen: readonly Seen[], alarms: ClusterHealth["alarms"]): Clust
 
 /** Zero in a field means that it was not measured, as by a member of an earlier release. */
 function measurementsOf(state: MemberState, askedMs: number, answeredMs: number): Measurements {
-  const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup } = state;
+  const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup, autopilot } = state;
   return {
+    autopilotRefusal: autopilot?.refusal || undefined,
     backup: backup && { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n },
     fsyncP99Ms: syncP99Ms || undefined,
     peerRoundTrips: peerLatencies.map(({ memberId, p99Ms }) => ({ id: memberId, p99Ms })),

@@ -4,7 +4,7 @@
  * Invariants
  * 1. Nothing is changed but a small file, which is removed.
  *
- * Read in this order: status; machine, measure, doctor.
+ * Read in this order: status, autopilot; machine, measure, doctor.
  */
 
 import type { Command } from "../../terminal/command_line/mod.ts";
@@ -16,6 +16,7 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   summary: "Shows the health of the cluster and its members",
   examples: ["status", "status --watch"],
   description: "Shows each member's role, lag and data size, and any problem with its remedy.\n" +
+    "If the cluster has an autopilot, also shows its last actions and refusals.\n" +
     "The exit code is 1 if the cluster has no leader.",
   flags: [{ name: "watch", kind: "bool", defaultValue: false, usage: "refresh every second until Ctrl-C" }],
   run: async (invocation) => (await import("./status.ts")).showStatus(invocation),

@@ -3,7 +3,7 @@
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { explain, explainLostLeader, openSession, type Session } from "../../session/mod.ts";
+import { type ClientSettings, explain, explainLostLeader, openSession, type Session } from "../../session/mod.ts";
 import {
   inPlace,
   isJson,
@@ -15,6 +15,7 @@ import {
   type Survey,
   survey,
 } from "../overview/mod.ts";
+import { readAutopilots, withAutopilots } from "./autopilot.ts";
 import { withBackups } from "./measure.ts";
 
 /** A screen of its own, without a cursor, and back. */
@@ -28,7 +29,7 @@ export async function showStatus(invocation: Invocation): Promise<number> {
   const style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
   let seen: Survey;
   try {
-    seen = await withBackups(await survey(session.settings), session.settings);
+    seen = await statusOf(session.settings);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const lost = await explainLostLeader(error, session.settings);
@@ -44,6 +45,12 @@ export async function showStatus(invocation: Invocation): Promise<number> {
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
   return summaryOf(seen).isServing ? ExitCode.SUCCESS : ExitCode.ERROR;
+}
+
+async function statusOf(settings: ClientSettings): Promise<Survey> {
+  const seen = await survey(settings);
+  const [measured, overview] = await Promise.all([withBackups(seen, settings), readAutopilots(seen, settings)]);
+  return withAutopilots(measured, overview);
 }
 
 /** Until Ctrl-C. What cannot be reached is waited for. */
@@ -72,10 +79,7 @@ async function watchStatus(session: Session, console: Console): Promise<number> 
 
 async function screenNow(session: Session, style: ReturnType<typeof styleOf>): Promise<string> {
   try {
-    return screenOf(
-      await withBackups(await survey({ ...session.settings, dialTimeoutMs: 0 }), session.settings),
-      style,
-    );
+    return screenOf(await statusOf({ ...session.settings, dialTimeoutMs: 0 }), style);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     return `${style.bad("No status")}: ${await explain(error, session.settings)}\n`;

@@ -41,6 +41,11 @@ export function reportJson(survey: Survey): string {
         },
       })),
       findings: findingsOf(survey),
+      autopilot: survey.autopilotEvents?.map(({ time_ms: timeMs, text, severity }) => ({
+        time: new Date(Number(timeMs)).toISOString(),
+        text,
+        isRefusal: severity !== 0,
+      })),
     })
   }\n`;
 }

@@ -20,6 +20,8 @@ export function styleOf(isColoured: boolean): Style {
 
 /** Members answer one after the other: so many entries between them say nothing. */
 const ON_THEIR_WAY = 100n;
+/** `--write-out=json` has all that the members remember. */
+const AUTOPILOT_EVENTS_SHOWN = 10;
 const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "ENDPOINT"];
 
 export function screenOf(survey: Survey, style: Style): string {
@@ -42,7 +44,17 @@ export function screenOf(survey: Survey, style: Style): string {
     ...lines,
     ...findings.length === 0 ? [] : [""],
     ...findings.flatMap((finding) => findingLines(finding, style)),
+    ...autopilotLines(survey, style),
   ].map((line) => `${line}\n`).join("");
+}
+
+/** The oldest first, as in a log. */
+function autopilotLines({ autopilotEvents = [] }: Survey, style: Style): string[] {
+  if (autopilotEvents.length === 0) return [];
+  const lines = autopilotEvents.slice(0, AUTOPILOT_EVENTS_SHOWN).reverse().map(({ time_ms: timeMs, text, severity }) =>
+    `${new Date(Number(timeMs)).toISOString().slice(0, 19)}Z  ${severity === 0 ? text : style.warn(text)}`
+  );
+  return ["", style.bold("AUTOPILOT"), ...lines];
 }
 
 /** What is wrong, and below it what to do. */

@@ -1,12 +1,19 @@
 /** What all members say of themselves and of each other, at one moment. */
 
 import { EtcdError } from "../../client/mod.ts";
-import { type AlarmMember, Cluster, Maintenance, type Member, type StatusResponse } from "../../client/messages/mod.ts";
+import {
+  type AlarmMember,
+  Cluster,
+  type ClusterEvent,
+  Maintenance,
+  type Member,
+  type StatusResponse,
+} from "../../client/messages/mod.ts";
 import type { Measurements } from "../../membership/mod.ts";
 import { type ClientSettings, explain, openCaller } from "../../session/mod.ts";
 
 /** Milliseconds in which a member has to connect and respond twice, unless --command-timeout is given. */
-const SURVEY_MS_MAX = 2500;
+export const SURVEY_MS_MAX = 2500;
 
 /** By their numbers in etcd's protocol. */
 export const ALARMS: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
@@ -30,6 +37,8 @@ export interface Survey {
   readonly members: readonly SurveyedMember[];
   readonly alarms: readonly AlarmMember[];
   readonly clusterId: bigint;
+  /** The newest first. Undefined: no member has an autopilot, or none has responded. */
+  readonly autopilotEvents?: readonly ClusterEvent[];
 }
 
 /**

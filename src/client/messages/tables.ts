@@ -593,6 +593,7 @@ export const OverviewResponse = schema("OverviewResponse", () => ({
   compact_revision: int64(9),
   key_count: int64(10),
   events: repeated(message(11, () => ClusterEvent)),
+  autopilot_events: repeated(message(12, () => ClusterEvent)),
 }));
 export type OverviewResponse = Of<typeof OverviewResponse>;
 
@@ -621,6 +622,7 @@ export const MemberState = schema("MemberState", () => ({
   backup: message(22, () => Backup),
   now_ms: int64(23),
   peer_latencies: repeated(message(24, () => PeerLatency)),
+  autopilot: message(25, () => Autopilot),
 }));
 export type MemberState = Of<typeof MemberState>;
 
@@ -641,6 +643,19 @@ export const PeerLatency = schema("PeerLatency", () => ({
 }));
 export type PeerLatency = Of<typeof PeerLatency>;
 
+export const Autopilot = schema("Autopilot", () => ({
+  events: repeated(message(1, () => ClusterEvent)),
+  refusal: string(2),
+}));
+export type Autopilot = Of<typeof Autopilot>;
+
+export const ClusterEvent = schema("ClusterEvent", () => ({
+  time_ms: int64(1),
+  text: string(2),
+  severity: enumeration(3),
+}));
+export type ClusterEvent = Of<typeof ClusterEvent>;
+
 export const Finding = schema("Finding", () => ({
   severity: enumeration(1),
   what: string(2),
@@ -657,13 +672,6 @@ export const Quota = schema("Quota", () => ({
   is_alarm_raised: bool(4),
 }));
 export type Quota = Of<typeof Quota>;
-
-export const ClusterEvent = schema("ClusterEvent", () => ({
-  time_ms: int64(1),
-  text: string(2),
-  severity: enumeration(3),
-}));
-export type ClusterEvent = Of<typeof ClusterEvent>;
 
 export const ListFolderRequest = schema("ListFolderRequest", () => ({
   prefix: bytes(1),

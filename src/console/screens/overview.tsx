@@ -128,7 +128,8 @@ function State({ state }: { readonly state: OverviewResponse }) {
           </table>
         </div>
       </section>
-      {state.events.length > 0 && <Events events={state.events} />}
+      {state.autopilot_events.length > 0 && <Events title="Autopilot" events={state.autopilot_events} />}
+      {state.events.length > 0 && <Events title="Recent events" events={state.events.slice(0, EVENTS_SHOWN)} />}
       <p class="quiet small">
         Cluster {id(state.cluster_id)}, Keelson {who.value?.version}, compatible with etcd {who.value?.etcd_version}
       </p>
@@ -229,12 +230,12 @@ function Statistics({ member }: { readonly member: MemberState }) {
   );
 }
 
-function Events({ events }: { readonly events: readonly ClusterEvent[] }) {
+function Events({ title, events }: { readonly title: string; readonly events: readonly ClusterEvent[] }) {
   return (
     <section class="section">
-      <h2>Recent events</h2>
-      <ul class="links" aria-label="Recent events">
-        {events.slice(0, EVENTS_SHOWN).map(({ time_ms: timeMs, text, severity }, index) => (
+      <h2>{title}</h2>
+      <ul class="links" aria-label={title}>
+        {events.map(({ time_ms: timeMs, text, severity }, index) => (
           <li key={index}>
             <span class="quiet small">{time(timeMs)}</span>{" "}
             {severity === 0 ? text : <span class={severity === PROBLEM ? "tag bad" : "tag warn"}>{text}</span>}

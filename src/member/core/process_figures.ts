@@ -13,6 +13,14 @@ export interface BackupFigures {
   readonly verifiedMs: number;
 }
 
+/** What the autopilot beside a member has done, or refused to do. Each text includes the reason. */
+interface AutopilotFigures {
+  /** The oldest first. */
+  readonly events: readonly { readonly timeMs: number; readonly text: string; readonly isRefusal: boolean }[];
+  /** The refusal that is still in force, if any. */
+  readonly refusal: string | undefined;
+}
+
 /** What a member cannot know of itself: the process that it runs in, and the clients that it serves. */
 export interface ProcessFigures {
   /** Bytes of memory, and seconds of processor time since the start. */
@@ -31,6 +39,8 @@ export interface ProcessFigures {
   readonly peerLatencies?: readonly { readonly memberId: bigint; readonly p99Ms: number }[];
   /** Undefined: this member has no archiver. */
   readonly backup?: BackupFigures;
+  /** Undefined: this member has no autopilot. */
+  readonly autopilot?: AutopilotFigures;
 }
 
 export const NO_PROCESS_FIGURES: ProcessFigures = {

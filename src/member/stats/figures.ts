@@ -1,7 +1,7 @@
 import { create, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { SERIES_HOUR_STEP_MS } from "./limits.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
-import { MemberStateSchema, Role, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Raft } from "../../raft/mod.ts";
 import type { Membership } from "../../membership/mod.ts";
@@ -52,7 +52,7 @@ export class Figures {
   state(): MessageShape<typeof MemberStateSchema> {
     const { raft, memberId, membership } = this.#parts;
     const { usage, statistics, sizes, appliedIndex } = this.#parts.sources();
-    const { memorySize, certificateEndMs, backup, peerLatencies = [] } = this.#parts.host();
+    const { memorySize, certificateEndMs, backup, autopilot, peerLatencies = [] } = this.#parts.host();
     const member = membership.get(memberId);
     const isLearner = member?.isLearner ?? false;
     return create(MemberStateSchema, {
@@ -77,6 +77,14 @@ export class Figures {
       commitIndex: BigInt(raft.commitIndex),
       appliedIndex: BigInt(appliedIndex),
       quotaSize: BigInt(Math.max(0, usage.quotaLimit)),
+      autopilot: autopilot && {
+        refusal: autopilot.refusal,
+        events: autopilot.events.toReversed().map(({ timeMs, text, isRefusal }) => ({
+          timeMs: BigInt(Math.round(timeMs)),
+          text,
+          severity: isRefusal ? Severity.WARNING : Severity.UNSPECIFIED,
+        })),
+      },
       backup: backup && {
         isOnDuty: backup.isOnDuty,
         timeline: backup.timeline,

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { ConsoleMode, Inspect, Role } from "../../../src/gen/keelson/v1/inspect_pb.ts";
+import { ConsoleMode, Inspect, Role, Severity } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { NO_PROCESS_FIGURES } from "../../../src/member/core/process_figures.ts";
 import { TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn, withToken } from "../../harness/users.ts";
@@ -50,6 +50,26 @@ test("the overview tells how the backup is doing, where there is one", async () 
       baseMs: 1000n,
       verifiedMs: 0n,
     },
+  });
+  await member.stop();
+});
+
+test("the overview lists what the autopilot has done, and warns of a refusal that is in force", async () => {
+  const refusal = "not removing db3: no quorum would remain";
+  const events = [{ timeMs: 1000.4, text: "promoted db2", isRefusal: false }, {
+    timeMs: 2000,
+    text: refusal,
+    isRefusal: true,
+  }];
+  const member = await TestMember.start({
+    member: { processFigures: () => ({ ...NO_PROCESS_FIGURES, autopilot: { events, refusal } }) },
+  });
+  expect(await member.stream(overview, {}).next()).toMatchObject({
+    autopilotEvents: [
+      { timeMs: 2000n, text: `test: ${refusal}`, severity: Severity.WARNING },
+      { timeMs: 1000n, text: "test: promoted db2", severity: Severity.UNSPECIFIED },
+    ],
+    findings: [{ about: "test", what: `autopilot: ${refusal}`, severity: Severity.WARNING }],
   });
   await member.stop();
 });

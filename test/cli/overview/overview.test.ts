@@ -3,11 +3,13 @@ import { readFileSync } from "node:fs";
 import { CERTIFICATE_WARNING_DAYS, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
 import { clockOffsetOf, type Measurements } from "../../../src/membership/mod.ts";
 import { type Finding, findingsOf, summaryOf } from "../../../src/cli/overview/findings.ts";
+import { withAutopilots } from "../../../src/cli/health/autopilot.ts";
+import { reportJson } from "../../../src/cli/overview/report.ts";
 import { descriptorFinding } from "../../../src/cli/health/machine.ts";
 import { backupOf, latenciesOf } from "../../../src/cli/health/measure.ts";
 import { screenOf, styleOf } from "../../../src/cli/overview/screen.ts";
 import type { Survey, SurveyedMember } from "../../../src/cli/overview/survey.ts";
-import { StatusResponse } from "../../../src/client/messages/mod.ts";
+import { OverviewResponse, StatusResponse } from "../../../src/client/messages/mod.ts";
 import type { Init } from "../../../src/client/messages/mod.ts";
 
 /** A member named by a letter; without `status` it does not answer. */
@@ -153,4 +155,29 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
   expect(judged(0, 0)).toEqual(["warning backup: has nothing to restore yet"]);
   expect(judged(3600, 1.7e9)).toEqual(["problem backup: is 1h0m0s behind"]);
   expect(backupOf("")).toEqual({});
+});
+
+test("status shows the autopilot's actions and refusals, and nothing of it where there is none", () => {
+  const seen = cluster(member("a", {}));
+  const overviewOf = (init: Init<OverviewResponse>) => OverviewResponse.decode(OverviewResponse.encode(init));
+  expect(withAutopilots(seen, overviewOf({ members: [{ member_id: 97n }] }))).toBe(seen);
+  const piloted = withAutopilots(
+    seen,
+    overviewOf({
+      members: [{ member_id: 97n, autopilot: { refusal: "waiting for b" } }],
+      autopilot_events: [{ time_ms: 2000n, text: "a: waiting for b", severity: 2 }, {
+        time_ms: 1000n,
+        text: "a: removed c",
+      }],
+    }),
+  );
+  expect(told(piloted)).toEqual(["warning a: autopilot: waiting for b"]);
+  expect(screenOf(piloted, styleOf(false))).toEndWith(
+    "AUTOPILOT\n1970-01-01T00:00:01Z  a: removed c\n1970-01-01T00:00:02Z  a: waiting for b\n",
+  );
+  expect(JSON.parse(reportJson(piloted)).autopilot[0]).toEqual({
+    time: "1970-01-01T00:00:02.000Z",
+    text: "a: waiting for b",
+    isRefusal: true,
+  });
 });

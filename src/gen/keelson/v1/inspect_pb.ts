@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/inspect.proto.
  */
 export const file_keelson_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCL0AQoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkiEQoPT3ZlcnZpZXdSZXF1ZXN0IssCChBPdmVydmlld1Jlc3BvbnNlEigKB21lbWJlcnMYASADKAsyFy5rZWVsc29uLnYxLk1lbWJlclN0YXRlEiUKCGZpbmRpbmdzGAIgAygLMhMua2VlbHNvbi52MS5GaW5kaW5nEiAKBXF1b3RhGAMgASgLMhEua2VlbHNvbi52MS5RdW90YRIiCgZiYWNrdXAYBCABKAsyEi5rZWVsc29uLnYxLkJhY2t1cBIPCgdzdW1tYXJ5GAUgASgJEhIKCmlzX3NlcnZpbmcYBiABKAgSEgoKY2x1c3Rlcl9pZBgHIAEoBBIQCghyZXZpc2lvbhgIIAEoAxIYChBjb21wYWN0X3JldmlzaW9uGAkgASgDEhEKCWtleV9jb3VudBgKIAEoAxIoCgZldmVudHMYCyADKAsyGC5rZWVsc29uLnYxLkNsdXN0ZXJFdmVudCJVCgxDbHVzdGVyRXZlbnQSDwoHdGltZV9tcxgBIAEoAxIMCgR0ZXh0GAIgASgJEiYKCHNldmVyaXR5GAMgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eSKlBAoLTWVtYmVyU3RhdGUSEQoJbWVtYmVyX2lkGAEgASgEEgwKBG5hbWUYAiABKAkSHgoEcm9sZRgDIAEoDjIQLmtlZWxzb24udjEuUm9sZRINCgVpc191cBgEIAEoCBIPCgdwcm9ibGVtGAUgASgJEhMKC2NsaWVudF91cmxzGAYgAygJEhIKCmlzX2xlYXJuZXIYByABKAgSDwoHdmVyc2lvbhgIIAEoCRISCgppc19rZWVsc29uGAkgASgIEhYKDmVudHJpZXNfYmVoaW5kGAogASgDEhMKC3N5bmNfcDk5X21zGAsgASgBEhEKCWRhdGFfc2l6ZRgMIAEoAxIRCglmaWxlX3NpemUYDSABKAMSEwoLbWVtb3J5X3NpemUYDiABKAMSGAoQY2FsbHNfcGVyX3NlY29uZBgPIAEoARIaChJjZXJ0aWZpY2F0ZV9lbmRfbXMYECABKAMSEAoIc3RhcnRfbXMYESABKAMSEQoJbGVhZGVyX2lkGBIgASgEEhQKDGNvbW1pdF9pbmRleBgTIAEoAxIVCg1hcHBsaWVkX2luZGV4GBQgASgDEhIKCnF1b3RhX3NpemUYFSABKAMSIgoGYmFja3VwGBYgASgLMhIua2VlbHNvbi52MS5CYWNrdXASDgoGbm93X21zGBcgASgDEi8KDnBlZXJfbGF0ZW5jaWVzGBggAygLMhcua2VlbHNvbi52MS5QZWVyTGF0ZW5jeSIwCgtQZWVyTGF0ZW5jeRIRCgltZW1iZXJfaWQYASABKAQSDgoGcDk5X21zGAIgASgBIo0BCgZCYWNrdXASEgoKaXNfb25fZHV0eRgBIAEoCBIQCghmaXJzdF9tcxgCIAEoAxIOCgZsYWdfbXMYAyABKAMSDwoHYmFzZV9tcxgEIAEoAxITCgt2ZXJpZmllZF9tcxgFIAEoAxIVCg1yZXN0b3JhYmxlX21zGAYgASgDEhAKCHRpbWVsaW5lGAcgASgJInEKB0ZpbmRpbmcSJgoIc2V2ZXJpdHkYASABKA4yFC5rZWVsc29uLnYxLlNldmVyaXR5EgwKBHdoYXQYAiABKAkSDgoGcmVtZWR5GAMgASgJEhEKCW1lbWJlcl9pZBgEIAEoBBINCgVhYm91dBgFIAEoCSJNCgVRdW90YRINCgVsaW1pdBgBIAEoAxIMCgR1c2VkGAIgASgDEg4KBmxlYXNlcxgDIAEoAxIXCg9pc19hbGFybV9yYWlzZWQYBCABKAgiZgoRTGlzdEZvbGRlclJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVhZnRlchgDIAEoDBINCgVsaW1pdBgEIAEoAxIQCghyZXZpc2lvbhgFIAEoAyJoChJMaXN0Rm9sZGVyUmVzcG9uc2USHwoFaXRlbXMYASADKAsyEC5rZWVsc29uLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCBIQCghyZXZpc2lvbhgDIAEoAxIRCglrZXlfY291bnQYBCABKAMiWgoESXRlbRIMCgRuYW1lGAEgASgMEhEKCWtleV9jb3VudBgCIAEoAxIdCgNrZXkYAyABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgEIAEoAyJFCg5IaXN0b3J5UmVxdWVzdBILCgNrZXkYASABKAwSFwoPYmVmb3JlX3JldmlzaW9uGAIgASgDEg0KBWxpbWl0GAMgASgDIl4KD0hpc3RvcnlSZXNwb25zZRIjCgdjaGFuZ2VzGAEgAygLMhIua2VlbHNvbi52MS5DaGFuZ2USGAoQY29tcGFjdF9yZXZpc2lvbhgCIAEoAxIMCgRtb3JlGAMgASgIIkoKBkNoYW5nZRIcCgJrdhgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRIRCglpc19kZWxldGUYAiABKAgSDwoHdGltZV9tcxgDIAEoAyJPCg1TZWFyY2hSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIMCgR0ZXh0GAIgASgMEhEKCWluX3ZhbHVlcxgDIAEoCBINCgVsaW1pdBgEIAEoAyJ+Cg5TZWFyY2hSZXNwb25zZRIiCgdtYXRjaGVzGAEgAygLMhEua2VlbHNvbi52MS5NYXRjaBIVCg1zZWFyY2hlZF9rZXlzGAIgASgDEhIKCnRvdGFsX2tleXMYAyABKAMSDwoHaXNfZG9uZRgEIAEoCBIMCgRtb3JlGAUgASgIImMKBU1hdGNoEh0KA2tleRgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRISCgp2YWx1ZV9zaXplGAIgASgDEg8KB2V4Y2VycHQYAyABKAwSFgoOZXhjZXJwdF9vZmZzZXQYBCABKAMiQAoMU3BhY2VSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIRCglkZWxpbWl0ZXIYAiABKAwSDQoFbGltaXQYAyABKAMikwEKDVNwYWNlUmVzcG9uc2USHQoEdXNlcxgBIAMoCzIPLmtlZWxzb24udjEuVXNlEh4KBXRvdGFsGAIgASgLMg8ua2VlbHNvbi52MS5Vc2USGQoRY291bnRlZF9yZXZpc2lvbnMYAyABKAMSFwoPdG90YWxfcmV2aXNpb25zGAQgASgDEg8KB2lzX2RvbmUYBSABKAgifgoDVXNlEgwKBG5hbWUYASABKAwSEQoJaXNfZm9sZGVyGAIgASgIEhEKCWtleV9jb3VudBgDIAEoAxIaChJvbGRfcmV2aXNpb25fY291bnQYBCABKAMSEQoJbGl2ZV9zaXplGAUgASgDEhQKDGhpc3Rvcnlfc2l6ZRgGIAEoAyISChBTbG93Q2FsbHNSZXF1ZXN0It0BCghTbG93Q2FsbBIPCgd0aW1lX21zGAEgASgDEg4KBm1ldGhvZBgCIAEoCRILCgNrZXkYAyABKAwSEQoJcmFuZ2VfZW5kGAQgASgMEgwKBHVzZXIYBSABKAkSIgoGcGhhc2VzGAYgASgLMhIua2VlbHNvbi52MS5QaGFzZXMSEwoLZHVyYXRpb25fbXMYByABKAESFAoMcmVxdWVzdF9zaXplGAggASgDEhUKDXJlc3BvbnNlX3NpemUYCSABKAMSDgoGcmVtb3RlGAogASgJEgwKBGNvZGUYCyABKAUiZAoGUGhhc2VzEhAKCHF1ZXVlX21zGAEgASgBEg8KB2Rpc2tfbXMYAiABKAESEQoJcXVvcnVtX21zGAMgASgBEhAKCGFwcGx5X21zGAQgASgBEhIKCnNlbmRpbmdfbXMYBSABKAEiMgoNU2VyaWVzUmVxdWVzdBIOCgZpc19kYXkYASABKAgSEQoJbWVtYmVyX2lkGAIgASgEIlQKDlNlcmllc1Jlc3BvbnNlEhAKCHN0YXJ0X21zGAEgASgDEg8KB3N0ZXBfbXMYAiABKAMSHwoFbGluZXMYAyADKAsyEC5rZWVsc29uLnYxLkxpbmUiNwoETGluZRIMCgRuYW1lGAEgASgJEhEKCW1lbWJlcl9pZBgCIAEoBBIOCgZ2YWx1ZXMYAyADKAIqcgoLQ29uc29sZU1vZGUSHAoYQ09OU09MRV9NT0RFX1VOU1BFQ0lGSUVEEAASFAoQQ09OU09MRV9NT0RFX09GRhABEhoKFkNPTlNPTEVfTU9ERV9SRUFEX09OTFkQAhITCg9DT05TT0xFX01PREVfT04QAypmCgRSb2xlEhQKEFJPTEVfVU5TUEVDSUZJRUQQABIPCgtST0xFX0xFQURFUhABEhEKDVJPTEVfRk9MTE9XRVIQAhIQCgxST0xFX0xFQVJORVIQAxISCg5ST0xFX0NBTkRJREFURRAEKlAKCFNldmVyaXR5EhgKFFNFVkVSSVRZX1VOU1BFQ0lGSUVEEAASFAoQU0VWRVJJVFlfUFJPQkxFTRABEhQKEFNFVkVSSVRZX1dBUk5JTkcQAjKrBAoHSW5zcGVjdBI/CgZXaG9BbUkSGS5rZWVsc29uLnYxLldob0FtSVJlcXVlc3QaGi5rZWVsc29uLnYxLldob0FtSVJlc3BvbnNlEkcKCE92ZXJ2aWV3Ehsua2VlbHNvbi52MS5PdmVydmlld1JlcXVlc3QaHC5rZWVsc29uLnYxLk92ZXJ2aWV3UmVzcG9uc2UwARJLCgpMaXN0Rm9sZGVyEh0ua2VlbHNvbi52MS5MaXN0Rm9sZGVyUmVxdWVzdBoeLmtlZWxzb24udjEuTGlzdEZvbGRlclJlc3BvbnNlEkIKB0hpc3RvcnkSGi5rZWVsc29uLnYxLkhpc3RvcnlSZXF1ZXN0Ghsua2VlbHNvbi52MS5IaXN0b3J5UmVzcG9uc2USQQoGU2VhcmNoEhkua2VlbHNvbi52MS5TZWFyY2hSZXF1ZXN0Ghoua2VlbHNvbi52MS5TZWFyY2hSZXNwb25zZTABEj4KBVNwYWNlEhgua2VlbHNvbi52MS5TcGFjZVJlcXVlc3QaGS5rZWVsc29uLnYxLlNwYWNlUmVzcG9uc2UwARJBCglTbG93Q2FsbHMSHC5rZWVsc29uLnYxLlNsb3dDYWxsc1JlcXVlc3QaFC5rZWVsc29uLnYxLlNsb3dDYWxsMAESPwoGU2VyaWVzEhkua2VlbHNvbi52MS5TZXJpZXNSZXF1ZXN0Ghoua2VlbHNvbi52MS5TZXJpZXNSZXNwb25zZWIGcHJvdG8z", [file_mvccpb_kv]);
+  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCL0AQoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkiEQoPT3ZlcnZpZXdSZXF1ZXN0Iv8CChBPdmVydmlld1Jlc3BvbnNlEigKB21lbWJlcnMYASADKAsyFy5rZWVsc29uLnYxLk1lbWJlclN0YXRlEiUKCGZpbmRpbmdzGAIgAygLMhMua2VlbHNvbi52MS5GaW5kaW5nEiAKBXF1b3RhGAMgASgLMhEua2VlbHNvbi52MS5RdW90YRIiCgZiYWNrdXAYBCABKAsyEi5rZWVsc29uLnYxLkJhY2t1cBIPCgdzdW1tYXJ5GAUgASgJEhIKCmlzX3NlcnZpbmcYBiABKAgSEgoKY2x1c3Rlcl9pZBgHIAEoBBIQCghyZXZpc2lvbhgIIAEoAxIYChBjb21wYWN0X3JldmlzaW9uGAkgASgDEhEKCWtleV9jb3VudBgKIAEoAxIoCgZldmVudHMYCyADKAsyGC5rZWVsc29uLnYxLkNsdXN0ZXJFdmVudBIyChBhdXRvcGlsb3RfZXZlbnRzGAwgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHkizwQKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QiRgoJQXV0b3BpbG90EigKBmV2ZW50cxgBIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50Eg8KB3JlZnVzYWwYAiABKAkiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASKNAQoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCSJxCgdGaW5kaW5nEiYKCHNldmVyaXR5GAEgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eRIMCgR3aGF0GAIgASgJEg4KBnJlbWVkeRgDIAEoCRIRCgltZW1iZXJfaWQYBCABKAQSDQoFYWJvdXQYBSABKAkiTQoFUXVvdGESDQoFbGltaXQYASABKAMSDAoEdXNlZBgCIAEoAxIOCgZsZWFzZXMYAyABKAMSFwoPaXNfYWxhcm1fcmFpc2VkGAQgASgIImYKEUxpc3RGb2xkZXJSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIRCglkZWxpbWl0ZXIYAiABKAwSDQoFYWZ0ZXIYAyABKAwSDQoFbGltaXQYBCABKAMSEAoIcmV2aXNpb24YBSABKAMiaAoSTGlzdEZvbGRlclJlc3BvbnNlEh8KBWl0ZW1zGAEgAygLMhAua2VlbHNvbi52MS5JdGVtEgwKBG1vcmUYAiABKAgSEAoIcmV2aXNpb24YAyABKAMSEQoJa2V5X2NvdW50GAQgASgDIloKBEl0ZW0SDAoEbmFtZRgBIAEoDBIRCglrZXlfY291bnQYAiABKAMSHQoDa2V5GAMgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYBCABKAMiRQoOSGlzdG9yeVJlcXVlc3QSCwoDa2V5GAEgASgMEhcKD2JlZm9yZV9yZXZpc2lvbhgCIAEoAxINCgVsaW1pdBgDIAEoAyJeCg9IaXN0b3J5UmVzcG9uc2USIwoHY2hhbmdlcxgBIAMoCzISLmtlZWxzb24udjEuQ2hhbmdlEhgKEGNvbXBhY3RfcmV2aXNpb24YAiABKAMSDAoEbW9yZRgDIAEoCCJKCgZDaGFuZ2USHAoCa3YYASABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEQoJaXNfZGVsZXRlGAIgASgIEg8KB3RpbWVfbXMYAyABKAMiTwoNU2VhcmNoUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSDAoEdGV4dBgCIAEoDBIRCglpbl92YWx1ZXMYAyABKAgSDQoFbGltaXQYBCABKAMifgoOU2VhcmNoUmVzcG9uc2USIgoHbWF0Y2hlcxgBIAMoCzIRLmtlZWxzb24udjEuTWF0Y2gSFQoNc2VhcmNoZWRfa2V5cxgCIAEoAxISCgp0b3RhbF9rZXlzGAMgASgDEg8KB2lzX2RvbmUYBCABKAgSDAoEbW9yZRgFIAEoCCJjCgVNYXRjaBIdCgNrZXkYASABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgCIAEoAxIPCgdleGNlcnB0GAMgASgMEhYKDmV4Y2VycHRfb2Zmc2V0GAQgASgDIkAKDFNwYWNlUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJZGVsaW1pdGVyGAIgASgMEg0KBWxpbWl0GAMgASgDIpMBCg1TcGFjZVJlc3BvbnNlEh0KBHVzZXMYASADKAsyDy5rZWVsc29uLnYxLlVzZRIeCgV0b3RhbBgCIAEoCzIPLmtlZWxzb24udjEuVXNlEhkKEWNvdW50ZWRfcmV2aXNpb25zGAMgASgDEhcKD3RvdGFsX3JldmlzaW9ucxgEIAEoAxIPCgdpc19kb25lGAUgASgIIn4KA1VzZRIMCgRuYW1lGAEgASgMEhEKCWlzX2ZvbGRlchgCIAEoCBIRCglrZXlfY291bnQYAyABKAMSGgoSb2xkX3JldmlzaW9uX2NvdW50GAQgASgDEhEKCWxpdmVfc2l6ZRgFIAEoAxIUCgxoaXN0b3J5X3NpemUYBiABKAMiEgoQU2xvd0NhbGxzUmVxdWVzdCLdAQoIU2xvd0NhbGwSDwoHdGltZV9tcxgBIAEoAxIOCgZtZXRob2QYAiABKAkSCwoDa2V5GAMgASgMEhEKCXJhbmdlX2VuZBgEIAEoDBIMCgR1c2VyGAUgASgJEiIKBnBoYXNlcxgGIAEoCzISLmtlZWxzb24udjEuUGhhc2VzEhMKC2R1cmF0aW9uX21zGAcgASgBEhQKDHJlcXVlc3Rfc2l6ZRgIIAEoAxIVCg1yZXNwb25zZV9zaXplGAkgASgDEg4KBnJlbW90ZRgKIAEoCRIMCgRjb2RlGAsgASgFImQKBlBoYXNlcxIQCghxdWV1ZV9tcxgBIAEoARIPCgdkaXNrX21zGAIgASgBEhEKCXF1b3J1bV9tcxgDIAEoARIQCghhcHBseV9tcxgEIAEoARISCgpzZW5kaW5nX21zGAUgASgBIjIKDVNlcmllc1JlcXVlc3QSDgoGaXNfZGF5GAEgASgIEhEKCW1lbWJlcl9pZBgCIAEoBCJUCg5TZXJpZXNSZXNwb25zZRIQCghzdGFydF9tcxgBIAEoAxIPCgdzdGVwX21zGAIgASgDEh8KBWxpbmVzGAMgAygLMhAua2VlbHNvbi52MS5MaW5lIjcKBExpbmUSDAoEbmFtZRgBIAEoCRIRCgltZW1iZXJfaWQYAiABKAQSDgoGdmFsdWVzGAMgAygCKnIKC0NvbnNvbGVNb2RlEhwKGENPTlNPTEVfTU9ERV9VTlNQRUNJRklFRBAAEhQKEENPTlNPTEVfTU9ERV9PRkYQARIaChZDT05TT0xFX01PREVfUkVBRF9PTkxZEAISEwoPQ09OU09MRV9NT0RFX09OEAMqZgoEUm9sZRIUChBST0xFX1VOU1BFQ0lGSUVEEAASDwoLUk9MRV9MRUFERVIQARIRCg1ST0xFX0ZPTExPV0VSEAISEAoMUk9MRV9MRUFSTkVSEAMSEgoOUk9MRV9DQU5ESURBVEUQBCpQCghTZXZlcml0eRIYChRTRVZFUklUWV9VTlNQRUNJRklFRBAAEhQKEFNFVkVSSVRZX1BST0JMRU0QARIUChBTRVZFUklUWV9XQVJOSU5HEAIyqwQKB0luc3BlY3QSPwoGV2hvQW1JEhkua2VlbHNvbi52MS5XaG9BbUlSZXF1ZXN0Ghoua2VlbHNvbi52MS5XaG9BbUlSZXNwb25zZRJHCghPdmVydmlldxIbLmtlZWxzb24udjEuT3ZlcnZpZXdSZXF1ZXN0Ghwua2VlbHNvbi52MS5PdmVydmlld1Jlc3BvbnNlMAESSwoKTGlzdEZvbGRlchIdLmtlZWxzb24udjEuTGlzdEZvbGRlclJlcXVlc3QaHi5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXNwb25zZRJCCgdIaXN0b3J5Ehoua2VlbHNvbi52MS5IaXN0b3J5UmVxdWVzdBobLmtlZWxzb24udjEuSGlzdG9yeVJlc3BvbnNlEkEKBlNlYXJjaBIZLmtlZWxzb24udjEuU2VhcmNoUmVxdWVzdBoaLmtlZWxzb24udjEuU2VhcmNoUmVzcG9uc2UwARI+CgVTcGFjZRIYLmtlZWxzb24udjEuU3BhY2VSZXF1ZXN0Ghkua2VlbHNvbi52MS5TcGFjZVJlc3BvbnNlMAESQQoJU2xvd0NhbGxzEhwua2VlbHNvbi52MS5TbG93Q2FsbHNSZXF1ZXN0GhQua2VlbHNvbi52MS5TbG93Q2FsbDABEj8KBlNlcmllcxIZLmtlZWxzb24udjEuU2VyaWVzUmVxdWVzdBoaLmtlZWxzb24udjEuU2VyaWVzUmVzcG9uc2ViBnByb3RvMw", [file_mvccpb_kv]);
 
 /**
  * @generated from message keelson.v1.WhoAmIRequest
@@ -193,6 +193,14 @@ export type OverviewResponse = Message<"keelson.v1.OverviewResponse"> & {
    * @generated from field: repeated keelson.v1.ClusterEvent events = 11;
    */
   events: ClusterEvent[];
+
+  /**
+   * The last 50 actions and refusals of the autopilots of all members that respond, the newest first. Each text begins
+   * with the member's name. Empty without --cluster-peers.
+   *
+   * @generated from field: repeated keelson.v1.ClusterEvent autopilot_events = 12;
+   */
+  autopilotEvents: ClusterEvent[];
 };
 
 /**
@@ -392,6 +400,13 @@ export type MemberState = Message<"keelson.v1.MemberState"> & {
    * @generated from field: repeated keelson.v1.PeerLatency peer_latencies = 24;
    */
   peerLatencies: PeerLatency[];
+
+  /**
+   * Missing where it was not started with --cluster-peers. In an overview, its events are in `autopilot_events`.
+   *
+   * @generated from field: keelson.v1.Autopilot autopilot = 25;
+   */
+  autopilot?: Autopilot | undefined;
 };
 
 /**
@@ -400,6 +415,34 @@ export type MemberState = Message<"keelson.v1.MemberState"> & {
  */
 export const MemberStateSchema: GenMessage<MemberState> = /*@__PURE__*/
   messageDesc(file_keelson_v1_inspect, 5);
+
+/**
+ * What a member does, or refuses to do, to keep the cluster at its size.
+ *
+ * @generated from message keelson.v1.Autopilot
+ */
+export type Autopilot = Message<"keelson.v1.Autopilot"> & {
+  /**
+   * Its last actions and refusals with their reasons, the newest first. A refusal is a warning.
+   *
+   * @generated from field: repeated keelson.v1.ClusterEvent events = 1;
+   */
+  events: ClusterEvent[];
+
+  /**
+   * The refusal that is still in force; empty if there is none.
+   *
+   * @generated from field: string refusal = 2;
+   */
+  refusal: string;
+};
+
+/**
+ * Describes the message keelson.v1.Autopilot.
+ * Use `create(AutopilotSchema)` to create a new message.
+ */
+export const AutopilotSchema: GenMessage<Autopilot> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 6);
 
 /**
  * The round-trip time from a member to one of its peers, since the member started.
@@ -423,7 +466,7 @@ export type PeerLatency = Message<"keelson.v1.PeerLatency"> & {
  * Use `create(PeerLatencySchema)` to create a new message.
  */
 export const PeerLatencySchema: GenMessage<PeerLatency> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 6);
+  messageDesc(file_keelson_v1_inspect, 7);
 
 /**
  * The cluster's copy in a store of objects. Times are 0 where there is nothing yet.
@@ -486,7 +529,7 @@ export type Backup = Message<"keelson.v1.Backup"> & {
  * Use `create(BackupSchema)` to create a new message.
  */
 export const BackupSchema: GenMessage<Backup> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 7);
+  messageDesc(file_keelson_v1_inspect, 8);
 
 /**
  * `keelson doctor` prints the same ones.
@@ -533,7 +576,7 @@ export type Finding = Message<"keelson.v1.Finding"> & {
  * Use `create(FindingSchema)` to create a new message.
  */
 export const FindingSchema: GenMessage<Finding> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 8);
+  messageDesc(file_keelson_v1_inspect, 9);
 
 /**
  * @generated from message keelson.v1.Quota
@@ -573,7 +616,7 @@ export type Quota = Message<"keelson.v1.Quota"> & {
  * Use `create(QuotaSchema)` to create a new message.
  */
 export const QuotaSchema: GenMessage<Quota> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 9);
+  messageDesc(file_keelson_v1_inspect, 10);
 
 /**
  * @generated from message keelson.v1.ListFolderRequest
@@ -620,7 +663,7 @@ export type ListFolderRequest = Message<"keelson.v1.ListFolderRequest"> & {
  * Use `create(ListFolderRequestSchema)` to create a new message.
  */
 export const ListFolderRequestSchema: GenMessage<ListFolderRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 10);
+  messageDesc(file_keelson_v1_inspect, 11);
 
 /**
  * @generated from message keelson.v1.ListFolderResponse
@@ -660,7 +703,7 @@ export type ListFolderResponse = Message<"keelson.v1.ListFolderResponse"> & {
  * Use `create(ListFolderResponseSchema)` to create a new message.
  */
 export const ListFolderResponseSchema: GenMessage<ListFolderResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 11);
+  messageDesc(file_keelson_v1_inspect, 12);
 
 /**
  * @generated from message keelson.v1.Item
@@ -698,7 +741,7 @@ export type Item = Message<"keelson.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 12);
+  messageDesc(file_keelson_v1_inspect, 13);
 
 /**
  * @generated from message keelson.v1.HistoryRequest
@@ -729,7 +772,7 @@ export type HistoryRequest = Message<"keelson.v1.HistoryRequest"> & {
  * Use `create(HistoryRequestSchema)` to create a new message.
  */
 export const HistoryRequestSchema: GenMessage<HistoryRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 13);
+  messageDesc(file_keelson_v1_inspect, 14);
 
 /**
  * @generated from message keelson.v1.HistoryResponse
@@ -760,7 +803,7 @@ export type HistoryResponse = Message<"keelson.v1.HistoryResponse"> & {
  * Use `create(HistoryResponseSchema)` to create a new message.
  */
 export const HistoryResponseSchema: GenMessage<HistoryResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 14);
+  messageDesc(file_keelson_v1_inspect, 15);
 
 /**
  * @generated from message keelson.v1.Change
@@ -791,7 +834,7 @@ export type Change = Message<"keelson.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 15);
+  messageDesc(file_keelson_v1_inspect, 16);
 
 /**
  * @generated from message keelson.v1.SearchRequest
@@ -831,7 +874,7 @@ export type SearchRequest = Message<"keelson.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 16);
+  messageDesc(file_keelson_v1_inspect, 17);
 
 /**
  * @generated from message keelson.v1.SearchResponse
@@ -876,7 +919,7 @@ export type SearchResponse = Message<"keelson.v1.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 17);
+  messageDesc(file_keelson_v1_inspect, 18);
 
 /**
  * @generated from message keelson.v1.Match
@@ -914,7 +957,7 @@ export type Match = Message<"keelson.v1.Match"> & {
  * Use `create(MatchSchema)` to create a new message.
  */
 export const MatchSchema: GenMessage<Match> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 18);
+  messageDesc(file_keelson_v1_inspect, 19);
 
 /**
  * @generated from message keelson.v1.SpaceRequest
@@ -947,7 +990,7 @@ export type SpaceRequest = Message<"keelson.v1.SpaceRequest"> & {
  * Use `create(SpaceRequestSchema)` to create a new message.
  */
 export const SpaceRequestSchema: GenMessage<SpaceRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 19);
+  messageDesc(file_keelson_v1_inspect, 20);
 
 /**
  * @generated from message keelson.v1.SpaceResponse
@@ -993,7 +1036,7 @@ export type SpaceResponse = Message<"keelson.v1.SpaceResponse"> & {
  * Use `create(SpaceResponseSchema)` to create a new message.
  */
 export const SpaceResponseSchema: GenMessage<SpaceResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 20);
+  messageDesc(file_keelson_v1_inspect, 21);
 
 /**
  * @generated from message keelson.v1.Use
@@ -1041,7 +1084,7 @@ export type Use = Message<"keelson.v1.Use"> & {
  * Use `create(UseSchema)` to create a new message.
  */
 export const UseSchema: GenMessage<Use> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 21);
+  messageDesc(file_keelson_v1_inspect, 22);
 
 /**
  * @generated from message keelson.v1.SlowCallsRequest
@@ -1054,7 +1097,7 @@ export type SlowCallsRequest = Message<"keelson.v1.SlowCallsRequest"> & {
  * Use `create(SlowCallsRequestSchema)` to create a new message.
  */
 export const SlowCallsRequestSchema: GenMessage<SlowCallsRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 22);
+  messageDesc(file_keelson_v1_inspect, 23);
 
 /**
  * @generated from message keelson.v1.SlowCall
@@ -1135,7 +1178,7 @@ export type SlowCall = Message<"keelson.v1.SlowCall"> & {
  * Use `create(SlowCallSchema)` to create a new message.
  */
 export const SlowCallSchema: GenMessage<SlowCall> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 23);
+  messageDesc(file_keelson_v1_inspect, 24);
 
 /**
  * Where the time of a request went, in milliseconds.
@@ -1184,7 +1227,7 @@ export type Phases = Message<"keelson.v1.Phases"> & {
  * Use `create(PhasesSchema)` to create a new message.
  */
 export const PhasesSchema: GenMessage<Phases> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 24);
+  messageDesc(file_keelson_v1_inspect, 25);
 
 /**
  * @generated from message keelson.v1.SeriesRequest
@@ -1210,7 +1253,7 @@ export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
  * Use `create(SeriesRequestSchema)` to create a new message.
  */
 export const SeriesRequestSchema: GenMessage<SeriesRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 25);
+  messageDesc(file_keelson_v1_inspect, 26);
 
 /**
  * @generated from message keelson.v1.SeriesResponse
@@ -1241,7 +1284,7 @@ export type SeriesResponse = Message<"keelson.v1.SeriesResponse"> & {
  * Use `create(SeriesResponseSchema)` to create a new message.
  */
 export const SeriesResponseSchema: GenMessage<SeriesResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 26);
+  messageDesc(file_keelson_v1_inspect, 27);
 
 /**
  * @generated from message keelson.v1.Line
@@ -1272,7 +1315,7 @@ export type Line = Message<"keelson.v1.Line"> & {
  * Use `create(LineSchema)` to create a new message.
  */
 export const LineSchema: GenMessage<Line> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 27);
+  messageDesc(file_keelson_v1_inspect, 28);
 
 /**
  * --console
