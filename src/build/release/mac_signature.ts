@@ -14,14 +14,14 @@ const HEADER_SIZE = 32;
 const LC_SEGMENT_64 = 0x19;
 const LC_CODE_SIGNATURE = 0x1d;
 
-const SIGNATURE = 0xfade0cc0;
-const DIRECTORY = 0xfade0c02;
+export const SIGNATURE = 0xfade0cc0;
+export const DIRECTORY = 0xfade0c02;
 /** The first version that says which part is code. */
 const DIRECTORY_VERSION = 0x20400;
 const DIRECTORY_SIZE = 88;
 const AD_HOC = 2;
 const SHA256 = 2;
-const HASH_SIZE = 32;
+export const HASH_SIZE = 32;
 const PAGE_SIZE_LOG2 = 12;
 const PAGE_SIZE = 1 << PAGE_SIZE_LOG2;
 const MAIN_EXECUTABLE = 1;
@@ -76,28 +76,7 @@ export function signForMac(executable: Buffer): Buffer {
   return signed;
 }
 
-/** The numbers of all pages that are not as they were signed. Reads signatures of others, too; throws where there is none. */
-export function findChangedPages(executable: Buffer): number[] {
-  const { signatureAt, signatureSize } = readLayout(executable);
-  const signature = executable.subarray(signatureAt, signatureAt + signatureSize);
-  if (signature.readUInt32BE(0) !== SIGNATURE) throw new Error("there is no signature");
-  const directory = signature.subarray(signature.readUInt32BE(16));
-  if (directory.readUInt32BE(0) !== DIRECTORY) throw new Error("the signature does not begin with a code directory");
-  const hashesAt = directory.readUInt32BE(16);
-  const pageCount = directory.readUInt32BE(28);
-  const end = directory.readUInt32BE(32);
-  const pageSize = 1 << directory[39]!;
-  if (end !== signatureAt || pageCount !== Math.ceil(end / pageSize)) {
-    throw new Error("the signature is not about the whole executable");
-  }
-  const isChanged = (page: number) => {
-    const at = hashesAt + page * HASH_SIZE;
-    return !hashPage(executable, page, pageSize, end).equals(directory.subarray(at, at + HASH_SIZE));
-  };
-  return Array.from({ length: pageCount }, (_, page) => page).filter(isChanged);
-}
-
-function hashPage(executable: Buffer, page: number, pageSize: number, end: number): Buffer {
+export function hashPage(executable: Buffer, page: number, pageSize: number, end: number): Buffer {
   const contents = executable.subarray(page * pageSize, Math.min((page + 1) * pageSize, end));
   return createHash("sha256").update(contents).digest();
 }
@@ -106,7 +85,7 @@ function writeNumbers(target: Buffer, numbers: readonly number[]): void {
   for (const [position, number] of numbers.entries()) target.writeUInt32BE(number >>> 0, position * 4);
 }
 
-function readLayout(executable: Buffer): Layout {
+export function readLayout(executable: Buffer): Layout {
   if (executable.readUInt32LE(0) !== EXECUTABLE_64) throw new Error("this is no executable for macOS");
   const layout: Partial<Record<keyof Layout, number>> = {};
   let at = HEADER_SIZE;

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { findChangedPages, signForMac } from "../../../src/build/release/mac_signature.ts";
+import { signForMac } from "../../../src/build/release/mac_signature.ts";
+import { findChangedPages } from "./changed_pages.ts";
 
 const PAGE = 4096;
 const CODE_SIZE = 3 * PAGE;

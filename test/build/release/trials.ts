@@ -5,8 +5,8 @@ import { existsSync } from "node:fs";
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import process from "node:process";
-import { findChangedPages } from "../../../src/build/release/mac_signature.ts";
 import { blocksOf, type PageOptions, runPage } from "../../docs/page.ts";
+import { findChangedPages } from "./changed_pages.ts";
 
 const RELEASE = resolve(import.meta.dirname, "../../../dist/release");
 const SCRIPTS = import.meta.dirname;
