@@ -23,6 +23,7 @@ import { JOURNAL, parseRotation, type Rotation } from "../observability/log/mod.
 import { parseRetention } from "./retention.ts";
 import { type MemberUrl, parseUrls } from "../membership/mod.ts";
 import { readPortSecurity } from "./port_security.ts";
+import { isAdoptingSecret, secretProblem, urlsOf } from "./secret_settings.ts";
 import { providerProblem, readProvider } from "./provider.ts";
 
 /**
@@ -69,14 +70,33 @@ export class ConfigError extends Error {
 export function makeConfig(settings: Settings, defaultHost?: string): Config {
   checkFallback(settings);
   const name = settings.string("name");
+  const secretFile = settings.string("secret-file");
+  const withScheme = (url: string): string => secretFile === "" ? url : url.replace("http:", "https:");
   const listenPeerUrls = listenUrls(settings, "listen-peer-urls");
   const listenClientUrls = listenUrls(settings, "listen-client-urls");
   const initialAdvertisePeerUrls = reachable(
-    parseUrls(settings.list("initial-advertise-peer-urls")),
-    DEFAULT_PEER_URL,
+    urlsOf(settings, "initial-advertise-peer-urls"),
+    withScheme(DEFAULT_PEER_URL),
     listenPeerUrls,
     defaultHost,
   );
+  const advertiseClientUrls = reachable(
+    advertisedClientUrls(settings),
+    withScheme(DEFAULT_CLIENT_URL),
+    listenClientUrls,
+    defaultHost,
+  );
+  const listenClientHttpUrls = listenUrls(settings, "listen-client-http-urls");
+  const listenMetricsUrls = listenUrls(settings, "listen-metrics-urls");
+  // One list for both ports: a client may know a member by the name that its peers use.
+  const hosts = [
+    ...initialAdvertisePeerUrls,
+    ...advertiseClientUrls,
+    ...listenPeerUrls,
+    ...listenClientUrls,
+    ...listenClientHttpUrls,
+    ...listenMetricsUrls,
+  ].filter(({ path }) => !path).map(({ host }) => host);
   const discovery = asConfigError(() => readDiscovery(settings));
   const initialCluster = settings.string("initial-cluster");
   const isInitialClusterDefault = initialCluster === `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
@@ -93,12 +113,12 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     isWalDirDedicated: walDir !== "",
 
     listenClientUrls,
-    listenClientHttpUrls: listenUrls(settings, "listen-client-http-urls"),
-    advertiseClientUrls: reachable(advertisedClientUrls(settings), DEFAULT_CLIENT_URL, listenClientUrls, defaultHost),
+    listenClientHttpUrls,
+    advertiseClientUrls,
     listenPeerUrls,
     initialAdvertisePeerUrls,
     advertisesPeerUrls: settings.isSet("initial-advertise-peer-urls"),
-    initialCluster: name !== DEFAULT_NAME && isInitialClusterDefault
+    initialCluster: (name !== DEFAULT_NAME || secretFile !== "") && isInitialClusterDefault
       ? initialAdvertisePeerUrls.map((url) => `${name}=${url.text}`).join(",")
       : initialCluster,
     discovery,
@@ -154,8 +174,10 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     backup: readBackup(settings),
     ...keepalive(settings),
 
-    clientSecurity: readPortSecurity(settings, "client"),
-    peerSecurity: readPortSecurity(settings, "peer"),
+    secretFile,
+    isAdoptingSecret: isAdoptingSecret(settings),
+    clientSecurity: readPortSecurity(settings, "client", hosts),
+    peerSecurity: readPortSecurity(settings, "peer", hosts),
     selfSignedCertValidity: settings.number("self-signed-cert-validity"),
 
     isGatewayEnabled: settings.boolean("enable-grpc-gateway"),
@@ -169,7 +191,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     logOutputs: settings.list("log-outputs"),
     logRotation: readRotation(settings),
     hasExtensiveMetrics: settings.string("metrics") === "extensive",
-    listenMetricsUrls: listenUrls(settings, "listen-metrics-urls"),
+    listenMetricsUrls,
     featureGates: gates,
     // As in etcd, whoever looks that closely at the log gets them too.
     hasProfiles: settings.boolean("enable-pprof") || settings.string("log-level") === "debug",
@@ -185,7 +207,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
   });
   if (!result.success) throw new ConfigError(result.issues[0].message);
   const config: Config = Object.freeze(result.output);
-  const problem = configProblem(config);
+  const problem = configProblem(config) ?? secretProblem(settings);
   if (problem !== undefined) throw new ConfigError(problem);
   checkUnusedSettings(settings);
   return config;
@@ -225,7 +247,7 @@ function checkUnusedSettings(settings: Settings): void {
  * left out: lists that name both families were needed in earlier releases.
  */
 function listenUrls(settings: Settings, name: string): MemberUrl[] {
-  const urls = parseUrls(settings.list(name));
+  const urls = urlsOf(settings, name);
   const isCovered = ({ scheme, host, port }: MemberUrl): boolean =>
     isIP(host) === 6 && urls.some((url) => url.host === "0.0.0.0" && url.scheme === scheme && url.port === port);
   return urls.filter((url) => !isCovered(url));
@@ -258,7 +280,7 @@ function checkFallback(settings: Settings): void {
 function advertisedClientUrls(settings: Settings): MemberUrl[] {
   const isFromFile = settings.all().some((setting) => setting.source === "file");
   const isLeftOut = settings.isSet("listen-client-urls") && !settings.isSet("advertise-client-urls");
-  return isLeftOut && !isFromFile ? [] : parseUrls(settings.list("advertise-client-urls"));
+  return isLeftOut && !isFromFile ? [] : urlsOf(settings, "advertise-client-urls");
 }
 
 /** Advertised default URLs of a member that listens on every address: its own address instead of "localhost". */

@@ -125,6 +125,10 @@ export const ConfigSchema = v.strictObject({
   grpcKeepaliveIntervalMs: amount("grpc-keepalive-interval"),
   grpcKeepaliveTimeoutMs: amount("grpc-keepalive-timeout"),
 
+  /** The file that certificates are derived from; empty: none. */
+  secretFile: v.string(),
+  /** Beside the secret, the member still serves its earlier clients: in cleartext, or by `--trusted-ca-file`. */
+  isAdoptingSecret: v.boolean(),
   /** TLS on the client port and on the peer port. */
   clientSecurity: Security,
   peerSecurity: Security,

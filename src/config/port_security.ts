@@ -2,6 +2,9 @@
 
 import { openSslCiphers, type SecurityOptions } from "../tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
+import { extraHosts } from "./secret_settings.ts";
+
+const LOOPBACK_HOSTS: readonly string[] = ["localhost", "127.0.0.1", "::1"];
 
 export interface PortSecurity extends SecurityOptions {
   /** Make a certificate if none is given. */
@@ -10,24 +13,34 @@ export interface PortSecurity extends SecurityOptions {
   readonly cipherSuites: readonly string[];
 }
 
-/** Throws an Error with etcd's text for a cipher suite that is none. */
-export function readPortSecurity(settings: Settings, port: "client" | "peer"): PortSecurity {
+/** `hosts` are those of the member's URLs. Throws an Error with etcd's text for a cipher suite that is none. */
+export function readPortSecurity(settings: Settings, port: "client" | "peer", hosts: readonly string[]): PortSecurity {
   const prefix = port === "client" ? "" : "peer-";
   const maximum = settings.string("tls-max-version");
   const suites = settings.list("cipher-suites");
   const ciphers = suites.length === 0 ? undefined : openSslCiphers(suites);
   const isNewest = settings.string("tls-min-version") === "TLS1.3" || ciphers === "";
+  const file = settings.string("secret-file");
+  const authoritiesFile = settings.string(`${prefix}trusted-ca-file`);
+  const identity = {
+    file,
+    commonName: settings.string("name"),
+    hosts: [...hosts, ...extraHosts(settings), ...LOOPBACK_HOSTS],
+  };
+  // A holder of the secret can sign for any address, so the check would only refuse members behind NAT or slow DNS.
+  const hasOnlySecret = file !== "" && authoritiesFile === "";
   return {
+    ...file !== "" && { secret: identity },
     certificateFile: settings.string(`${prefix}cert-file`),
     keyFile: settings.string(`${prefix}key-file`),
     clientCertificateFile: settings.string(`${prefix}client-cert-file`),
     clientKeyFile: settings.string(`${prefix}client-key-file`),
-    authoritiesFile: settings.string(`${prefix}trusted-ca-file`),
+    authoritiesFile,
     requiresCertificate: settings.boolean(`${prefix}client-cert-auth`),
     revocationFile: settings.string(port === "client" ? "client-crl-file" : "peer-crl-file"),
     commonNames: settings.list(`${port}-cert-allowed-cn`),
     hostNames: settings.list(`${port}-cert-allowed-hostname`),
-    checksAddresses: port === "peer" && !settings.boolean("peer-skip-client-san-verification"),
+    checksAddresses: port === "peer" && !hasOnlySecret && !settings.boolean("peer-skip-client-san-verification"),
     isAuto: settings.boolean(`${prefix}auto-tls`),
     isSelfSigned: false,
     versionMin: isNewest ? "1.3" : "1.2",

@@ -110,6 +110,8 @@ export interface TlsServer {
   readonly allowsCleartext: boolean;
   /** A client must send a certificate that one of the authorities has signed. */
   readonly requiresCertificate: boolean;
+  /** A client may send a certificate, which is then verified like a required one. */
+  readonly acceptsCertificate?: boolean;
   /** Protocols offered by ALPN, the best first. */
   readonly protocols: readonly string[];
   /** Returns the current settings. If it throws, the connection is refused for that reason. */

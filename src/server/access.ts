@@ -25,7 +25,7 @@ export function accessOptions(config: Config, log: Logger): AccessOptions {
     signedTokens: signedTokens(config.authToken, log),
     providerTokens: config.provider && openProvider(config.provider, log),
     keepsWatches: config.keepsWatches,
-    certificateUser: config.clientSecurity.requiresCertificate
+    certificateUser: config.clientSecurity.requiresCertificate || config.secretFile !== ""
       ? certificateUser(config.certificateUsername)
       : undefined,
   };

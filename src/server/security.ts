@@ -7,7 +7,7 @@ import { isWildcardHost } from "../io/addresses.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { systemClock } from "../io/system/mod.ts";
 import type { MemberUrl } from "../membership/mod.ts";
-import { makeCertificate, type RefusedHandshake, Security, warnOfUnsupportedSuites } from "../tls/mod.ts";
+import { exposureOf, makeCertificate, type RefusedHandshake, Security, warnOfUnsupportedSuites } from "../tls/mod.ts";
 import type { Config, PortSecurity } from "../config/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 
@@ -32,29 +32,49 @@ export async function openSecurity(
   tellOfIgnored(client, clientUrls, "client", log);
   tellOfIgnored(peer, config.listenPeerUrls, "peer", log);
   for (const url of config.listenPeerUrls) {
-    if (!isSecureScheme(url.scheme) || peer.certificateFile !== "") continue;
+    if (!isSecureScheme(url.scheme) || hasCertificate(peer)) continue;
     throw new Error(`cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`);
   }
   for (const url of clientUrls) {
-    if (!isSecureScheme(url.scheme) || client.certificateFile !== "") continue;
+    if (!isSecureScheme(url.scheme) || hasCertificate(client)) continue;
     throw new Error(
       `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,
     );
   }
-  if (listenMetricsUrls.some(({ scheme }) => isSecureScheme(scheme)) && client.certificateFile === "") {
+  if (listenMetricsUrls.some(({ scheme }) => isSecureScheme(scheme)) && !hasCertificate(client)) {
     throw new Error("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
   }
   const security = {
     client: [...clientUrls, ...listenMetricsUrls].some(({ scheme }) => isSecureScheme(scheme))
-      ? new Security(client, log, "client", onRefused)
+      ? await Security.open(client, log, "client", onRefused)
       : undefined,
-    peer: new Security(peer, log, "peer", onRefused),
+    peer: await Security.open(peer, log, "peer", onRefused),
   };
   security.client?.checkOwnCertificates(secureHosts(config.advertiseClientUrls));
   if (config.listenPeerUrls.some(({ scheme }) => isSecureScheme(scheme))) {
     security.peer.checkOwnCertificates(secureHosts(config.initialAdvertisePeerUrls));
   }
+  if (config.secretFile !== "") tellOfSecret(config, security, log);
   return security;
+}
+
+function hasCertificate({ certificateFile, secret }: PortSecurity): boolean {
+  return certificateFile !== "" || secret !== undefined;
+}
+
+function tellOfSecret(config: Config, { client, peer }: ServerSecurity, log: ProcessLogger): void {
+  const { secretFile: path, listenPeerUrls, listenClientUrls, listenClientHttpUrls } = config;
+  log.info("derived certificates from the secret file", {
+    path,
+    "peer-cas": peer.derivedCaNames,
+    "client-cas": client?.derivedCaNames ?? [],
+  });
+  const exposure = exposureOf(path);
+  if (exposure !== undefined) log.warn(exposure, { path });
+  for (const { scheme, text } of [...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls]) {
+    if (scheme !== "http") continue;
+    log.warn("the secret does not protect this URL; remove it once the cluster has adopted the secret", { url: text });
+  }
 }
 
 function secureHosts(urls: readonly MemberUrl[]): string[] {

@@ -5,15 +5,20 @@
  *
  * 1. A file that cannot be used never replaces one that could: the old contents stay in force, and the log says so once.
  * 2. What was accepted was verified: names are compared only after an authority has vouched for the certificate.
- * 3. No key is ever part of a message.
+ * 3. No key or secret is ever part of a message.
+ * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
  * Reading order: `security.ts`; `verification.ts` with `name_constraints.ts` (chains, by Go's rules); `admission.ts`; then
  * `pem_files.ts` and `watched_files.ts`. `certificate.ts`, `chain_certificate.ts` and `der.ts` read bytes.
+ * Certificates from a cluster secret: `secret.ts`, `derived_ca.ts`, `secret_credentials.ts`.
  */
 
 export { type Certificate, readCertificate } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type Expiry, type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
+export { derivedBundle, DerivedCa } from "./derived_ca.ts";
+export { exposureOf, newSecret, type Secrets, watchSecrets } from "./secret.ts";
+export { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 export { systemAuthorities } from "./system_authorities.ts";
 export { type Authorities, watchAuthorities } from "./pem_files.ts";
 export { TrustAnchors, verifyServer } from "./verification.ts";

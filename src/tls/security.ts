@@ -16,12 +16,18 @@ import { type Certificate, readCertificate } from "./certificate.ts";
 import { hostMismatch } from "./host_names.ts";
 import { type Authorities, certificatesIn, type KeyPair, watchAuthorities, watchKeyPair } from "./pem_files.ts";
 import { readRevocationList } from "./revocation_list.ts";
+import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 import { systemAuthorities } from "./system_authorities.ts";
 import { TrustAnchors } from "./verification.ts";
 import { WatchedFiles } from "./watched_files.ts";
 
 /** Paths are empty where there is no such file. */
 export interface SecurityOptions {
+  /**
+   * Replaces the certificate files, and adds its CAs to those of `authoritiesFile`. A peer must then present a certificate;
+   * a client may. Needs `Security.open`.
+   */
+  readonly secret?: SecretIdentity;
   /** What this side shows as a server; as a client too, unless there are files for that. */
   readonly certificateFile: string;
   readonly keyFile: string;
@@ -65,7 +71,7 @@ export interface RefusedHandshake {
 
 interface MadeSettings {
   readonly pair: KeyPair | undefined;
-  readonly authorities: Authorities | undefined;
+  readonly bundle: string | undefined;
   readonly settings: TlsSettings;
 }
 
@@ -80,6 +86,7 @@ export class Security {
   readonly #client: WatchedFiles<KeyPair> | undefined;
   readonly #authorities: WatchedFiles<Authorities> | undefined;
   readonly #revoked: WatchedFiles<ReadonlySet<string>> | undefined;
+  readonly #derived: SecretCredentials | undefined;
   #systemAuthorities: string | undefined;
   /** The parsed form of the CA bundle that was used last. */
   #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
@@ -89,13 +96,27 @@ export class Security {
   /** Of the server, with what they were made of: the network sees by the object whether something has changed. */
   #newest: MadeSettings;
 
+  /** As the constructor, also for options with a secret. */
+  static async open(
+    options: SecurityOptions,
+    log: Logger,
+    endpoint: "client" | "peer",
+    onRefused?: (refused: RefusedHandshake) => void,
+  ): Promise<Security> {
+    const derived = options.secret && await SecretCredentials.open(options.secret, endpoint, log);
+    return new Security(options, log, endpoint, onRefused, derived);
+  }
+
   /** Reads every file. Throws, in Go's words where it has some, if one cannot be used. */
   constructor(
     options: SecurityOptions,
     log: Logger,
     endpoint: "client" | "peer",
     onRefused: (refused: RefusedHandshake) => void = () => {},
+    derived?: SecretCredentials,
   ) {
+    assert((options.secret === undefined) === (derived === undefined), "a secret is opened by Security.open");
+    this.#derived = derived;
     const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, authoritiesFile, revocationFile } = options;
     const { commonNames, hostNames } = options;
     this.options = options;
@@ -126,18 +147,19 @@ export class Security {
     if (revocationFile !== "") {
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), this.#onBroken);
     }
-    const pair = this.#server?.current;
-    this.#newest = { pair, authorities: this.#authorities?.current, settings: this.#serverSettings(pair) };
+    const pair = this.#serverPair;
+    this.#newest = { pair, bundle: this.#bundle, settings: this.#serverSettings(pair) };
   }
 
   /** For a listening socket. There must be a certificate. */
   server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
-    assert(this.#server !== undefined, "a server shows a certificate");
+    assert(this.#serverPair !== undefined, "a server shows a certificate");
     const { checksAddresses } = this.options;
     return {
       protocols,
       allowsCleartext,
       requiresCertificate: this.#requiresCertificate,
+      acceptsCertificate: this.#derived !== undefined,
       settings: () => this.#refresh().settings,
       admit: (security, remoteAddress) => {
         const own = this.#check(security);
@@ -163,7 +185,8 @@ export class Security {
         return serverName();
       },
       skipsVerification: this.options.isSelfSigned,
-      settings: () => this.#settingsOf(this.#client?.current, !this.options.isSelfSigned),
+      settings: () =>
+        this.#settingsOf(this.#derived?.current.pair ?? this.#client?.current, !this.options.isSelfSigned),
       admit: (security) => void this.#check(security),
     };
   }
@@ -171,6 +194,16 @@ export class Security {
   /** The name that this side's certificate gives itself as a client; empty: none, or there is no certificate. */
   get commonName(): string {
     return this.#client?.current.own.commonName ?? "";
+  }
+
+  /** The CAs that are derived from the secrets, the signing one first; empty without a secret. */
+  get derivedCaNames(): readonly string[] {
+    return this.#derived?.current.caNames ?? [];
+  }
+
+  /** Stops renewing the certificate from a secret. */
+  close(): void {
+    this.#derived?.close();
   }
 
   /** Reads the files that have changed. Returns whether any has since the last call. */
@@ -233,14 +266,27 @@ export class Security {
   }
 
   #refresh(): MadeSettings {
-    const pair = this.#server?.current;
-    const authorities = this.#authorities?.current;
-    if (pair === this.#newest.pair && authorities === this.#newest.authorities) return this.#newest;
-    return this.#newest = { pair, authorities, settings: this.#serverSettings(pair) };
+    const pair = this.#serverPair;
+    const bundle = this.#bundle;
+    if (pair === this.#newest.pair && bundle === this.#newest.bundle) return this.#newest;
+    return this.#newest = { pair, bundle, settings: this.#serverSettings(pair) };
+  }
+
+  get #serverPair(): KeyPair | undefined {
+    return this.#derived?.current.pair ?? this.#server?.current;
+  }
+
+  /** The trusted CAs in PEM; undefined: none are configured. */
+  get #bundle(): string | undefined {
+    const given = this.#authorities?.current.bundle;
+    return this.#derived === undefined ? given : this.#derived.current.bundle + (given ?? "");
   }
 
   get #requiresCertificate(): boolean {
-    return this.options.requiresCertificate || this.#authorities !== undefined;
+    const { requiresCertificate, commonNames, hostNames } = this.options;
+    if (requiresCertificate || this.#authorities !== undefined) return true;
+    // A list of allowed names would mean nothing if a client could leave its certificate out.
+    return this.#derived !== undefined && (this.#endpoint === "peer" || commonNames.length + hostNames.length > 0);
   }
 
   #serverSettings(pair: KeyPair | undefined): TlsSettings {
@@ -250,10 +296,13 @@ export class Security {
   /** Throws where the other side is to be verified and there is no authority to do it by. */
   #settingsOf(pair: KeyPair | undefined, verifies: boolean): TlsSettings {
     const { versionMin, versionMax, ciphers } = this.options;
-    const authorities = this.#authorities?.current.bundle ?? (verifies ? this.#ofSystem() : undefined);
+    const authorities = this.#bundle ?? (verifies ? this.#ofSystem() : undefined);
+    // Only a holder of the secret has a peer certificate, and could sign one for any name. Members are dialled at addresses that change.
+    const ignoresHost = this.#endpoint === "peer" && this.#derived !== undefined && this.#authorities === undefined;
     const verify = authorities === undefined
       ? undefined
-      : (request: ChainRequest) => this.#anchorsOf(authorities).verify(request, Date.now());
+      : (request: ChainRequest) =>
+        this.#anchorsOf(authorities).verify(ignoresHost ? { ...request, host: undefined } : request, Date.now());
     return { certificate: pair?.certificate, key: pair?.key, authorities, versionMin, versionMax, ciphers, verify };
   }
 
@@ -279,16 +328,20 @@ export class Security {
     const isSilent = reason.code === "ECONNRESET";
     const shown = certificateOf(reason);
     const error = refusalText(reason);
+    const isForeign = this.#derived !== undefined && /unknown authority|bad certificate/.test(error);
     this.#log[isSilent ? "debug" : "warn"](`rejected connection on ${this.#endpoint} endpoint`, {
       "remote-addr": remoteAddress,
       "server-name": serverName,
       ...shown && { "ip-addresses": shown.addresses, "dns-names": shown.dnsNames },
       error,
+      ...isForeign && { hint: OTHER_SECRET, "trusted-cas": this.derivedCaNames },
     });
     if (isSilent) return;
     this.#onRefused({ endpoint: this.#endpoint, remoteAddress, commonName: shown?.commonName ?? "", error });
   }
 }
+
+const OTHER_SECRET = "the other side has a different secret, or a certificate that is not for this port";
 
 const NOTHING_REVOKED: ReadonlySet<string> = new Set();
 

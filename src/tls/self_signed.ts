@@ -12,17 +12,22 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-521", hash: "SHA-512" };
 const SERVER_AUTHENTICATION = "1.3.6.1.5.5.7.3.1";
 const YEAR_MS = 365 * 24 * 3600 * 1000;
 
+/** Loaded on demand: a process that makes no certificate does not pay for it at its start. */
+export async function loadCertificateLibrary(): Promise<typeof import("@peculiar/x509")> {
+  await import("reflect-metadata");
+  const x509 = await import("@peculiar/x509");
+  x509.cryptoProvider.set(crypto);
+  return x509;
+}
+
 /** A certificate that is its own authority, as etcd makes it: for these names and addresses, from now on. */
 export async function makeCertificate(
   hosts: readonly string[],
   years: number,
   nowMs: number,
 ): Promise<MadeCertificate> {
-  // Few members make certificates, so none pays for the library at its start.
-  await import("reflect-metadata");
-  const x509 = await import("@peculiar/x509");
+  const x509 = await loadCertificateLibrary();
   const { isIP } = await import("node:net");
-  x509.cryptoProvider.set(crypto);
   const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]) as CryptoKeyPair;
   const { KeyUsageFlags } = x509;
   const extensions: Extension[] = [

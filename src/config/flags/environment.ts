@@ -1,4 +1,4 @@
-/** Settings from `ETCD_...` variables: the flag's name in capitals, dashes as underscores. */
+/** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
 import type { Note } from "./note.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
@@ -8,6 +8,7 @@ import { findFlag, type Flag, FLAGS } from "./table.ts";
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 const PREFIX = "ETCD_";
+const OWN_PREFIX = "KEELSON_";
 
 /** In the log, in the place of a secret. */
 export const HIDDEN = "(hidden)";
@@ -23,7 +24,7 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
 ];
 
 export function variableName(flagName: string): string {
-  return PREFIX + flagName.toUpperCase().replaceAll("-", "_");
+  return (findFlag(flagName)?.hasOwnVariable ? OWN_PREFIX : PREFIX) + flagName.toUpperCase().replaceAll("-", "_");
 }
 
 /**
@@ -61,7 +62,7 @@ export function readEnvironment(environment: Environment, settings: Settings): N
         used.push(flag);
       } catch (error) {
         const reason = `invalid value ${JSON.stringify(text)} for ${variable}: ${(error as Error).message}`;
-        if (isOfEtcd) problem = new Error(reason);
+        if (isOfEtcd || flag.hasOwnVariable) problem = new Error(reason);
         else ignore(flag, reason);
       }
     }

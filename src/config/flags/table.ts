@@ -54,6 +54,8 @@ export interface Flag {
   readonly choices?: readonly string[];
   /** etcd has no such flag. */
   readonly isOwn?: boolean;
+  /** Its variable begins with KEELSON_, not ETCD_: environments use names under ETCD_ for their own purposes. */
+  readonly hasOwnVariable?: boolean;
   /** Its value is kept out of the log and of `keelson config`. */
   readonly isSecret?: boolean;
   /** SIGHUP changes it in a running server, to what the configuration file says now. */
@@ -228,6 +230,14 @@ add("discovery-fallback", "choice", "exit", "Action when discovery fails; only e
 });
 
 group = "Security";
+add("secret-file", "string", "", "File from `keelson secret new`; all certificates and CAs are derived from it.", {
+  isOwn: true,
+  hasOwnVariable: true,
+});
+add("tls-san", "list", "", "Further names and addresses for the certificates made from --secret-file.", {
+  isOwn: true,
+  hasOwnVariable: true,
+});
 add("cert-file", "string", "", "Server certificate for client connections.");
 add("key-file", "string", "", "Private key for --cert-file.");
 add("client-cert-auth", "bool", "false", "Require client certificates (mTLS).");

@@ -151,14 +151,14 @@ class ServerHandshake implements SocketOwner {
   }
 
   #begin(head: Uint8Array): void {
-    const { requiresCertificate, protocols } = this.#tls;
+    const { requiresCertificate, acceptsCertificate = false, protocols } = this.#tls;
     const upgrade = (settings: TlsSettings): ServerUpgrade => ({
       isServer: true,
       initialData: head,
       data: NOBODY,
       tls: {
         ...optionsOf(settings),
-        requestCert: requiresCertificate,
+        requestCert: requiresCertificate || acceptsCertificate,
         // `#finish` refuses: the runtime would close the connection before we could send an alert.
         rejectUnauthorized: false,
         ALPNProtocols: protocolList(protocols),
@@ -185,7 +185,7 @@ class ServerHandshake implements SocketOwner {
     const serverName = socket.getServername() ?? "";
     if (!isComplete) return this.#refuse(serverName, tlsErrorOf(error, socket));
     const security = securityOf(socket, serverName);
-    if (this.#tls.requiresCertificate) {
+    if (this.#tls.requiresCertificate || security.certificates.length > 0) {
       const failure = security.certificates.length === 0
         ? missingCertificate(socket)
         : verificationFailure(socket, security, settings, error, { usage: "client" });

@@ -31,7 +31,7 @@ export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Serve
   }
   const server = createServer({
     ...optionsOf(settings),
-    requestCert: tls.requiresCertificate,
+    requestCert: tls.requiresCertificate || tls.acceptsCertificate === true,
     rejectUnauthorized: tls.requiresCertificate,
     ALPNProtocols: [...tls.protocols],
     handshakeTimeout: TLS_HANDSHAKE_TIMEOUT_MS,
@@ -71,6 +71,12 @@ async function admit(socket: TLSSocket, acceptor: StreamAcceptor, tls: TlsServer
   try {
     if (tls.requiresCertificate && security.certificates.length === 0) {
       throw new TlsError("PEER_DID_NOT_RETURN_A_CERTIFICATE", "no certificate");
+    }
+    if (security.certificates.length > 0 && !socket.authorized) {
+      const code = String(socket.authorizationError);
+      throw new TlsError(code, `the client's certificate is not trusted: ${code}`, {
+        certificate: security.certificates[0],
+      });
     }
     await tls.admit(security, stream.remoteAddress);
   } catch (reason) {

@@ -23,7 +23,7 @@ const log = reportingLogger();
 const budget = new Budget(setup.budget.bytesMax, setup.budget.limits, setup.tally);
 const relay = new FrontRelay(setup.end, systemWaker, systemClock);
 const security = setup.security &&
-  new Security(setup.security, log, "client", (refused) => reportOrDrop({ kind: "handshake refused", refused }));
+  await Security.open(setup.security, log, "client", (refused) => reportOrDrop({ kind: "handshake refused", refused }));
 let server: ClientServer | undefined;
 let droppedReportCount = 0;
 

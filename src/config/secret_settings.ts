@@ -1,0 +1,64 @@
+/** What `--secret-file` changes about the other settings: the default URLs, and which TLS flags may accompany it. */
+
+import { isSecureScheme } from "../io/net.ts";
+import { type MemberUrl, parseUrls } from "../membership/mod.ts";
+import type { Settings } from "./flags/mod.ts";
+
+/** Each gives the member a certificate, as the secret does, or makes a certificate mean something else. */
+const CONTRADICTIONS: readonly string[] = [
+  ...["cert-file", "key-file", "client-cert-file", "client-key-file", "auto-tls"]
+    .flatMap((name) => [name, `peer-${name}`]),
+  "join-cert",
+  "join-key",
+];
+
+const LISTENERS = { peer: ["listen-peer-urls"], client: ["listen-client-urls", "listen-client-http-urls"] } as const;
+
+/** A host name, optionally under a wildcard label, or an IP address. */
+const HOST = /^(?:(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?|[\da-f:.]*:[\da-f:.]*)$/i;
+
+/** The URLs of a flag. With a secret, the defaults are https. */
+export function urlsOf(settings: Settings, name: string): MemberUrl[] {
+  const isSecure = settings.string("secret-file") !== "" && !settings.isSet(name);
+  return parseUrls(settings.list(name).map((url) => isSecure ? url.replace(/^http:/, "https:") : url));
+}
+
+/** The names of `--tls-san`. */
+export function extraHosts(settings: Settings): string[] {
+  return settings.list("tls-san").map((host) => host.trim()).filter(Boolean);
+}
+
+/** Whether the member still serves the clients that it had before the secret: in cleartext, or by their own CA. */
+export function isAdoptingSecret(settings: Settings): boolean {
+  if (settings.string("secret-file") === "") return false;
+  const urls = LISTENERS.client.flatMap((name) => urlsOf(settings, name));
+  return settings.string("trusted-ca-file") !== "" || urls.some(({ scheme }) => scheme === "http");
+}
+
+/** Why the settings do not go together; undefined if they do. */
+export function secretProblem(settings: Settings): string | undefined {
+  if (settings.string("secret-file") === "") {
+    // An unset shell variable must not start a member without TLS.
+    if (settings.all().some(({ flag, source }) => flag.name === "secret-file" && source === "flag")) {
+      return "--secret-file is empty: give the path of a file that `keelson secret new` wrote";
+    }
+    return extraHosts(settings).length > 0 ? "--tls-san requires --secret-file" : undefined;
+  }
+  const other = CONTRADICTIONS.find((name) => settings.value(name));
+  if (other !== undefined) {
+    return `--secret-file and --${other} cannot be used together: the member's certificates come from the secret`;
+  }
+  if (settings.string("auth-cert-username") !== "cn") {
+    return "--secret-file and --auth-cert-username cannot be used together: " +
+      "certificates from the secret name their user in the common name";
+  }
+  const invalid = extraHosts(settings).find((host) => !HOST.test(host));
+  if (invalid !== undefined) return `--tls-san: ${JSON.stringify(invalid)} is not a host name or an IP address`;
+  for (const [port, names] of Object.entries(LISTENERS)) {
+    const urls = names.flatMap((name) => urlsOf(settings, name));
+    if (urls.some(({ scheme }) => isSecureScheme(scheme)) || !urls.some(({ scheme }) => scheme === "http")) continue;
+    return `--secret-file and --${names[0]}=${urls.map(({ text }) => text).join(",")} cannot be used together: ` +
+      `the ${port} port would have no TLS; use https://, beside http:// while a running cluster adopts the secret`;
+  }
+  return undefined;
+}

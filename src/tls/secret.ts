@@ -1,0 +1,74 @@
+/**
+ * The cluster secret as text, and the file that holds one or several. The format is frozen:
+ *
+ *     keelson1-<256 random bits: 64 hex digits>-<the first 8 hex digits of the SHA-256 of those 64 digits>
+ *
+ * The checksum tells a generated secret from a typed or truncated one, which would otherwise found a cluster with a
+ * guessable key or one that no other member shares.
+ */
+
+import { createHash, randomBytes } from "node:crypto";
+import { statSync } from "node:fs";
+import { type OnBroken, WatchedFiles } from "./watched_files.ts";
+
+const PREFIX = "keelson1-";
+const SECRET_SIZE = 32;
+const FORMAT = /^keelson1-([0-9a-f]{64})-([0-9a-f]{8})$/;
+
+/** Each adds a CA to every handshake. A rotation needs two. */
+const SECRETS_MAX = 8;
+
+/** Never empty. The first signs; all are trusted. */
+export type Secrets = readonly Uint8Array[];
+
+export function newSecret(): string {
+  const digits = randomBytes(SECRET_SIZE).toString("hex");
+  return `${PREFIX}${digits}-${checksumOf(digits)}`;
+}
+
+/** Throws an Error that names the line and never quotes it. */
+export function readSecrets(file: Uint8Array): Secrets {
+  // Windows PowerShell's `>` writes UTF-16.
+  const text = new TextDecoder(file[0] === 0xff && file[1] === 0xfe ? "utf-16le" : "utf-8").decode(file);
+  const secrets = new Set<string>();
+  for (const [index, line] of text.split(/\r\n|[\r\n]/).entries()) {
+    for (const word of line.replace(/(?:^|\s)#.*/, "").split(/\s+/).filter(Boolean)) {
+      const [, digits, checksum] = FORMAT.exec(word) ?? [];
+      if (digits !== undefined && checksum === checksumOf(digits)) secrets.add(digits);
+      else if (word.startsWith(PREFIX)) {
+        throw new Error(`the secret in line ${index + 1} is incomplete or mistyped: copy the file again`);
+      } else {
+        throw new Error(
+          `line ${index + 1} is not a generated secret, and a chosen one could be guessed: use \`keelson secret new\``,
+        );
+      }
+    }
+  }
+  if (secrets.size === 0) throw new Error("the file holds no secret: write one with `keelson secret new`");
+  if (secrets.size > SECRETS_MAX) throw new Error(`the file holds more than ${SECRETS_MAX} secrets: remove old ones`);
+  return Array.from(secrets, (digits) => Uint8Array.fromHex(digits));
+}
+
+/** Throws an Error that names the flag and the file. */
+export function watchSecrets(path: string, onBroken: OnBroken): WatchedFiles<Secrets> {
+  if (path.trim().startsWith(PREFIX) && /[0-9a-f]{32}/.test(path)) {
+    throw new Error("--secret-file takes the path of a file, not the secret itself");
+  }
+  try {
+    return new WatchedFiles([path], ([file]) => readSecrets(file), onBroken);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw new Error(`--secret-file ${path}: ${code === "ENOENT" ? "no such file or directory" : message}`);
+  }
+}
+
+/** A warning if every user of this machine can read the file. Its group may: Kubernetes grants access that way. */
+export function exposureOf(path: string): string | undefined {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (process.platform === "win32" || !stats?.isFile() || (stats.mode & 0o004) === 0) return undefined;
+  return `other users can read the secret file, which gives full control of the cluster: run chmod 600 ${path}`;
+}
+
+function checksumOf(digits: string): string {
+  return createHash("sha256").update(digits).digest("hex").slice(0, 8);
+}
