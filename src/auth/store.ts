@@ -78,6 +78,11 @@ export class AuthStore {
     return this.#isEnabled;
   }
 
+  /** Also true after it was disabled again. */
+  get wasEverEnabled(): boolean {
+    return this.#saysEnabled;
+  }
+
   /** Starts at 1 and is raised by every change, except enabling. */
   get revision(): number {
     return this.#revision;

@@ -32,7 +32,7 @@
  * bootstrap_defragment, force_new_cluster, bootstrap), joining (peer_urls), assemble, lifecycle (initial_election,
  * publication), facade (callers, verified_passwords, logins, state_access, watch_rights, response_headers,
  * state_reads, state_leases, state_usage, inspection/), statistics with measured_disk, raft_details, figures/,
- * revision_times, member; offline_state.
+ * revision_times, member; offline_state; provisioning/.
  */
 export {
   type AccessOptions,
@@ -85,6 +85,7 @@ export {
 } from "./database/mod.ts";
 export type { StopOptions } from "./lifecycle.ts";
 export { Member } from "./member.ts";
+export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
 export {
   ANYBODY,
   type Caller,
@@ -110,7 +111,7 @@ export {
   type StateUsage,
 } from "./facade/mod.ts";
 // Values of the core that appear in requests and responses.
-export type { AuthError } from "../auth/mod.ts";
+export { type AuthError, type Permission, PermissionType } from "../auth/mod.ts";
 export { OldRequestError } from "../apply/mod.ts";
 export { LEASE_COST } from "../keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../lease/mod.ts";

@@ -67,6 +67,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "member/startup": memberPart("core", "database", "integrity", "cluster", "loop"),
   "member/facade": memberPart("core", "space", "integrity", "cluster", "loop"),
   "member/stats": memberPart("core", "facade"),
+  "member/provisioning": memberPart("core", "facade"),
   member: memberPart(
     "core",
     "database",
@@ -78,6 +79,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     "startup",
     "facade",
     "stats",
+    "provisioning",
   ),
   backup: { imports: ["base", "io", "raft", "mvcc", "membership", "storage", "member"], packages: ["valibot"] },
   // The state is behind the member's facade: the api sees neither stores nor raft, the disk or a peer.

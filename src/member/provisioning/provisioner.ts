@@ -1,0 +1,204 @@
+import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { type AuthStore, failsToReduce, type Permission, PermissionType, ROOT } from "../../auth/mod.ts";
+import { equalBytes, latin1 } from "../../base/bytes.ts";
+import {
+  AuthEnableRequestSchema,
+  AuthRoleAddRequestSchema,
+  AuthRoleGrantPermissionRequestSchema,
+  AuthRoleRevokePermissionRequestSchema,
+  AuthUserAddRequestSchema,
+  AuthUserChangePasswordRequestSchema,
+  AuthUserGrantRoleRequestSchema,
+} from "../../gen/etcdserverpb/auth_pb.ts";
+import type { Keyspace } from "../../keyspace/mod.ts";
+import { RaftOperation } from "../../wire/mod.ts";
+import type { Read } from "../core/mod.ts";
+import type { Caller, StateFacade } from "../facade/mod.ts";
+import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
+
+export interface ProvisionedMember {
+  readonly keyspace: Keyspace;
+  readonly facade: StateFacade;
+  readonly isInQuarantine: boolean;
+  linearizableRead(read: Read): void;
+}
+
+export interface ProvisioningReport {
+  /** What this member changed. */
+  readonly changes: string[];
+  /** What cannot be made as declared. */
+  readonly problems: string[];
+  /** Grants that declared users and roles have in addition. */
+  readonly extras: string[];
+}
+
+/** The revision of a store that has never held a key. */
+const FIRST_REVISION = 1;
+
+/** Another member took the same step first. */
+const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted"];
+
+/** Its methods reject if the cluster does not respond. Calling them again continues the work. */
+export class Provisioner {
+  readonly #member: ProvisionedMember;
+  readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
+
+  constructor(member: ProvisionedMember) {
+    this.#member = member;
+  }
+
+  get wasEverEnabled(): boolean {
+    return this.#auth.wasEverEnabled;
+  }
+
+  /** The cluster has never held a key, and authentication has never been enabled. */
+  get isClusterNew(): boolean {
+    return this.#member.keyspace.store.revision === FIRST_REVISION && !this.wasEverEnabled;
+  }
+
+  /** Creates root, applies the declarations, and enables authentication last. Does nothing if it was ever enabled. */
+  async enableOnce(declared: Declarations, rootPassword: string | undefined): Promise<ProvisioningReport> {
+    const report: ProvisioningReport = { changes: [], problems: [], extras: [] };
+    await this.#catchUp();
+    if (this.wasEverEnabled) return report;
+    const declaredRoot = declared.users.find(({ name }) => name === ROOT);
+    const root = {
+      name: ROOT,
+      password: declaredRoot?.password ?? rootPassword,
+      roles: [...new Set([ROOT, ...declaredRoot?.roles ?? []])],
+    };
+    const roles = [{ name: ROOT, permissions: [] }, ...declared.roles];
+    await this.#apply({ roles, users: [root, ...declared.users.filter((user) => user !== declaredRoot)] }, report);
+    if (!this.wasEverEnabled && await this.#propose(RaftOperation.AUTH_ENABLE, AuthEnableRequestSchema, {})) {
+      report.changes.push("enabled authentication");
+    }
+    return report;
+  }
+
+  async apply(declared: Declarations): Promise<ProvisioningReport> {
+    const report: ProvisioningReport = { changes: [], problems: [], extras: [] };
+    await this.#catchUp();
+    await this.#apply(declared, report);
+    return report;
+  }
+
+  /** Never kept: a snapshot replaces it. */
+  get #auth(): AuthStore {
+    return this.#member.keyspace.auth;
+  }
+
+  async #catchUp(): Promise<void> {
+    if (this.#member.isInQuarantine) throw new Error("this member is in quarantine");
+    const error = await new Promise((resolve) => this.#member.linearizableRead(resolve));
+    if (error !== undefined) throw new Error(String(error));
+  }
+
+  async #apply({ roles, users }: Declarations, report: ProvisioningReport): Promise<void> {
+    for (const role of roles) await this.#applyRole(role, report);
+    for (const user of users) {
+      await this.#applyAccount(user, report);
+      await this.#applyGrants(user, report);
+    }
+  }
+
+  async #applyRole({ name, permissions }: DeclaredRole, { changes, extras }: ProvisioningReport): Promise<void> {
+    const held = (): readonly Permission[] => this.#auth.permissions(name) ?? [];
+    const isMissing = this.#auth.permissions(name) === undefined;
+    if (isMissing && await this.#propose(RaftOperation.AUTH_ROLE_ADD, AuthRoleAddRequestSchema, { name })) {
+      changes.push(`added role ${name}`);
+    }
+    if (name === ROOT) return;
+    for (const permission of permissions) {
+      const { type, key, rangeEnd } = permission;
+      const types = held().filter((other) => hasSameRange(other, permission)).map((other) => other.type);
+      const isCovered = (other: number): boolean => other === type || type === PermissionType.READWRITE;
+      if (types.includes(type) && types.every(isCovered)) continue;
+      // etcd may add the grant beside the old one instead of replacing it.
+      if (failsToReduce(held(), permission)) {
+        const revoke = { role: name, key, rangeEnd };
+        await this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
+      }
+      const grant = { name, perm: { permType: type, key, rangeEnd } };
+      await this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, AuthRoleGrantPermissionRequestSchema, grant);
+      changes.push(`granted role ${name} access to ${rangeText(permission)}`);
+    }
+    for (const other of held()) {
+      if (permissions.some((permission) => hasSameRange(other, permission))) continue;
+      extras.push(`role ${name} has access to ${rangeText(other)}`);
+    }
+  }
+
+  /**
+   * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option: that
+   * option can never be changed, and root cannot be deleted and added again.
+   */
+  async #applyAccount({ name, password }: DeclaredUser, { changes, problems }: ProvisioningReport): Promise<void> {
+    if (password !== undefined && this.#auth.user(name)?.options?.noPassword === true) {
+      problems.push(`user ${name} was added with --no-password and cannot get one: delete the user first`);
+      return;
+    }
+    const storedHash = (): string => btoa(latin1(this.#auth.user(name)?.password ?? new Uint8Array(0)));
+    const before = storedHash();
+    let hashedPassword = password === undefined ? "" : await this.#hash(name, password);
+    if (this.#auth.user(name) === undefined) {
+      if (await this.#propose(RaftOperation.AUTH_USER_ADD, AuthUserAddRequestSchema, { name, hashedPassword })) {
+        changes.push(`added user ${name}`);
+        return;
+      }
+    }
+    if (password === undefined) return;
+    // Another member has set a password meanwhile, most likely this one with another salt.
+    if (storedHash() !== before) hashedPassword = await this.#hash(name, password);
+    if (hashedPassword === storedHash()) return;
+    const change = { name, hashedPassword };
+    await this.#propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, AuthUserChangePasswordRequestSchema, change);
+    changes.push(`changed the password of user ${name}`);
+  }
+
+  async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, extras }: ProvisioningReport): Promise<void> {
+    for (const role of roles) {
+      if (this.#auth.hasRole(name, role)) continue;
+      if (role !== ROOT && this.#auth.permissions(role) === undefined) {
+        problems.push(`user ${name} cannot get role ${role}, which is not declared and does not exist`);
+        continue;
+      }
+      await this.#propose(RaftOperation.AUTH_USER_GRANT_ROLE, AuthUserGrantRoleRequestSchema, { user: name, role });
+      changes.push(`granted user ${name} role ${role}`);
+    }
+    for (const role of this.#auth.user(name)?.roles ?? []) {
+      if (!roles.includes(role) && !(name === ROOT && role === ROOT)) extras.push(`user ${name} has role ${role}`);
+    }
+  }
+
+  /** The stored hash if it is that of this password. */
+  async #hash(name: string, password: string): Promise<string> {
+    const result = await this.#member.facade.logins.hash(password, name);
+    if (typeof result === "string") throw new Error(result);
+    return result.hashed;
+  }
+
+  /** False: it was done already. */
+  #propose<Schema extends DescMessage>(
+    operation: number,
+    schema: Schema,
+    request: MessageInitShape<Schema>,
+  ): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const body = toBinary(schema, create(schema, request));
+      this.#member.facade.propose(this.#caller, operation, body, (outcome, failure) => {
+        const error = failure ?? outcome?.error;
+        if (error === undefined || ALREADY_DONE.includes(error)) resolve(error === undefined);
+        else reject(new Error(error));
+      });
+    });
+  }
+}
+
+function hasSameRange(a: Permission, b: Permission): boolean {
+  return equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd);
+}
+
+function rangeText({ key, rangeEnd }: Permission): string {
+  const quoted = (bytes: Uint8Array): string => JSON.stringify(new TextDecoder().decode(bytes));
+  return rangeEnd.length === 0 ? quoted(key) : `[${quoted(key)}, ${quoted(rangeEnd)})`;
+}
