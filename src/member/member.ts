@@ -28,7 +28,7 @@ import { Lifecycle, type StopOptions } from "./lifecycle.ts";
 import { logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
 import type { ReconfigurationSettle, Versions } from "./cluster/mod.ts";
-import type { StateFacade } from "./facade/mod.ts";
+import type { FacadeSubsystem, StateFacade } from "./facade/mod.ts";
 import { QUARANTINE_HOLD_TEXTS } from "./integrity/mod.ts";
 
 /** The part of `Status` about raft. */
@@ -200,6 +200,11 @@ export class Member implements MemberDatabase {
   /** When a revision came to be, in milliseconds since 1970; 0: not known. */
   timeOf(revision: number): number {
     return this.#parts.serving.revisionTimes.timeOf(revision);
+  }
+
+  /** The recorded revisions around a time in milliseconds since 1970. */
+  revisionsAround(ms: number): ReturnType<FacadeSubsystem["revisionTimes"]["around"]> {
+    return this.#parts.serving.revisionTimes.around(ms);
   }
 
   /** How a member has done in the last hour, or day. */

@@ -1,5 +1,5 @@
-import { toBinary } from "@bufbuild/protobuf";
-import { SeriesRequestSchema, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { RevisionAtRequestSchema, RevisionAtResponseSchema, SeriesRequestSchema, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Code, RpcError, type StreamCall, type UnaryCall } from "../../rpc/call/mod.ts";
 import type { Caller, Member } from "../../member/mod.ts";
@@ -47,11 +47,25 @@ export function inspectService(member: Member, { clock, console, slowCalls, even
       "request",
       (call, request, caller) => history(facade, call, request, caller, (revision) => member.timeOf(revision)),
     ),
+    unary("RevisionAt", "user", (call, request) => revisionAt(member, clock, call, request)),
     stream("Search", "request", (call, request, caller) => search(facade, works, call, request, caller)),
     stream("Space", "request", (call, request, caller) => space(facade, works, call, request, caller)),
     stream("SlowCalls", "user", (call, request, caller) => slowCalls.open(call, request, caller)),
     unary("Series", "user", (call, request) => series(member, call, request)),
   ];
+}
+
+function revisionAt(member: Member, clock: Clock, call: UnaryCall, request: Uint8Array): void {
+  const { before, after, isExact } = member.revisionsAround(Number(decodeMessage(RevisionAtRequestSchema, request).timeMs));
+  const response = create(RevisionAtResponseSchema, {
+    revision: BigInt(before?.revision ?? 0),
+    timeMs: BigInt(before?.ms ?? 0),
+    nextRevision: BigInt(after?.revision ?? 0),
+    nextTimeMs: BigInt(after?.ms ?? 0),
+    isExact,
+    nowMs: BigInt(Math.round(clock.wallMs())),
+  });
+  replyWithMessage(call, toBinary(RevisionAtResponseSchema, response));
 }
 
 async function series(member: Member, call: UnaryCall, request: Uint8Array): Promise<void> {

@@ -84,6 +84,7 @@ export const Inspect = {
   overview: inspecting("Overview", tables.OverviewRequest, tables.OverviewResponse),
   listFolder: inspecting("ListFolder", tables.ListFolderRequest, tables.ListFolderResponse),
   history: inspecting("History", tables.HistoryRequest, tables.HistoryResponse),
+  revisionAt: inspecting("RevisionAt", tables.RevisionAtRequest, tables.RevisionAtResponse),
   search: inspecting("Search", tables.SearchRequest, tables.SearchResponse),
   space: inspecting("Space", tables.SpaceRequest, tables.SpaceResponse),
   slowCalls: inspecting("SlowCalls", tables.SlowCallsRequest, tables.SlowCall),

@@ -719,6 +719,21 @@ export const Change = schema("Change", () => ({
 }));
 export type Change = Of<typeof Change>;
 
+export const RevisionAtRequest = schema("RevisionAtRequest", () => ({
+  time_ms: int64(1),
+}));
+export type RevisionAtRequest = Of<typeof RevisionAtRequest>;
+
+export const RevisionAtResponse = schema("RevisionAtResponse", () => ({
+  revision: int64(1),
+  time_ms: int64(2),
+  next_revision: int64(3),
+  next_time_ms: int64(4),
+  is_exact: bool(5),
+  now_ms: int64(6),
+}));
+export type RevisionAtResponse = Of<typeof RevisionAtResponse>;
+
 export const SearchRequest = schema("SearchRequest", () => ({
   prefix: bytes(1),
   text: bytes(2),

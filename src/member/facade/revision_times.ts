@@ -25,6 +25,19 @@ export interface RevisionTime {
   readonly ms: number;
 }
 
+/** The notes on both sides of a time. */
+export interface RevisionsAround {
+  /** Undefined: the notes begin later. */
+  readonly before: RevisionTime | undefined;
+  /** Undefined: nothing has changed since. Its time may be unknown, which is 0. */
+  readonly after: RevisionTime | undefined;
+  /** This member had applied no revision after `before` at that time, and was running. */
+  readonly isExact: boolean;
+}
+
+/** Thinning leaves notes at most one part in (REVISION_TIMES_MAX / this) of their age apart. */
+const THINNING_DIVISOR = 16;
+
 /** Revision and milliseconds since 1970, both as f64, little-endian. */
 const NOTE_SIZE = 16;
 /** In the place of a time: it is not known. */
@@ -46,6 +59,8 @@ export class RevisionTimes {
   #savedCount = 0;
   #timers: Timer[] = [];
   #saving: Promise<void> = Promise.resolve();
+  /** The state when this process began to take notes. */
+  #started: RevisionTime | undefined;
   #canSave = true;
   #isStopped = false;
 
@@ -60,6 +75,7 @@ export class RevisionTimes {
     if (this.#isStopped) return;
     // Changes that the file has no note of happened before this start, and nobody knows when.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) this.#notes.push({ revision: current, ms: UNKNOWN });
+    this.#started = { revision: revision(), ms: Math.round(clock.wallMs()) };
     this.#timers = [
       clock.every(REVISION_TIMES_NOTE_MS, () => this.#note()),
       clock.every(REVISION_TIMES_SAVE_MS, () => void this.#save()),
@@ -87,6 +103,22 @@ export class RevisionTimes {
     return this.#notes[low]?.ms ?? UNKNOWN;
   }
 
+  around(ms: number): RevisionsAround {
+    const { clock, revision, countMax = REVISION_TIMES_MAX } = this.#parts;
+    const now = { revision: revision(), ms: Math.round(clock.wallMs()) };
+    if (ms >= now.ms) return { before: now, after: undefined, isExact: true };
+    const started = this.#started !== undefined && this.#started.ms <= ms ? this.#started : undefined;
+    let before = this.#notes.findLast((note) => note.ms !== UNKNOWN && note.ms <= ms);
+    if (started !== undefined && started.revision > (before?.revision ?? 0)) before = started;
+    if (before === undefined) return { before, after: this.#notes.find((note) => note.ms !== UNKNOWN), isExact: false };
+    if (before.revision >= now.revision) return { before, after: undefined, isExact: true };
+    const after = this.#notes.find((note) => note.revision > before.revision) ?? now;
+    // The changes of a note precede it by up to one interval, or two if the timer was late, and by more after thinning.
+    const spreadMs = 2 * REVISION_TIMES_NOTE_MS + (now.ms - after.ms) * THINNING_DIVISOR / countMax;
+    // Before its start, the member may have been down while the cluster changed, and noted those changes late.
+    return { before, after, isExact: started !== undefined && after.ms - spreadMs > ms };
+  }
+
   #note(): void {
     const { clock, revision } = this.#parts;
     const current = revision();
@@ -100,7 +132,7 @@ export class RevisionTimes {
     this.#notes.push({ revision: current, ms: Math.round(clock.wallMs()) });
     const { countMax = REVISION_TIMES_MAX } = this.#parts;
     if (this.#notes.length < countMax) return;
-    this.#notes = thinned(this.#notes, countMax / 16);
+    this.#notes = thinned(this.#notes, countMax / THINNING_DIVISOR);
     // Restarts without end, or a clock that jumps about.
     if (this.#notes.length > countMax * 7 / 8) this.#notes = this.#notes.slice(countMax / 2);
     this.#savedCount = 0;

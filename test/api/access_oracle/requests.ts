@@ -262,6 +262,7 @@ const SOURCES = [
   source(1, Inspect.method.whoAmI, NOTHING),
   source(1, Inspect.method.overview, NOTHING),
   source(1, Inspect.method.series, NOTHING),
+  source(1, Inspect.method.revisionAt, NOTHING),
   source(2, Inspect.method.listFolder, (random) => ({ prefix: key(random) })),
   source(4, Inspect.method.history, (random) => ({ key: key(random) })),
   source(1, Inspect.method.search, (random) => ({ text: key(random), inValues: random.chance(0.5) })),

@@ -268,6 +268,7 @@ rule(Maintenance.method.snapshot, admin);
 rule(Inspect.method.whoAmI, open);
 rule(Inspect.method.overview, user);
 rule(Inspect.method.series, user);
+rule(Inspect.method.revisionAt, user);
 // They leave out what the user may not read: see test/api/inspect.
 rule(Inspect.method.listFolder, user);
 rule(Inspect.method.search, user);

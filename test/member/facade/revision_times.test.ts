@@ -74,3 +74,35 @@ test("a file that holds something else, or breaks off, is no harm", async () => 
   await here.clock.run(times.stop());
   expect((await startTimes(here)).timeOf(5)).toBeGreaterThan(0);
 });
+
+test("a time gives the last revision noted by then, and is exact only where the notes prove it", async () => {
+  const here = world();
+  const times = await startTimes(here);
+  const beganMs = here.clock.wallMs();
+  const at = (times: RevisionTimes, seconds: number) => {
+    const { before, after, isExact } = times.around(beganMs + seconds * 1000);
+    return [before?.revision, after?.revision, isExact];
+  };
+  for (const revision of [5, 9]) {
+    await here.clock.advance(9500);
+    here.revision = revision;
+    await here.clock.advance(10_500);
+  }
+  expect([-1, 3, 9.7, 15, 35].map((seconds) => at(times, seconds))).toEqual([
+    [undefined, 5, false],
+    [1, 5, true],
+    [1, 5, false],
+    [5, 9, true],
+    [9, undefined, true],
+  ]);
+  here.revision = 10;
+  expect(at(times, 35)).toEqual([9, 10, true]);
+  await here.clock.run(times.stop());
+  here.revision = 20;
+  await here.clock.advance(60_000);
+  const again = await startTimes(here);
+  await here.clock.advance(5000);
+  expect([15, 70, 102].map((seconds) => at(again, seconds))).toEqual([[5, 9, false], [10, 20, false], [20, undefined, true]]);
+  expect(again.around(beganMs + 70_000).after!.ms).toBe(0);
+  await here.clock.run(again.stop());
+});

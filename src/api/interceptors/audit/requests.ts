@@ -283,6 +283,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, AuditedMethod>>>
     WhoAmI: read(),
     Overview: read(),
     Series: read(),
+    RevisionAt: read(),
     ListFolder: read(keyed(ListFolderRequestSchema, ({ prefix }) => belowPrefix(prefix))),
     History: read(keyed(HistoryRequestSchema, ({ key }) => oneRange("read", key))),
     Search: read(keyed(SearchRequestSchema, ({ prefix }) => belowPrefix(prefix))),

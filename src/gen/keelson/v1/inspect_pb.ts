@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/inspect.proto.
  */
 export const file_keelson_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCL0AQoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkiEQoPT3ZlcnZpZXdSZXF1ZXN0Iv8CChBPdmVydmlld1Jlc3BvbnNlEigKB21lbWJlcnMYASADKAsyFy5rZWVsc29uLnYxLk1lbWJlclN0YXRlEiUKCGZpbmRpbmdzGAIgAygLMhMua2VlbHNvbi52MS5GaW5kaW5nEiAKBXF1b3RhGAMgASgLMhEua2VlbHNvbi52MS5RdW90YRIiCgZiYWNrdXAYBCABKAsyEi5rZWVsc29uLnYxLkJhY2t1cBIPCgdzdW1tYXJ5GAUgASgJEhIKCmlzX3NlcnZpbmcYBiABKAgSEgoKY2x1c3Rlcl9pZBgHIAEoBBIQCghyZXZpc2lvbhgIIAEoAxIYChBjb21wYWN0X3JldmlzaW9uGAkgASgDEhEKCWtleV9jb3VudBgKIAEoAxIoCgZldmVudHMYCyADKAsyGC5rZWVsc29uLnYxLkNsdXN0ZXJFdmVudBIyChBhdXRvcGlsb3RfZXZlbnRzGAwgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHkizwQKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QiRgoJQXV0b3BpbG90EigKBmV2ZW50cxgBIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50Eg8KB3JlZnVzYWwYAiABKAkiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASKNAQoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCSJxCgdGaW5kaW5nEiYKCHNldmVyaXR5GAEgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eRIMCgR3aGF0GAIgASgJEg4KBnJlbWVkeRgDIAEoCRIRCgltZW1iZXJfaWQYBCABKAQSDQoFYWJvdXQYBSABKAkiTQoFUXVvdGESDQoFbGltaXQYASABKAMSDAoEdXNlZBgCIAEoAxIOCgZsZWFzZXMYAyABKAMSFwoPaXNfYWxhcm1fcmFpc2VkGAQgASgIImYKEUxpc3RGb2xkZXJSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIRCglkZWxpbWl0ZXIYAiABKAwSDQoFYWZ0ZXIYAyABKAwSDQoFbGltaXQYBCABKAMSEAoIcmV2aXNpb24YBSABKAMiaAoSTGlzdEZvbGRlclJlc3BvbnNlEh8KBWl0ZW1zGAEgAygLMhAua2VlbHNvbi52MS5JdGVtEgwKBG1vcmUYAiABKAgSEAoIcmV2aXNpb24YAyABKAMSEQoJa2V5X2NvdW50GAQgASgDIloKBEl0ZW0SDAoEbmFtZRgBIAEoDBIRCglrZXlfY291bnQYAiABKAMSHQoDa2V5GAMgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYBCABKAMiRQoOSGlzdG9yeVJlcXVlc3QSCwoDa2V5GAEgASgMEhcKD2JlZm9yZV9yZXZpc2lvbhgCIAEoAxINCgVsaW1pdBgDIAEoAyJeCg9IaXN0b3J5UmVzcG9uc2USIwoHY2hhbmdlcxgBIAMoCzISLmtlZWxzb24udjEuQ2hhbmdlEhgKEGNvbXBhY3RfcmV2aXNpb24YAiABKAMSDAoEbW9yZRgDIAEoCCJKCgZDaGFuZ2USHAoCa3YYASABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEQoJaXNfZGVsZXRlGAIgASgIEg8KB3RpbWVfbXMYAyABKAMiTwoNU2VhcmNoUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSDAoEdGV4dBgCIAEoDBIRCglpbl92YWx1ZXMYAyABKAgSDQoFbGltaXQYBCABKAMifgoOU2VhcmNoUmVzcG9uc2USIgoHbWF0Y2hlcxgBIAMoCzIRLmtlZWxzb24udjEuTWF0Y2gSFQoNc2VhcmNoZWRfa2V5cxgCIAEoAxISCgp0b3RhbF9rZXlzGAMgASgDEg8KB2lzX2RvbmUYBCABKAgSDAoEbW9yZRgFIAEoCCJjCgVNYXRjaBIdCgNrZXkYASABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgCIAEoAxIPCgdleGNlcnB0GAMgASgMEhYKDmV4Y2VycHRfb2Zmc2V0GAQgASgDIkAKDFNwYWNlUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJZGVsaW1pdGVyGAIgASgMEg0KBWxpbWl0GAMgASgDIpMBCg1TcGFjZVJlc3BvbnNlEh0KBHVzZXMYASADKAsyDy5rZWVsc29uLnYxLlVzZRIeCgV0b3RhbBgCIAEoCzIPLmtlZWxzb24udjEuVXNlEhkKEWNvdW50ZWRfcmV2aXNpb25zGAMgASgDEhcKD3RvdGFsX3JldmlzaW9ucxgEIAEoAxIPCgdpc19kb25lGAUgASgIIn4KA1VzZRIMCgRuYW1lGAEgASgMEhEKCWlzX2ZvbGRlchgCIAEoCBIRCglrZXlfY291bnQYAyABKAMSGgoSb2xkX3JldmlzaW9uX2NvdW50GAQgASgDEhEKCWxpdmVfc2l6ZRgFIAEoAxIUCgxoaXN0b3J5X3NpemUYBiABKAMiEgoQU2xvd0NhbGxzUmVxdWVzdCLdAQoIU2xvd0NhbGwSDwoHdGltZV9tcxgBIAEoAxIOCgZtZXRob2QYAiABKAkSCwoDa2V5GAMgASgMEhEKCXJhbmdlX2VuZBgEIAEoDBIMCgR1c2VyGAUgASgJEiIKBnBoYXNlcxgGIAEoCzISLmtlZWxzb24udjEuUGhhc2VzEhMKC2R1cmF0aW9uX21zGAcgASgBEhQKDHJlcXVlc3Rfc2l6ZRgIIAEoAxIVCg1yZXNwb25zZV9zaXplGAkgASgDEg4KBnJlbW90ZRgKIAEoCRIMCgRjb2RlGAsgASgFImQKBlBoYXNlcxIQCghxdWV1ZV9tcxgBIAEoARIPCgdkaXNrX21zGAIgASgBEhEKCXF1b3J1bV9tcxgDIAEoARIQCghhcHBseV9tcxgEIAEoARISCgpzZW5kaW5nX21zGAUgASgBIjIKDVNlcmllc1JlcXVlc3QSDgoGaXNfZGF5GAEgASgIEhEKCW1lbWJlcl9pZBgCIAEoBCJUCg5TZXJpZXNSZXNwb25zZRIQCghzdGFydF9tcxgBIAEoAxIPCgdzdGVwX21zGAIgASgDEh8KBWxpbmVzGAMgAygLMhAua2VlbHNvbi52MS5MaW5lIjcKBExpbmUSDAoEbmFtZRgBIAEoCRIRCgltZW1iZXJfaWQYAiABKAQSDgoGdmFsdWVzGAMgAygCKnIKC0NvbnNvbGVNb2RlEhwKGENPTlNPTEVfTU9ERV9VTlNQRUNJRklFRBAAEhQKEENPTlNPTEVfTU9ERV9PRkYQARIaChZDT05TT0xFX01PREVfUkVBRF9PTkxZEAISEwoPQ09OU09MRV9NT0RFX09OEAMqZgoEUm9sZRIUChBST0xFX1VOU1BFQ0lGSUVEEAASDwoLUk9MRV9MRUFERVIQARIRCg1ST0xFX0ZPTExPV0VSEAISEAoMUk9MRV9MRUFSTkVSEAMSEgoOUk9MRV9DQU5ESURBVEUQBCpQCghTZXZlcml0eRIYChRTRVZFUklUWV9VTlNQRUNJRklFRBAAEhQKEFNFVkVSSVRZX1BST0JMRU0QARIUChBTRVZFUklUWV9XQVJOSU5HEAIyqwQKB0luc3BlY3QSPwoGV2hvQW1JEhkua2VlbHNvbi52MS5XaG9BbUlSZXF1ZXN0Ghoua2VlbHNvbi52MS5XaG9BbUlSZXNwb25zZRJHCghPdmVydmlldxIbLmtlZWxzb24udjEuT3ZlcnZpZXdSZXF1ZXN0Ghwua2VlbHNvbi52MS5PdmVydmlld1Jlc3BvbnNlMAESSwoKTGlzdEZvbGRlchIdLmtlZWxzb24udjEuTGlzdEZvbGRlclJlcXVlc3QaHi5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXNwb25zZRJCCgdIaXN0b3J5Ehoua2VlbHNvbi52MS5IaXN0b3J5UmVxdWVzdBobLmtlZWxzb24udjEuSGlzdG9yeVJlc3BvbnNlEkEKBlNlYXJjaBIZLmtlZWxzb24udjEuU2VhcmNoUmVxdWVzdBoaLmtlZWxzb24udjEuU2VhcmNoUmVzcG9uc2UwARI+CgVTcGFjZRIYLmtlZWxzb24udjEuU3BhY2VSZXF1ZXN0Ghkua2VlbHNvbi52MS5TcGFjZVJlc3BvbnNlMAESQQoJU2xvd0NhbGxzEhwua2VlbHNvbi52MS5TbG93Q2FsbHNSZXF1ZXN0GhQua2VlbHNvbi52MS5TbG93Q2FsbDABEj8KBlNlcmllcxIZLmtlZWxzb24udjEuU2VyaWVzUmVxdWVzdBoaLmtlZWxzb24udjEuU2VyaWVzUmVzcG9uc2ViBnByb3RvMw", [file_mvccpb_kv]);
+  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCL0AQoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkiEQoPT3ZlcnZpZXdSZXF1ZXN0Iv8CChBPdmVydmlld1Jlc3BvbnNlEigKB21lbWJlcnMYASADKAsyFy5rZWVsc29uLnYxLk1lbWJlclN0YXRlEiUKCGZpbmRpbmdzGAIgAygLMhMua2VlbHNvbi52MS5GaW5kaW5nEiAKBXF1b3RhGAMgASgLMhEua2VlbHNvbi52MS5RdW90YRIiCgZiYWNrdXAYBCABKAsyEi5rZWVsc29uLnYxLkJhY2t1cBIPCgdzdW1tYXJ5GAUgASgJEhIKCmlzX3NlcnZpbmcYBiABKAgSEgoKY2x1c3Rlcl9pZBgHIAEoBBIQCghyZXZpc2lvbhgIIAEoAxIYChBjb21wYWN0X3JldmlzaW9uGAkgASgDEhEKCWtleV9jb3VudBgKIAEoAxIoCgZldmVudHMYCyADKAsyGC5rZWVsc29uLnYxLkNsdXN0ZXJFdmVudBIyChBhdXRvcGlsb3RfZXZlbnRzGAwgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHkizwQKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QiRgoJQXV0b3BpbG90EigKBmV2ZW50cxgBIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50Eg8KB3JlZnVzYWwYAiABKAkiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASKNAQoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCSJxCgdGaW5kaW5nEiYKCHNldmVyaXR5GAEgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eRIMCgR3aGF0GAIgASgJEg4KBnJlbWVkeRgDIAEoCRIRCgltZW1iZXJfaWQYBCABKAQSDQoFYWJvdXQYBSABKAkiTQoFUXVvdGESDQoFbGltaXQYASABKAMSDAoEdXNlZBgCIAEoAxIOCgZsZWFzZXMYAyABKAMSFwoPaXNfYWxhcm1fcmFpc2VkGAQgASgIImYKEUxpc3RGb2xkZXJSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBIRCglkZWxpbWl0ZXIYAiABKAwSDQoFYWZ0ZXIYAyABKAwSDQoFbGltaXQYBCABKAMSEAoIcmV2aXNpb24YBSABKAMiaAoSTGlzdEZvbGRlclJlc3BvbnNlEh8KBWl0ZW1zGAEgAygLMhAua2VlbHNvbi52MS5JdGVtEgwKBG1vcmUYAiABKAgSEAoIcmV2aXNpb24YAyABKAMSEQoJa2V5X2NvdW50GAQgASgDIloKBEl0ZW0SDAoEbmFtZRgBIAEoDBIRCglrZXlfY291bnQYAiABKAMSHQoDa2V5GAMgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYBCABKAMiRQoOSGlzdG9yeVJlcXVlc3QSCwoDa2V5GAEgASgMEhcKD2JlZm9yZV9yZXZpc2lvbhgCIAEoAxINCgVsaW1pdBgDIAEoAyJeCg9IaXN0b3J5UmVzcG9uc2USIwoHY2hhbmdlcxgBIAMoCzISLmtlZWxzb24udjEuQ2hhbmdlEhgKEGNvbXBhY3RfcmV2aXNpb24YAiABKAMSDAoEbW9yZRgDIAEoCCJKCgZDaGFuZ2USHAoCa3YYASABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEQoJaXNfZGVsZXRlGAIgASgIEg8KB3RpbWVfbXMYAyABKAMiJAoRUmV2aXNpb25BdFJlcXVlc3QSDwoHdGltZV9tcxgBIAEoAyKGAQoSUmV2aXNpb25BdFJlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgDEg8KB3RpbWVfbXMYAiABKAMSFQoNbmV4dF9yZXZpc2lvbhgDIAEoAxIUCgxuZXh0X3RpbWVfbXMYBCABKAMSEAoIaXNfZXhhY3QYBSABKAgSDgoGbm93X21zGAYgASgDIk8KDVNlYXJjaFJlcXVlc3QSDgoGcHJlZml4GAEgASgMEgwKBHRleHQYAiABKAwSEQoJaW5fdmFsdWVzGAMgASgIEg0KBWxpbWl0GAQgASgDIn4KDlNlYXJjaFJlc3BvbnNlEiIKB21hdGNoZXMYASADKAsyES5rZWVsc29uLnYxLk1hdGNoEhUKDXNlYXJjaGVkX2tleXMYAiABKAMSEgoKdG90YWxfa2V5cxgDIAEoAxIPCgdpc19kb25lGAQgASgIEgwKBG1vcmUYBSABKAgiYwoFTWF0Y2gSHQoDa2V5GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYAiABKAMSDwoHZXhjZXJwdBgDIAEoDBIWCg5leGNlcnB0X29mZnNldBgEIAEoAyJACgxTcGFjZVJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVsaW1pdBgDIAEoAyKTAQoNU3BhY2VSZXNwb25zZRIdCgR1c2VzGAEgAygLMg8ua2VlbHNvbi52MS5Vc2USHgoFdG90YWwYAiABKAsyDy5rZWVsc29uLnYxLlVzZRIZChFjb3VudGVkX3JldmlzaW9ucxgDIAEoAxIXCg90b3RhbF9yZXZpc2lvbnMYBCABKAMSDwoHaXNfZG9uZRgFIAEoCCJ+CgNVc2USDAoEbmFtZRgBIAEoDBIRCglpc19mb2xkZXIYAiABKAgSEQoJa2V5X2NvdW50GAMgASgDEhoKEm9sZF9yZXZpc2lvbl9jb3VudBgEIAEoAxIRCglsaXZlX3NpemUYBSABKAMSFAoMaGlzdG9yeV9zaXplGAYgASgDIhIKEFNsb3dDYWxsc1JlcXVlc3Qi3QEKCFNsb3dDYWxsEg8KB3RpbWVfbXMYASABKAMSDgoGbWV0aG9kGAIgASgJEgsKA2tleRgDIAEoDBIRCglyYW5nZV9lbmQYBCABKAwSDAoEdXNlchgFIAEoCRIiCgZwaGFzZXMYBiABKAsyEi5rZWVsc29uLnYxLlBoYXNlcxITCgtkdXJhdGlvbl9tcxgHIAEoARIUCgxyZXF1ZXN0X3NpemUYCCABKAMSFQoNcmVzcG9uc2Vfc2l6ZRgJIAEoAxIOCgZyZW1vdGUYCiABKAkSDAoEY29kZRgLIAEoBSJkCgZQaGFzZXMSEAoIcXVldWVfbXMYASABKAESDwoHZGlza19tcxgCIAEoARIRCglxdW9ydW1fbXMYAyABKAESEAoIYXBwbHlfbXMYBCABKAESEgoKc2VuZGluZ19tcxgFIAEoASIyCg1TZXJpZXNSZXF1ZXN0Eg4KBmlzX2RheRgBIAEoCBIRCgltZW1iZXJfaWQYAiABKAQiVAoOU2VyaWVzUmVzcG9uc2USEAoIc3RhcnRfbXMYASABKAMSDwoHc3RlcF9tcxgCIAEoAxIfCgVsaW5lcxgDIAMoCzIQLmtlZWxzb24udjEuTGluZSI3CgRMaW5lEgwKBG5hbWUYASABKAkSEQoJbWVtYmVyX2lkGAIgASgEEg4KBnZhbHVlcxgDIAMoAipyCgtDb25zb2xlTW9kZRIcChhDT05TT0xFX01PREVfVU5TUEVDSUZJRUQQABIUChBDT05TT0xFX01PREVfT0ZGEAESGgoWQ09OU09MRV9NT0RFX1JFQURfT05MWRACEhMKD0NPTlNPTEVfTU9ERV9PThADKmYKBFJvbGUSFAoQUk9MRV9VTlNQRUNJRklFRBAAEg8KC1JPTEVfTEVBREVSEAESEQoNUk9MRV9GT0xMT1dFUhACEhAKDFJPTEVfTEVBUk5FUhADEhIKDlJPTEVfQ0FORElEQVRFEAQqUAoIU2V2ZXJpdHkSGAoUU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIUChBTRVZFUklUWV9QUk9CTEVNEAESFAoQU0VWRVJJVFlfV0FSTklORxACMvgECgdJbnNwZWN0Ej8KBldob0FtSRIZLmtlZWxzb24udjEuV2hvQW1JUmVxdWVzdBoaLmtlZWxzb24udjEuV2hvQW1JUmVzcG9uc2USRwoIT3ZlcnZpZXcSGy5rZWVsc29uLnYxLk92ZXJ2aWV3UmVxdWVzdBocLmtlZWxzb24udjEuT3ZlcnZpZXdSZXNwb25zZTABEksKCkxpc3RGb2xkZXISHS5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXF1ZXN0Gh4ua2VlbHNvbi52MS5MaXN0Rm9sZGVyUmVzcG9uc2USQgoHSGlzdG9yeRIaLmtlZWxzb24udjEuSGlzdG9yeVJlcXVlc3QaGy5rZWVsc29uLnYxLkhpc3RvcnlSZXNwb25zZRJLCgpSZXZpc2lvbkF0Eh0ua2VlbHNvbi52MS5SZXZpc2lvbkF0UmVxdWVzdBoeLmtlZWxzb24udjEuUmV2aXNpb25BdFJlc3BvbnNlEkEKBlNlYXJjaBIZLmtlZWxzb24udjEuU2VhcmNoUmVxdWVzdBoaLmtlZWxzb24udjEuU2VhcmNoUmVzcG9uc2UwARI+CgVTcGFjZRIYLmtlZWxzb24udjEuU3BhY2VSZXF1ZXN0Ghkua2VlbHNvbi52MS5TcGFjZVJlc3BvbnNlMAESQQoJU2xvd0NhbGxzEhwua2VlbHNvbi52MS5TbG93Q2FsbHNSZXF1ZXN0GhQua2VlbHNvbi52MS5TbG93Q2FsbDABEj8KBlNlcmllcxIZLmtlZWxzb24udjEuU2VyaWVzUmVxdWVzdBoaLmtlZWxzb24udjEuU2VyaWVzUmVzcG9uc2ViBnByb3RvMw", [file_mvccpb_kv]);
 
 /**
  * @generated from message keelson.v1.WhoAmIRequest
@@ -837,6 +837,75 @@ export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
   messageDesc(file_keelson_v1_inspect, 16);
 
 /**
+ * @generated from message keelson.v1.RevisionAtRequest
+ */
+export type RevisionAtRequest = Message<"keelson.v1.RevisionAtRequest"> & {
+  /**
+   * @generated from field: int64 time_ms = 1;
+   */
+  timeMs: bigint;
+};
+
+/**
+ * Describes the message keelson.v1.RevisionAtRequest.
+ * Use `create(RevisionAtRequestSchema)` to create a new message.
+ */
+export const RevisionAtRequestSchema: GenMessage<RevisionAtRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 17);
+
+/**
+ * A member records its revision once a second, and thins out old records. These are the two records around the time.
+ *
+ * @generated from message keelson.v1.RevisionAtResponse
+ */
+export type RevisionAtResponse = Message<"keelson.v1.RevisionAtResponse"> & {
+  /**
+   * The last record at or before the time, so never a later state. 0: there is none.
+   *
+   * @generated from field: int64 revision = 1;
+   */
+  revision: bigint;
+
+  /**
+   * @generated from field: int64 time_ms = 2;
+   */
+  timeMs: bigint;
+
+  /**
+   * The record after it. 0: nothing has changed since. Its time is 0 if the member did not see those changes.
+   *
+   * @generated from field: int64 next_revision = 3;
+   */
+  nextRevision: bigint;
+
+  /**
+   * @generated from field: int64 next_time_ms = 4;
+   */
+  nextTimeMs: bigint;
+
+  /**
+   * The member was running at that time, and had applied no later revision than `revision`.
+   *
+   * @generated from field: bool is_exact = 5;
+   */
+  isExact: boolean;
+
+  /**
+   * The member's clock.
+   *
+   * @generated from field: int64 now_ms = 6;
+   */
+  nowMs: bigint;
+};
+
+/**
+ * Describes the message keelson.v1.RevisionAtResponse.
+ * Use `create(RevisionAtResponseSchema)` to create a new message.
+ */
+export const RevisionAtResponseSchema: GenMessage<RevisionAtResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 18);
+
+/**
  * @generated from message keelson.v1.SearchRequest
  */
 export type SearchRequest = Message<"keelson.v1.SearchRequest"> & {
@@ -874,7 +943,7 @@ export type SearchRequest = Message<"keelson.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 17);
+  messageDesc(file_keelson_v1_inspect, 19);
 
 /**
  * @generated from message keelson.v1.SearchResponse
@@ -919,7 +988,7 @@ export type SearchResponse = Message<"keelson.v1.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 18);
+  messageDesc(file_keelson_v1_inspect, 20);
 
 /**
  * @generated from message keelson.v1.Match
@@ -957,7 +1026,7 @@ export type Match = Message<"keelson.v1.Match"> & {
  * Use `create(MatchSchema)` to create a new message.
  */
 export const MatchSchema: GenMessage<Match> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 19);
+  messageDesc(file_keelson_v1_inspect, 21);
 
 /**
  * @generated from message keelson.v1.SpaceRequest
@@ -990,7 +1059,7 @@ export type SpaceRequest = Message<"keelson.v1.SpaceRequest"> & {
  * Use `create(SpaceRequestSchema)` to create a new message.
  */
 export const SpaceRequestSchema: GenMessage<SpaceRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 20);
+  messageDesc(file_keelson_v1_inspect, 22);
 
 /**
  * @generated from message keelson.v1.SpaceResponse
@@ -1036,7 +1105,7 @@ export type SpaceResponse = Message<"keelson.v1.SpaceResponse"> & {
  * Use `create(SpaceResponseSchema)` to create a new message.
  */
 export const SpaceResponseSchema: GenMessage<SpaceResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 21);
+  messageDesc(file_keelson_v1_inspect, 23);
 
 /**
  * @generated from message keelson.v1.Use
@@ -1084,7 +1153,7 @@ export type Use = Message<"keelson.v1.Use"> & {
  * Use `create(UseSchema)` to create a new message.
  */
 export const UseSchema: GenMessage<Use> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 22);
+  messageDesc(file_keelson_v1_inspect, 24);
 
 /**
  * @generated from message keelson.v1.SlowCallsRequest
@@ -1097,7 +1166,7 @@ export type SlowCallsRequest = Message<"keelson.v1.SlowCallsRequest"> & {
  * Use `create(SlowCallsRequestSchema)` to create a new message.
  */
 export const SlowCallsRequestSchema: GenMessage<SlowCallsRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 23);
+  messageDesc(file_keelson_v1_inspect, 25);
 
 /**
  * @generated from message keelson.v1.SlowCall
@@ -1178,7 +1247,7 @@ export type SlowCall = Message<"keelson.v1.SlowCall"> & {
  * Use `create(SlowCallSchema)` to create a new message.
  */
 export const SlowCallSchema: GenMessage<SlowCall> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 24);
+  messageDesc(file_keelson_v1_inspect, 26);
 
 /**
  * Where the time of a request went, in milliseconds.
@@ -1227,7 +1296,7 @@ export type Phases = Message<"keelson.v1.Phases"> & {
  * Use `create(PhasesSchema)` to create a new message.
  */
 export const PhasesSchema: GenMessage<Phases> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 25);
+  messageDesc(file_keelson_v1_inspect, 27);
 
 /**
  * @generated from message keelson.v1.SeriesRequest
@@ -1253,7 +1322,7 @@ export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
  * Use `create(SeriesRequestSchema)` to create a new message.
  */
 export const SeriesRequestSchema: GenMessage<SeriesRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 26);
+  messageDesc(file_keelson_v1_inspect, 28);
 
 /**
  * @generated from message keelson.v1.SeriesResponse
@@ -1284,7 +1353,7 @@ export type SeriesResponse = Message<"keelson.v1.SeriesResponse"> & {
  * Use `create(SeriesResponseSchema)` to create a new message.
  */
 export const SeriesResponseSchema: GenMessage<SeriesResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 27);
+  messageDesc(file_keelson_v1_inspect, 29);
 
 /**
  * @generated from message keelson.v1.Line
@@ -1315,7 +1384,7 @@ export type Line = Message<"keelson.v1.Line"> & {
  * Use `create(LineSchema)` to create a new message.
  */
 export const LineSchema: GenMessage<Line> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 28);
+  messageDesc(file_keelson_v1_inspect, 30);
 
 /**
  * --console
@@ -1479,6 +1548,16 @@ export const Inspect: GenService<{
     methodKind: "unary";
     input: typeof HistoryRequestSchema;
     output: typeof HistoryResponseSchema;
+  },
+  /**
+   * Returns the revision of a time, from the times that this member has recorded.
+   *
+   * @generated from rpc keelson.v1.Inspect.RevisionAt
+   */
+  revisionAt: {
+    methodKind: "unary";
+    input: typeof RevisionAtRequestSchema;
+    output: typeof RevisionAtResponseSchema;
   },
   /**
    * Finds text in keys or values. Responses arrive during the search, at least twice a second.
