@@ -22,6 +22,7 @@ import {
 import { HEALTH_COMMANDS } from "./health/mod.ts";
 import { PLAYGROUND_COMMANDS } from "./playground/mod.ts";
 import { RECOVER } from "./recover/mod.ts";
+import { ROLLBACK_COMMANDS } from "./rollback/mod.ts";
 import { toolRoot } from "./tool_root.ts";
 import { findProxy, PROXY_COMMANDS } from "./proxy/mod.ts";
 import {
@@ -139,6 +140,7 @@ const KEELSON: Command = {
     ...Object.fromEntries(["serve", "server", "start", "run", "up"].map((word) => [word, RUN_A_MEMBER])),
     ...Object.fromEntries(["ls", "list", "keys"].map((word) => [word, LIST_KEYS])),
     restore: "See `keelson snapshot restore` for a snapshot file, and `keelson backup restore` for a backup.",
+    undo: "To restore a prefix to an earlier state, run `keelson rollback`.",
     join: "To join a cluster, run a member with --join.",
   },
   summary: "etcd in one executable, and its tools",
@@ -170,6 +172,7 @@ const KEELSON: Command = {
     NAMESPACE,
     BACKUP,
     RECOVER,
+    ...ROLLBACK_COMMANDS,
     { ...withFileFlags(HASH_KV), group: "Cluster" },
     { ...withFileFlags(MIGRATE), group: "Cluster" },
     ...PROXY_COMMANDS,

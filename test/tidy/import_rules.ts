@@ -97,7 +97,12 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   // A page: a client like any other, and nothing of the server.
-  console: { imports: ["base", "client", "client/messages", "kubernetes"], packages: "any", isAtEdge: "browser" },
+  console: {
+    imports: ["base", "client", "client/messages", "kubernetes", "rollback"],
+    packages: "any",
+    isAtEdge: "browser",
+  },
+  rollback: { imports: ["base", "client", "client/messages"], isAtEdge: "browser" },
   kubernetes: { imports: ["base"], isAtEdge: "browser" },
   client: { imports: ["base", "client/messages"], isAtEdge: "browser" },
   "client/messages": { imports: ["base"] },
@@ -194,7 +199,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     imports: [
       ...["base", "io", "io/system", "io/stores", ...RPC, "tls", "gen", ...CORE, "apply", "storage", "peer", "member"],
       ...["backup", "api", "http", ...CLIENT, "proxy/tcp", "proxy/grpc", ...TERMINAL, ...OBSERVABILITY],
-      ...["config", "discovery", "session", "server/backup", "server", "local"],
+      ...["config", "discovery", "session", "server/backup", "server", "local", "rollback"],
     ],
     packages: "any",
     isAtEdge: true,

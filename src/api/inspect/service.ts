@@ -1,5 +1,10 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import { RevisionAtRequestSchema, RevisionAtResponseSchema, SeriesRequestSchema, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import {
+  RevisionAtRequestSchema,
+  RevisionAtResponseSchema,
+  SeriesRequestSchema,
+  SeriesResponseSchema,
+} from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Code, RpcError, type StreamCall, type UnaryCall } from "../../rpc/call/mod.ts";
 import type { Caller, Member } from "../../member/mod.ts";
@@ -56,7 +61,9 @@ export function inspectService(member: Member, { clock, console, slowCalls, even
 }
 
 function revisionAt(member: Member, clock: Clock, call: UnaryCall, request: Uint8Array): void {
-  const { before, after, isExact } = member.revisionsAround(Number(decodeMessage(RevisionAtRequestSchema, request).timeMs));
+  const { before, after, isExact } = member.revisionsAround(
+    Number(decodeMessage(RevisionAtRequestSchema, request).timeMs),
+  );
   const response = create(RevisionAtResponseSchema, {
     revision: BigInt(before?.revision ?? 0),
     timeMs: BigInt(before?.ms ?? 0),

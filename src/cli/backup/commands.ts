@@ -126,6 +126,9 @@ const TEMPORARY: Flag = {
   completes: "file",
 };
 
+/** What another command needs, besides `--from`, to read a state from a backup. */
+export const ARCHIVE_FLAGS: readonly Flag[] = [CLUSTER, TIMELINE, KEY_FILE, TEMPORARY];
+
 const RESTORED_FLAGS = ["data-dir", "wal-dir", "name", "initial-cluster", "initial-advertise-peer-urls"];
 
 const RESTORE: Command = {

@@ -9,7 +9,7 @@
  * Read: commands; objects, member_source, parent, keeper, lineage, run; patient_objects, clusters, list, restore, verify.
  */
 
-export { BACKUP } from "./commands.ts";
+export { ARCHIVE_FLAGS, BACKUP } from "./commands.ts";
 
 /** Access to archives, for other commands. */
 export const archives = () => import("./clusters.ts");

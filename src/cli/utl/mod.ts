@@ -14,7 +14,7 @@
  *
  * Read in this order: commands, schema, database, digest, packed_rows, rewrite, staging, data_directory; then what the
  * commands do: snapshot_status, hashkv, initial_cluster, source_wal, snapshot_restore, defrag, schema_version, log_version,
- * migrate.
+ * migrate; for other commands from_state, snapshot_state.
  */
 
 export {
@@ -34,5 +34,7 @@ export const writeStateFile = async (...parameters: Parameters<FromState["writeS
   await (await import("./from_state.ts")).writeStateFile(...parameters);
 export const writeLoneMember = async (...parameters: Parameters<FromState["writeLoneMember"]>) =>
   await (await import("./from_state.ts")).writeLoneMember(...parameters);
+
+export const loadSnapshot = async (path: string) => await (await import("./snapshot_state.ts")).loadSnapshot(path);
 
 type FromState = typeof import("./from_state.ts");

@@ -87,6 +87,33 @@ export class OfflineState {
     this.#term = entry.term;
   }
 
+  /** Up to `limit` keys of a range, encoded as the `kvs` of a RangeResponse. `revision` must be in the history. */
+  range(key: Uint8Array, rangeEnd: Uint8Array, revision: number, limit: number): Uint8Array {
+    const job = this.#keyspace.store.openRange({
+      key,
+      rangeEnd,
+      revision,
+      limit,
+      sortOrder: 0,
+      sortTarget: 0,
+      keysOnly: false,
+      countOnly: false,
+      minModRevision: 0,
+      maxModRevision: 0,
+      minCreateRevision: 0,
+      maxCreateRevision: 0,
+    }, false);
+    if (typeof job === "string") throw new Error(`no range at revision ${revision}: ${job}`);
+    try {
+      while (job.step(JOB_STEP_BUDGET) !== "done");
+      const records = new Uint8Array(job.size);
+      job.copyAll(records, 0);
+      return records;
+    } finally {
+      job.close();
+    }
+  }
+
   /** The buckets of a database with this state in it, to be read before anything else is applied. */
   buckets(): BucketSource[] {
     this.#state.finishCompaction();

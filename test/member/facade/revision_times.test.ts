@@ -102,7 +102,11 @@ test("a time gives the last revision noted by then, and is exact only where the 
   await here.clock.advance(60_000);
   const again = await startTimes(here);
   await here.clock.advance(5000);
-  expect([15, 70, 102].map((seconds) => at(again, seconds))).toEqual([[5, 9, false], [10, 20, false], [20, undefined, true]]);
+  expect([15, 70, 102].map((seconds) => at(again, seconds))).toEqual([[5, 9, false], [10, 20, false], [
+    20,
+    undefined,
+    true,
+  ]]);
   expect(again.around(beganMs + 70_000).after!.ms).toBe(0);
   await here.clock.run(again.stop());
 });

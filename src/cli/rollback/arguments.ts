@@ -1,0 +1,75 @@
+/** Reads the flags that the commands share, and writes command lines for the user to run next. */
+
+import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
+import { keyBytes, keyText } from "../../base/key_text.ts";
+import { CLIENT_FLAGS } from "../../session/mod.ts";
+import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+
+const SECRET_FLAGS = ["password", "auth-jwt-token"];
+
+export function badArguments(message: string): CommandError {
+  return new CommandError(ExitCode.BAD_ARGUMENTS, message);
+}
+
+/** An empty `--prefix` is an unset shell variable, not a request for all keys. */
+export function readSelection(flags: FlagValues): Uint8Array {
+  if (!flags.boolean("all")) return readPrefix(flags, "Select keys with --prefix, or all of them with --all.");
+  if (flags.isSet("prefix")) throw badArguments("--prefix and --all are mutually exclusive");
+  return new Uint8Array(0);
+}
+
+export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
+  const text = flags.string("prefix");
+  if (text === "") throw badArguments(`--prefix is ${flags.isSet("prefix") ? "empty" : "missing"}\n${advice}`);
+  // The runtime has replaced the bytes, so this would be another prefix.
+  if (text.includes("\ufffd")) throw badArguments("--prefix is not valid UTF-8\nWrite such bytes as \\xNN.");
+  return keyBytes(text);
+}
+
+export function readRevision(flags: FlagValues, name: string): number | undefined {
+  if (!flags.isSet(name)) return undefined;
+  const revision = Number(flags.integer(name));
+  if (revision >= 1 && Number.isSafeInteger(revision)) return revision;
+  throw badArguments(`--${name}: ${flags.integer(name)} is not a revision; the first one is 1`);
+}
+
+export function readTarget(flags: FlagValues): Target {
+  const revision = readRevision(flags, "to-revision");
+  if (!flags.isSet("to-time")) return revision === undefined ? { kind: "newest" } : { kind: "revision", revision };
+  if (revision !== undefined) throw badArguments("--to-revision and --to-time are mutually exclusive");
+  try {
+    return { kind: "time", ms: parseMoment(flags.string("to-time"), Date.now()) };
+  } catch (error) {
+    throw error instanceof BackupError ? badArguments(`--to-time: ${error.message}`) : error;
+  }
+}
+
+export function prefixWords(prefix: Uint8Array): string[] {
+  return prefix.length === 0 ? ["--all"] : ["--prefix", keyText(prefix).replaceAll("\ufffd", "\\xef\\xbf\\xbd")];
+}
+
+export function prefixName(prefix: Uint8Array): string {
+  return prefix.length === 0 ? "all keys" : keyText(prefix);
+}
+
+/** A line for a POSIX shell that reaches the same cluster as the same user. */
+export function commandLine({ flags, console }: Invocation, words: readonly string[]): string {
+  const connection = CLIENT_FLAGS.flatMap(({ name, kind }) => {
+    // A flag must not repeat its variable.
+    const isVariable = Boolean(console.environment[`ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`]);
+    if (!flags.isSet(name) || isVariable || SECRET_FLAGS.includes(name) || name === "write-out") return [];
+    if (kind === "bool") return [`--${name}=${flags.boolean(name)}`];
+    if (kind === "duration") return [`--${name}`, `${flags.duration(name)}ms`];
+    if (kind === "strings") return [`--${name}`, flags.strings(name).join(",")];
+    if (kind !== "string") return [`--${name}`, String(flags.integer(name))];
+    return [
+      `--${name}`,
+      name === "user" && !flags.isSet("password") ? flags.string(name).split(":")[0] : flags.string(name),
+    ];
+  });
+  return ["keelson", ...words, ...connection].map(shellWord).join(" ");
+}
+
+function shellWord(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}

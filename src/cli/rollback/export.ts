@@ -1,0 +1,84 @@
+/** `keelson export`. */
+
+import { existsSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { formatSize } from "../../base/size.ts";
+import { systemDisk } from "../../io/system/mod.ts";
+import { isManaged, keyCountText, type Stored } from "../../rollback/mod.ts";
+import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { LiveLine } from "../../terminal/output/mod.ts";
+import { badArguments, prefixName, readSelection, readTarget } from "./arguments.ts";
+import { mayReplace, writeExport } from "./export_file.ts";
+import { asCommandError } from "./failure.ts";
+import type { Origin } from "./offline_origin.ts";
+import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
+
+export async function exportPrefix(invocation: Invocation): Promise<number> {
+  const { flags, console, arguments: [path] } = invocation;
+  const prefix = readSelection(flags);
+  const target = readTarget(flags);
+  const session = originKind(flags) === "history" ? await openCluster(invocation) : undefined;
+  try {
+    await requireDestination(path);
+    const origin = session === undefined
+      ? await offlineOrigin(invocation, prefix, target)
+      : await historyOrigin(session, prefix, target);
+    if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
+    return await save(invocation, prefix, origin);
+  } catch (error) {
+    throw await asCommandError(error, session?.settings);
+  }
+}
+
+async function requireDestination(path: string): Promise<void> {
+  if (path === "" || path === "-") throw badArguments("export writes a file: name one, such as keys.export");
+  // Renaming would replace a device or a pipe, such as /dev/stdout.
+  if (path.endsWith("/") || (existsSync(path) && !statSync(path).isFile())) {
+    throw badArguments(`${path} is not a regular file: name one, such as keys.export`);
+  }
+  if (await systemDisk.stat(dirname(path)) === undefined) {
+    throw new CommandError(ExitCode.ERROR, `the directory ${dirname(path)} does not exist`);
+  }
+  if (await mayReplace(systemDisk, path)) return;
+  throw new CommandError(ExitCode.ERROR, `${path} exists and is not an export file\nRemove it, or use another name.`);
+}
+
+async function save({ console, arguments: [path] }: Invocation, prefix: Uint8Array, origin: Origin): Promise<number> {
+  const line = new LiveLine(console);
+  const abort = new AbortController();
+  let interruption: number | undefined;
+  const release = console.onInterrupt((exitCode) => {
+    interruption = exitCode;
+    abort.abort();
+  });
+  let readCount = 0, leasedCount = 0;
+  async function* pages(): AsyncGenerator<Stored[]> {
+    for await (const all of origin.source(abort.signal)) {
+      const page = all.filter(({ key }) => isManaged(prefix, key));
+      readCount += all.length;
+      for (const { lease } of page) if (lease !== 0n) leasedCount++;
+      line.show(() => `exporting: ${readCount} keys`);
+      yield page;
+    }
+  }
+  try {
+    const { keyCount, size } = await writeExport(systemDisk, path, { prefix, revision: origin.revision }, pages())
+      .finally(() => line.clear());
+    const what = `${prefixName(prefix)} at ${origin.description}`;
+    console.out(`Exported ${what} to ${path}: ${keyCountText(keyCount)}, ${formatSize(size)}\n`);
+    if (readCount > keyCount) console.out(`Left out ${keyCountText(readCount - keyCount)} of Keelson's own.\n`);
+    if (leasedCount > 0) {
+      console.out(
+        `With a lease: ${keyCountText(leasedCount)}. Where the lease does not exist, import skips them unless ` +
+          "--expired-leases is detach.\n",
+      );
+    }
+    return ExitCode.SUCCESS;
+  } catch (error) {
+    if (interruption === undefined) throw error;
+    console.error("Error: interrupted; nothing was saved\n");
+    return interruption;
+  } finally {
+    release();
+  }
+}

@@ -1,0 +1,35 @@
+/** Turns failures into errors that say what to do next. */
+
+import { keyText } from "../../base/key_text.ts";
+import { EtcdError } from "../../client/mod.ts";
+import { DiskError } from "../../io/disk.ts";
+import { RollbackError, type RollbackErrorKind } from "../../rollback/mod.ts";
+import { type ClientSettings, explain } from "../../session/mod.ts";
+import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+
+const BY_REVISION =
+  "Use --to-revision (`keelson get KEY -w json` shows when a key was last written, as mod_revision), " +
+  "or --to-time with --from and a backup URL.";
+
+const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {
+  compacted: "The history no longer has that state. Read it with --from from a backup URL or a snapshot file.",
+  base_compacted: "Run the command again without --base-revision, to compare with the current state.",
+  future: "`keelson status` shows the current revision, and warns of clocks that differ.",
+  no_times: `${BY_REVISION} \`keelson backup run\` records times for etcd too.`,
+  unknown_time: `Another member may have a record: list it in --endpoints. ${BY_REVISION}`,
+  permission: "Use root, or grant a role: keelson role grant-permission ROLE --prefix readwrite PREFIX",
+  quota:
+    "Raise the quota, or free space. `keelson status` shows the cluster's, `keelson namespace list` a namespace's.",
+  too_large: "Raise --max-request-bytes on the members and on this command.",
+};
+
+export async function asCommandError(error: unknown, settings: ClientSettings | undefined): Promise<unknown> {
+  if (error instanceof RollbackError) {
+    const key = error.key === undefined ? "" : `${keyText(error.key)}: `;
+    return new CommandError(ExitCode.ERROR, `${key}${error.message}\n${ADVICE[error.kind]}`);
+  }
+  if (error instanceof EtcdError && settings !== undefined) {
+    return new CommandError(ExitCode.ERROR, await explain(error, settings));
+  }
+  return error instanceof DiskError ? new CommandError(ExitCode.ERROR, error.message) : error;
+}

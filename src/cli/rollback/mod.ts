@@ -1,0 +1,13 @@
+/**
+ * `keelson rollback`, `export` and `import`: one prefix, taken from the history, a backup, a snapshot or an export file,
+ * and written into a running cluster by `src/rollback`, or into a file.
+ *
+ * Invariants
+ * 1. Nothing is written to a cluster before the difference is shown and confirmed, and the command to undo it is printed.
+ * 2. An export file appears complete and durable, or not at all.
+ * 3. A printed command holds no password or token.
+ *
+ * Read: commands; arguments, failure, export_file, offline_origin, origin, report, reconcile; rollback, export, import.
+ */
+
+export { ROLLBACK_COMMANDS } from "./commands.ts";

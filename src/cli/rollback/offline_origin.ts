@@ -1,0 +1,87 @@
+/** A state from a backup or a snapshot. It is loaded into memory whole, as `backup restore` loads it. */
+
+import { caveatOf, stateAt, type Target } from "../../backup/mod.ts";
+import { successor } from "../../base/bytes.ts";
+import { timeText } from "../../base/time_text.ts";
+import { abortError, prefixRange } from "../../client/mod.ts";
+import { RangeResponse } from "../../client/messages/mod.ts";
+import type { OfflineState } from "../../member/mod.ts";
+import type { Source } from "../../rollback/mod.ts";
+import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { LiveLine } from "../../terminal/output/mod.ts";
+import { archives } from "../backup/mod.ts";
+import { loadSnapshot } from "../utl/mod.ts";
+import { badArguments } from "./arguments.ts";
+
+/** Keys that are copied out of the state at once. */
+const PAGE_KEYS = 128;
+
+/** A prefix's keys in a past state. */
+export interface Origin {
+  readonly source: Source;
+  readonly revision: number;
+  /** "revision 7 of backup.db" */
+  readonly description: string;
+  /** The flags that select the same state at any later time. */
+  readonly words: readonly string[];
+  readonly caveat?: string | undefined;
+}
+
+export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
+  const { flags, console } = invocation;
+  const { asCommandError, loadParts, selectedHistories } = await archives();
+  const line = new LiveLine(console);
+  try {
+    const { selected } = await selectedHistories(invocation);
+    const onProgress = (index: number) => line.show(() => `reading the backup: entry ${index}`);
+    const found = await stateAt(selected, target, await loadParts(flags, console), onProgress);
+    const { state, history, ms } = found;
+    const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));
+    return {
+      source: stateSource(state, prefix, state.revision),
+      revision: state.revision,
+      description: `revision ${state.revision} of ${timeText(ms)} in ${flags.string("from")} ` +
+        `(cluster ${history.timeline.name.cluster})`,
+      words: [
+        ...given.flatMap((name) => [`--${name}`, flags.string(name)]),
+        ...["--cluster", history.timeline.name.cluster, "--timeline", history.id, "--to-revision", `${state.revision}`],
+      ],
+      caveat: caveatOf(found),
+    };
+  } catch (error) {
+    throw asCommandError(error);
+  } finally {
+    line.clear();
+  }
+}
+
+export async function snapshotOrigin(path: string, prefix: Uint8Array, target: Target): Promise<Origin> {
+  if (target.kind === "time") {
+    throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
+  }
+  const state = await loadSnapshot(path);
+  const revision = target.kind === "revision" ? target.revision : state.revision;
+  if (revision < state.compactRevision || revision > state.revision) {
+    const held = `revisions ${Math.max(1, state.compactRevision)} to ${state.revision}`;
+    throw new CommandError(ExitCode.ERROR, `${path} does not hold revision ${revision}: it has ${held}`);
+  }
+  return {
+    source: stateSource(state, prefix, revision),
+    revision,
+    description: `revision ${revision} of ${path}`,
+    words: ["--from", path, "--to-revision", `${revision}`],
+  };
+}
+
+function stateSource(state: OfflineState, prefix: Uint8Array, revision: number): Source {
+  const { key: first, range_end } = prefixRange(prefix);
+  return async function* (signal) {
+    for (let key = first;;) {
+      if (signal?.aborted) throw abortError(signal);
+      const { kvs } = RangeResponse.decode(state.range(key, range_end, revision, PAGE_KEYS));
+      yield kvs;
+      if (kvs.length < PAGE_KEYS) return;
+      key = successor(kvs.at(-1)!.key);
+    }
+  };
+}

@@ -1,0 +1,71 @@
+/** The state that `--to-revision`, `--to-time` and `--from` select. */
+
+import { exactTimeText, type Target } from "../../backup/mod.ts";
+import { currentRevision, historySource, type Moment, momentAt, RollbackError } from "../../rollback/mod.ts";
+import { openCaller, openSession, Session } from "../../session/mod.ts";
+import type { FlagValues, Invocation } from "../../terminal/command_line/mod.ts";
+import { ARCHIVE_FLAGS } from "../backup/mod.ts";
+import { badArguments } from "./arguments.ts";
+import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
+
+/** Defaults of the client's limits. A larger response is requested again in smaller pages; servers limit requests. */
+const RESPONSE_SIZE_MAX = 64 * 1024 * 1024;
+const REQUEST_SIZE_MAX = 2 ** 31 - 1;
+
+/** Throws a CommandError. */
+export async function openCluster(invocation: Invocation): Promise<Session> {
+  const { settings, display, caller } = await openSession(invocation, false);
+  caller.close();
+  const session = new Session(invocation, {
+    ...settings,
+    requestSizeMax: settings.requestSizeMax || REQUEST_SIZE_MAX,
+    responseSizeMax: settings.responseSizeMax || RESPONSE_SIZE_MAX,
+  }, display);
+  if (settings.login?.kind === "password") await session.logIn();
+  return session;
+}
+
+/** Throws a CommandError for flags that do not go with it. */
+export function originKind(flags: FlagValues): "history" | "backup" | "snapshot" {
+  const from = flags.string("from");
+  if (flags.isSet("from") && from === "") throw badArguments("--from is empty");
+  if (/^[a-z0-9]+:\/\//i.test(from)) return "backup";
+  const stray = ARCHIVE_FLAGS.find(({ name }) => flags.isSet(name));
+  if (stray !== undefined) throw badArguments(`--${stray.name} needs --from with a backup URL`);
+  return from === "" ? "history" : "snapshot";
+}
+
+export function offlineOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
+  return originKind(invocation.flags) === "backup"
+    ? backupOrigin(invocation, prefix, target)
+    : snapshotOrigin(invocation.flags.string("from"), prefix, target);
+}
+
+export async function historyOrigin(session: Session, prefix: Uint8Array, target: Target): Promise<Origin> {
+  // A linearizable read first, so that the member has every revision that it is asked about.
+  const current = await currentRevision(session.caller, prefix);
+  const moment = target.kind === "time" ? await bestMoment(session, target.ms) : undefined;
+  const revision = target.kind === "revision" ? target.revision : moment?.revision ?? current;
+  if (target.kind === "revision" && revision > current) {
+    throw badArguments(`revision ${revision} is in the future: the cluster is at revision ${current}`);
+  }
+  return {
+    source: historySource(session.caller, prefix, revision),
+    revision,
+    description: `revision ${revision}${target.kind === "time" ? ` (${exactTimeText(target.ms)})` : ""}`,
+    words: ["--to-revision", `${revision}`],
+    caveat: moment?.caveat,
+  };
+}
+
+/** A member that was down or cut off recorded revisions late, so the highest revision among the endpoints is the best. */
+async function bestMoment({ settings, caller }: Session, ms: number): Promise<Moment> {
+  if (settings.endpoints.length === 1) return await momentAt(caller, ms);
+  const callers = settings.endpoints.map((endpoint) => openCaller({ ...settings, endpoints: [endpoint] }));
+  const results = await Promise.allSettled(callers.map((one) => momentAt(one, ms).finally(() => one.close())));
+  const [best] = results.flatMap((result) => result.status === "fulfilled" ? [result.value] : [])
+    .sort((a, b) => b.revision - a.revision || Number(a.caveat !== undefined) - Number(b.caveat !== undefined));
+  if (best !== undefined) return best;
+  const errors = results.map((result) => (result as PromiseRejectedResult).reason);
+  throw errors.find((error) => error instanceof RollbackError) ?? errors[0];
+}

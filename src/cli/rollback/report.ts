@@ -1,0 +1,42 @@
+/** The texts of a preview and of a result. */
+
+import { equalBytes } from "../../base/bytes.ts";
+import { keyText } from "../../base/key_text.ts";
+import { formatSize } from "../../base/size.ts";
+import { type Change, type Conflict, keyCountText, type Outcome, planNotes, type Summary } from "../../rollback/mod.ts";
+
+export function changeLine({ key, before, after }: Change): string {
+  const [old, wanted] = [before, after].map((state) => formatSize(state?.value.length ?? 0));
+  if (before === undefined) return `  + ${keyText(key)} (${wanted})\n`;
+  if (after === undefined) return `  - ${keyText(key)} (${old})\n`;
+  return `  ~ ${keyText(key)} (${equalBytes(before.value, after.value) ? "lease only" : `${old} -> ${wanted}`})\n`;
+}
+
+export function skippedLine({ key }: Change): string {
+  return `  ! ${keyText(key)} (skipped: its lease has expired)\n`;
+}
+
+export function summaryText(summary: Summary): string {
+  const { create, update, unchanged, writeSize } = summary;
+  const lines = [
+    `${create} to create, ${update} to update, ${summary.delete} to delete, ${unchanged} unchanged; ` +
+    `${formatSize(writeSize)} to write.`,
+    ...planNotes(summary, "--expired-leases detach restores such keys without a lease."),
+  ];
+  return `${lines.join("\n")}\n`;
+}
+
+export function conflictLine({ key, revision, isOverwritten }: Conflict): string {
+  const what = revision === 0 ? "deleted by another client" : `written by another client at revision ${revision}`;
+  return `Conflict: ${keyText(key)} was ${what}, and ${isOverwritten ? "has been OVERWRITTEN" : "is left alone"}\n`;
+}
+
+export function outcomeText(outcome: Outcome): string {
+  const { create, update, alreadyDone, leaseSkipped, leaseDetached } = outcome;
+  return [
+    `${create} created, ${update} updated, ${outcome.delete} deleted`,
+    ...alreadyDone > 0 ? [`${alreadyDone} already in place`] : [],
+    ...leaseSkipped > 0 ? [`${keyCountText(leaseSkipped)} skipped because a lease expired meanwhile`] : [],
+    ...leaseDetached > 0 ? [`${keyCountText(leaseDetached)} detached from a lease that expired meanwhile`] : [],
+  ].join(", ");
+}
