@@ -164,6 +164,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     authToken: settings.string("auth-token"),
     authTokenTtlMs: settings.number("auth-token-ttl") * 1000,
     bcryptCost: settings.number("bcrypt-cost"),
+    usersFile: settings.string("auth-users-file"),
     keepsWatches: settings.boolean("auth-keep-watches"),
     certificateUsername: settings.string("auth-cert-username"),
     provider: readProvider(settings),

@@ -109,6 +109,8 @@ export const ConfigSchema = v.strictObject({
   authTokenTtlMs: amount("auth-token-ttl"),
   bcryptCost: amount("bcrypt-cost"),
   keepsWatches: v.boolean(),
+  /** Declared users and roles; empty: none. */
+  usersFile: v.string(),
   /** What of a client's certificate names its user. */
   certificateUsername: v.picklist(["cn", "uri", "dns"]),
   /** The identity provider whose tokens count; undefined: none. */

@@ -19,6 +19,7 @@ import { type ClusterOrigin, Member, type ProcessFigures } from "../member/mod.t
 import { idText } from "../membership/mod.ts";
 import { type Transport, urlAsker } from "../peer/mod.ts";
 import { accessOptions } from "./access.ts";
+import { AuthenticationSetup } from "./authentication/mod.ts";
 import {
   type AuditTrail,
   CertificateWatch,
@@ -67,6 +68,7 @@ const STOP_MS = 1400;
 /** Resolves when clients are served; rejects, with everything closed again, if that cannot be. */
 export async function startServer(config: Config, log: ProcessLogger, live: LiveConfig): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
+  const authentication = new AuthenticationSetup({ clock: systemClock, log, config, environment: process.env });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && new HandshakeAudit(audit, systemClock).onRefused;
   const security = await openSecurity(config, log, onHandshakeRefused);
@@ -106,6 +108,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       log,
       transport: peers.transport,
       onFatal: onFailure,
+      checkFounding: () => authentication.checkFounding(),
     });
     joined = config.join && await startClusterCheck(config.join, { clock: systemClock, log, member, onFailure });
     events = new ClusterEvents(member, systemClock, (id) => peers.transport.statistics.of(id).isActive);
@@ -120,7 +123,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     for (const address of monitoring.addresses) log.info("serving metrics", { address });
     // As in etcd, clients wait until this member takes part in its cluster.
     const ready = Promise.race([
-      Promise.all([member.whenReady, joined?.firstAttempt]),
+      Promise.all([member.whenReady, joined?.firstAttempt]).then(() => authentication.start(member!)),
       failure.then((reason) => Promise.reject(reason)),
     ]);
     const watched = { clock: systemClock, log, member, peers: peers.transport.statistics };
@@ -131,6 +134,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     certificates?.stop();
     events?.stop();
     joined?.stop();
+    authentication.stop();
     await backup?.stop();
     // The first error is the reason of the failure. A second one while closing would only hide it.
     await member?.stop().catch(() => {});
@@ -145,6 +149,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   const stop = () => {
     promotion?.stop();
     joined?.stop();
+    authentication.stop();
     return stopAll(running);
   };
   return { failure, stop: () => stopping ??= stop() };
@@ -240,9 +245,12 @@ interface MemberStart {
   readonly transport: Transport;
   readonly figures: () => ProcessFigures;
   readonly onFatal: (reason: Error) => void;
+  /** Throws if this member must not found a cluster. */
+  readonly checkFounding: () => void;
 }
 
-function startMember({ config, live, security, log, transport, figures, onFatal }: MemberStart): Promise<Member> {
+function startMember(start: MemberStart): Promise<Member> {
+  const { config, live, security, log, transport, figures, onFatal } = start;
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     clock: systemClock,
@@ -257,7 +265,11 @@ function startMember({ config, live, security, log, transport, figures, onFatal 
     clientUrls: config.advertiseClientUrls.map((url) => url.text),
     clusterToken: config.initialClusterToken,
     transport,
-    origin: () => originOf(config, security, log),
+    origin: async () => {
+      const origin = await originOf(config, security, log);
+      if ("initial" in origin) start.checkFounding();
+      return origin;
+    },
     forcesNewCluster: config.forcesNewCluster,
     preVote: config.hasPreVote,
     advancesInitialElection: config.advancesInitialElection,

@@ -23,6 +23,9 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
   [/^auth-oidc-/, "auth-oidc-issuer"],
 ];
 
+/** Variables of Bitnami's image that are no flags; server/authentication reads them. */
+const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
+
 export function variableName(flagName: string): string {
   return (findFlag(flagName)?.hasOwnVariable ? OWN_PREFIX : PREFIX) + flagName.toUpperCase().replaceAll("-", "_");
 }
@@ -36,7 +39,7 @@ export function variableName(flagName: string): string {
  */
 export function readEnvironment(environment: Environment, settings: Settings): Note[] {
   const notes: Note[] = [];
-  const known = new Set<string>();
+  const known = new Set<string>(ROOT_PASSWORD_VARIABLES);
   const used: Flag[] = [];
   let problem: Error | undefined;
   const ignore = (flag: Flag, reason: string): void => {

@@ -318,6 +318,10 @@ add("auth-oidc-groups-claim", "string", "", "Claim with groups, used if the toke
 add("auth-oidc-groups-prefix", "string", "oidc-group:", "Prefix that turns a group into a user name.", {
   isOwn: true,
 });
+add("auth-users-file", "string", "", "YAML file of users and roles to create; read again when it changes.", {
+  isOwn: true,
+  hasOwnVariable: true,
+});
 add("auth-keep-watches", "bool", "false", "Keep watches open after their permission is revoked, as etcd does.", {
   isOwn: true,
 });

@@ -1,0 +1,24 @@
+/**
+ * The variables of Bitnami's etcd image that concern authentication. They are not flags, and they also count beside
+ * `--config-file`: ignoring one would leave a cluster open that its operator believes to be protected.
+ */
+
+import { readFileSync } from "node:fs";
+import type { Environment } from "../../config/mod.ts";
+import { checkedPassword, passwordIn, reading } from "./text_files.ts";
+
+export function hasRootPassword({ ETCD_ROOT_PASSWORD, ETCD_ROOT_PASSWORD_FILE }: Environment): boolean {
+  return Boolean(ETCD_ROOT_PASSWORD_FILE || ETCD_ROOT_PASSWORD);
+}
+
+/** The file takes precedence, as in that image. Throws an Error that names the variable. */
+export function readRootPassword(environment: Environment): string | undefined {
+  const { ETCD_ROOT_PASSWORD: password, ETCD_ROOT_PASSWORD_FILE: path } = environment;
+  if (path) return reading(`ETCD_ROOT_PASSWORD_FILE=${path}`, () => passwordIn(readFileSync(path)));
+  return password ? reading("ETCD_ROOT_PASSWORD", () => checkedPassword(password)) : undefined;
+}
+
+/** Unset means no, as in etcd. Any value other than a clear permission to run without it means yes. */
+export function requiresAuthentication({ ALLOW_NONE_AUTHENTICATION: text }: Environment): boolean {
+  return Boolean(text) && !/^(?:yes|true|1)$/i.test(text!.trim());
+}

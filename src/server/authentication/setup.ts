@@ -1,0 +1,153 @@
+import type { Config, Environment } from "../../config/mod.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { Logger } from "../../io/log.ts";
+import { type Declarations, type Member, Provisioner, type ProvisioningReport } from "../../member/mod.ts";
+import { hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
+import { UsersFile } from "./users_file.ts";
+
+/** A changed file is applied once two polls in a row have read the same, so that a half-written one is not. */
+const POLL_MS = 1000;
+const RETRY_MS = 100;
+const WARNING_INTERVAL_MS = 30_000;
+
+const NOTHING: Declarations = { roles: [], users: [] };
+
+export interface AuthenticationParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly environment: Environment;
+  readonly config: Pick<Config, "secretFile" | "isAdoptingSecret" | "usersFile">;
+}
+
+export class AuthenticationSetup {
+  readonly #parts: AuthenticationParts;
+  readonly #file: UsersFile | undefined;
+  #lastRead: Declarations | undefined;
+  #applied: Declarations | undefined;
+  #lastError = "";
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  /** Throws if the users file is invalid. */
+  constructor(parts: AuthenticationParts) {
+    this.#parts = parts;
+    this.#file = parts.config.usersFile === "" ? undefined : new UsersFile(parts.config.usersFile);
+    this.#lastRead = this.#file?.read();
+  }
+
+  /** Throws if this member must not found a cluster. */
+  checkFounding(): void {
+    const { environment } = this.#parts;
+    readRootPassword(environment);
+    if (this.#hasRootCredential || !requiresAuthentication(environment)) return;
+    throw new Error(
+      `ALLOW_NONE_AUTHENTICATION=${environment.ALLOW_NONE_AUTHENTICATION} forbids a new cluster without authentication: ` +
+        "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes",
+    );
+  }
+
+  /** Resolves when clients may be served. The member must be ready: its state is then at least as new as its start. */
+  async start(member: Member): Promise<void> {
+    const { log, environment } = this.#parts;
+    const provisioner = new Provisioner(member);
+    if (provisioner.isClusterNew) this.checkFounding();
+    if (provisioner.isClusterNew && this.#hasRootCredential) {
+      await this.#secure(provisioner);
+    } else if (!provisioner.wasEverEnabled && this.#hasAdoptedSecret(member)) {
+      await this.#secure(provisioner);
+      log.warn(
+        "enabled authentication on an existing cluster, which has adopted --secret-file: every client needs a user",
+      );
+    }
+    const isExpected = this.#hasRootCredential || requiresAuthentication(environment) || this.#file !== undefined;
+    if (isExpected && !member.facade.access.isEnabled) {
+      log.warn("authentication is disabled: every client that can connect has full access", {
+        reason: this.#whyDisabled(provisioner),
+        remedy: "give the clients users, add the user root with the role root, then run: keelson auth enable",
+      });
+    }
+    if (this.#file !== undefined) void this.#poll(this.#file, provisioner);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** With a secret, root is identified by a certificate. */
+  get #hasSecret(): boolean {
+    return this.#parts.config.secretFile !== "";
+  }
+
+  get #hasRootCredential(): boolean {
+    const hasDeclaredPassword = this.#lastRead?.users.some(({ name, password }) => name === "root" && password);
+    return this.#hasSecret || hasRootPassword(this.#parts.environment) || hasDeclaredPassword === true;
+  }
+
+  /**
+   * The clients from before the secret can no longer connect, so none loses its access. The port accepts TLS without a
+   * client certificate, and would be open to everyone.
+   */
+  #hasAdoptedSecret({ members }: Member): boolean {
+    const hasCleartext = members.some(({ clientUrls }) => clientUrls.some((url) => url.startsWith("http:")));
+    return this.#hasSecret && !this.#parts.config.isAdoptingSecret && !hasCleartext;
+  }
+
+  #whyDisabled({ wasEverEnabled }: Provisioner): string {
+    if (wasEverEnabled) return "an administrator disabled it";
+    if (this.#hasSecret) return "members still serve clients over http or by --trusted-ca-file";
+    if (this.#hasRootCredential) return "a root password enables it only on a new cluster";
+    return "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)";
+  }
+
+  /** Tries for as long as it takes, like the wait for a quorum: the alternative would be to serve without protection. */
+  async #secure(provisioner: Provisioner): Promise<void> {
+    const { clock, log, environment } = this.#parts;
+    const password = readRootPassword(environment);
+    let warningDueMs = clock.monotonicMs() + POLL_MS;
+    while (!provisioner.wasEverEnabled) {
+      if (this.#isStopped) throw new Error("the member is stopped");
+      try {
+        const report = await provisioner.enableOnce(this.#lastRead ?? NOTHING, password);
+        // The first poll checks the file again, and reports what else there is to say about it.
+        this.#report({ ...report, problems: [], extras: [] });
+      } catch (error) {
+        if (clock.monotonicMs() >= warningDueMs) {
+          warningDueMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
+          log.warn("waiting for authentication to be enabled before serving clients", { error });
+        }
+        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      }
+    }
+  }
+
+  async #poll(file: UsersFile, provisioner: Provisioner): Promise<void> {
+    const { clock, log } = this.#parts;
+    try {
+      const previous = this.#lastRead;
+      const declared = this.#lastRead = file.read();
+      if (declared === previous && declared !== this.#applied) {
+        this.#report(await provisioner.apply(declared));
+        this.#applied = declared;
+      }
+      this.#lastError = "";
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#lastError && !this.#isStopped) {
+        log.warn("cannot apply --auth-users-file; will try again", { error });
+      }
+      this.#lastError = message;
+    }
+    if (!this.#isStopped) this.#timer = clock.after(POLL_MS, () => void this.#poll(file, provisioner));
+  }
+
+  #report({ changes, problems, extras }: ProvisioningReport): void {
+    const { log } = this.#parts;
+    if (changes.length > 0) log.info("provisioned users and roles", { changes });
+    if (problems.length > 0) log.error("cannot apply a part of --auth-users-file", { problems });
+    if (extras.length === 0) return;
+    log.warn("users and roles have grants that --auth-users-file does not declare; they stay until revoked", {
+      grants: extras,
+    });
+  }
+}

@@ -1,0 +1,39 @@
+import { utf8 } from "../../base/bytes.ts";
+import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
+
+/** UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Throws for anything else. */
+export function decodeText(bytes: Uint8Array): string {
+  const mark = (bytes[0] << 8) | bytes[1];
+  const encoding = mark === 0xfffe ? "utf-16le" : mark === 0xfeff ? "utf-16be" : "utf-8";
+  try {
+    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    if (!text.includes("\0")) return text;
+  } catch {
+    // Reported below, like binary content.
+  }
+  throw new Error("the file is not UTF-8 text");
+}
+
+/** The password in a file: its one line. Spaces belong to the password. */
+export function passwordIn(bytes: Uint8Array): string {
+  const password = decodeText(bytes).replace(/[\r\n]+$/, "");
+  if (/[\r\n]/.test(password)) throw new Error("the file has more than one line");
+  return checkedPassword(password);
+}
+
+export function checkedPassword(password: string): string {
+  if (password === "") throw new Error("the password is empty");
+  if (utf8(password).length > PASSWORD_SIZE_MAX) {
+    throw new Error(`the password is longer than ${PASSWORD_SIZE_MAX} bytes`);
+  }
+  return password;
+}
+
+/** Runs `read`, and puts `source` before the message of its error. */
+export function reading<T>(source: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw new Error(`${source}: ${(error as Error).message}`, { cause: error });
+  }
+}

@@ -1,0 +1,114 @@
+/** The YAML of `--auth-users-file`; docs/access-control.md describes it. */
+
+import * as v from "valibot";
+import { type Document, isNode, LineCounter, parseAllDocuments, visit } from "yaml";
+import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
+import { type DeclaredRole, type Permission, PermissionType } from "../../member/mod.ts";
+
+export interface UserEntry {
+  readonly name: string;
+  readonly passwordFile: string | undefined;
+  readonly roles: readonly string[];
+}
+
+export interface UsersDocument {
+  readonly roles: readonly DeclaredRole[];
+  readonly users: readonly UserEntry[];
+}
+
+const ACCESS = { read: PermissionType.READ, write: PermissionType.WRITE, readwrite: PermissionType.READWRITE };
+/** As both key and range end: every key. */
+const ZERO = Uint8Array.of(0);
+
+const Text = v.pipe(v.unknown(), v.string("must be a string"));
+const Name = v.pipe(Text, v.nonEmpty("must not be empty"));
+
+function mapping<Entries extends v.ObjectEntries>(entries: Entries) {
+  const fields = Object.keys(entries).join(", ");
+  const shape = `must be a mapping with the fields ${fields}`;
+  return v.pipe(
+    v.unknown(),
+    v.check((input) => typeof input === "object" && input !== null && !Array.isArray(input), shape),
+    v.strictObject(entries, ({ expected }) => expected === "never" ? `unknown field; use ${fields}` : "is required"),
+  );
+}
+
+/** A list in which no two items have the same `identity`. */
+function list<Item>(item: v.GenericSchema<unknown, Item>, identity: (item: Item) => string) {
+  const isFirst = (each: Item, index: number, all: Item[]): boolean =>
+    all.findIndex((other) => identity(other) === identity(each)) === index;
+  return v.nullish(v.pipe(v.array(item, "must be a list"), v.checkItems(isFirst, "is declared twice")), []);
+}
+
+const PermissionSchema = v.pipe(
+  mapping({
+    access: v.picklist(["read", "write", "readwrite"], "must be read, write or readwrite"),
+    prefix: v.optional(Text),
+    key: v.optional(Name),
+    "range-end": v.optional(Name),
+  }),
+  v.check(({ prefix, key }) => (prefix === undefined) !== (key === undefined), "needs either prefix or key"),
+  v.check(
+    ({ key, "range-end": end }) => end === undefined || (key !== undefined && compareBytes(utf8(key), utf8(end)) < 0),
+    "range-end needs a key that sorts before it",
+  ),
+  v.transform(({ access, prefix, key, "range-end": end }): Permission => {
+    const type = ACCESS[access];
+    if (prefix === "") return { type, key: ZERO, rangeEnd: ZERO };
+    if (prefix !== undefined) return { type, key: utf8(prefix), rangeEnd: prefixEnd(utf8(prefix)) };
+    return { type, key: utf8(key!), rangeEnd: end === undefined ? EMPTY_BYTES : utf8(end) };
+  }),
+);
+
+const RoleSchema = mapping({
+  name: v.pipe(Name, v.notValue("root", "the role root is built in")),
+  permissions: list(PermissionSchema, ({ key, rangeEnd }) => `${key} ${rangeEnd}`),
+});
+
+const UserSchema = mapping({ name: Name, "password-file": v.optional(Name), roles: list(Name, (name) => name) });
+
+const FileSchema = mapping({
+  roles: list(RoleSchema, (role) => role.name),
+  users: list(UserSchema, (user) => user.name),
+});
+
+/** Throws an Error that names the line and the field. It never quotes a value, which might be a misplaced password. */
+export function parseUsers(text: string): UsersDocument {
+  const lineCounter = new LineCounter();
+  const documents = [...parseAllDocuments(text, { lineCounter, prettyErrors: false, merge: true })];
+  const lineAt = (offset: number): string => `line ${lineCounter.linePos(offset).line}`;
+  const [error] = documents.flatMap(({ errors }) => errors);
+  if (error !== undefined) throw new Error(`${lineAt(error.pos[0])}: ${error.message}`);
+  const [document, second] = documents.filter((each) => each.toJS() !== null);
+  if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
+  if (document === undefined) return { roles: [], users: [] };
+  keepSpelling(document);
+  const result = v.safeParse(FileSchema, document.toJS(), { abortEarly: true });
+  if (!result.success) {
+    const [{ path = [], message }] = result.issues;
+    const keys = path.map(({ key }) => key);
+    const field = keys.map((key) => typeof key === "number" ? `[${key}]` : `.${key}`).join("").slice(1);
+    throw new Error(`${lineAt(offsetOf(document, keys))}: ${field || "the file"}: ${message}`);
+  }
+  const { roles, users } = result.output;
+  return {
+    roles,
+    users: users.map(({ name, roles, "password-file": passwordFile }) => ({ name, roles, passwordFile })),
+  };
+}
+
+/** `007` and `true` are names and keys, not a number and a boolean. */
+function keepSpelling(document: Document): void {
+  visit(document, {
+    Scalar(_, node): void {
+      if (["number", "boolean"].includes(typeof node.value)) node.value = node.source;
+    },
+  });
+}
+
+/** Where the field starts, or else the nearest node around it. */
+function offsetOf(document: Document, keys: readonly unknown[]): number {
+  const node = document.getIn(keys, true);
+  if (isNode(node)) return node.range?.[0] ?? 0;
+  return keys.length === 0 ? 0 : offsetOf(document, keys.slice(0, -1));
+}
