@@ -11,6 +11,7 @@ import { isLoopbackHost, isWildcardHost } from "../io/addresses.ts";
 import type { LogLevel } from "../io/log.ts";
 import type { CompactionRetention } from "../member/mod.ts";
 import { readAudit } from "./audit_settings.ts";
+import { readAutopilot } from "./autopilot_settings.ts";
 import { readBackup } from "./backup_settings.ts";
 import { readBudget } from "./client_budget.ts";
 import { configProblem } from "./config_checks.ts";
@@ -88,6 +89,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
   );
   const listenClientHttpUrls = listenUrls(settings, "listen-client-http-urls");
   const listenMetricsUrls = listenUrls(settings, "listen-metrics-urls");
+  const autopilot = asConfigError(() => readAutopilot(settings));
   // One list for both ports: a client may know a member by the name that its peers use.
   const hosts = [
     ...initialAdvertisePeerUrls,
@@ -97,6 +99,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     ...listenClientHttpUrls,
     ...listenMetricsUrls,
   ].filter(({ path }) => !path).map(({ host }) => host);
+  if (autopilot?.peers.length === 1) hosts.push(autopilot.peers[0].host);
   const discovery = asConfigError(() => readDiscovery(settings));
   const initialCluster = settings.string("initial-cluster");
   const isInitialClusterDefault = initialCluster === `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
@@ -122,6 +125,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
       ? initialAdvertisePeerUrls.map((url) => `${name}=${url.text}`).join(",")
       : initialCluster,
     discovery,
+    autopilot,
     join: asConfigError(() => readJoin(settings)),
     initialClusterState: settings.string("initial-cluster-state"),
     // Members that meet under a token have it in common.

@@ -4,6 +4,7 @@ import * as v from "valibot";
 import type { CompactionRetention } from "../member/mod.ts";
 import type { MemberUrl } from "../membership/mod.ts";
 import type { AuditSettings, TracingOptions } from "../observability/mod.ts";
+import type { AutopilotSettings } from "./autopilot_settings.ts";
 import type { BackupSettings } from "./backup_settings.ts";
 import type { BudgetSettings } from "./client_budget.ts";
 import type { DiscoverySettings } from "./discovery_settings.ts";
@@ -54,6 +55,8 @@ export const ConfigSchema = v.strictObject({
   initialCluster: v.string(),
   /** Where the members of a new cluster are found instead; undefined: nowhere. */
   discovery: Discovery,
+  /** `--cluster-peers`; undefined: the operator manages the membership. */
+  autopilot: v.custom<AutopilotSettings | undefined>(() => true),
   /** The running cluster that this member joins by itself; undefined: none. */
   join: v.custom<JoinSettings | undefined>(() => true),
   initialClusterState: v.picklist(["new", "existing"]),

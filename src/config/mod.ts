@@ -3,9 +3,10 @@
  *
  * It starts nothing. An invalid setting is a `ConfigError` that names the flag and the remedy.
  *
- * Read: flags/, config_schema, config (with one reader per feature), config_checks, live_config, config_text.
+ * Read: flags/, placement, config_schema, config (with one reader per feature), config_checks, live_config, config_text.
  */
 
+export { addressText, type AutopilotSettings, parseClusterSize } from "./autopilot_settings.ts";
 export type { BackupSettings } from "./backup_settings.ts";
 export { type BudgetSettings, tellConnectionRefused, withinDescriptors } from "./client_budget.ts";
 export { type Config, ConfigError, makeConfig, RAFT_TIMEOUT_MS_MIN } from "./config.ts";
@@ -29,5 +30,6 @@ export {
 export { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "./initial_members.ts";
 export type { JoinSettings } from "./join_settings.ts";
 export { type Configured, LiveConfig } from "./live_config.ts";
+export { placeMember, UnplacedError } from "./placement.ts";
 export type { PortSecurity } from "./port_security.ts";
 export { openProvider } from "./provider.ts";

@@ -10,17 +10,23 @@ const HTTP_EARLY_CONNECTIONS_MAX = 1024;
 /** The one request that does not wait, because it asks why the member is not ready. */
 const REPORT_REQUEST = /^GET \/readyz\?verbose\S* HTTP\/1\.[01]\r\n/;
 
+const PROBE_REQUEST = /^GET \/(livez|readyz|health)(?:[?/]\S*)? HTTP\/1\.[01]\r\n/;
+
 /** Serves a connection from which `head` has been read. */
 type Serve = (stream: ByteStream, head: Uint8Array) => void;
 
 export class EarlyConnections {
   /** What the member waits for, in one line; undefined while that is not known. */
   reason: string | undefined;
+  /** Waiting is this member's normal state and may last, so probes get a response: it is alive, and not ready. */
+  answersProbes = false;
   readonly #held = new Map<ByteStream, { head: Uint8Array; readonly serve: Serve }>();
 
   /** Keeps the connection until `release` passes it to `serve`. */
   hold(stream: ByteStream, head: Uint8Array, serve: Serve): void {
-    if (this.reason !== undefined && asksForReport(head)) return report(stream, this.reason);
+    const request = this.reason === undefined ? null : match(this.answersProbes ? PROBE_REQUEST : REPORT_REQUEST, head);
+    if (request?.[1] === "livez") return respond(stream, "200 OK", "ok\n");
+    if (request !== null) return respond(stream, "503 Service Unavailable", `[-]startup failed: ${this.reason}\n`);
     if (this.#held.size >= HTTP_EARLY_CONNECTIONS_MAX) return stream.destroy();
     const held = { head: new Uint8Array(head), serve };
     this.#held.set(stream, held);
@@ -47,15 +53,16 @@ export class EarlyConnections {
 }
 
 /** Browsers wait too: the checks of origin and host are not in place yet. */
-function asksForReport(head: Uint8Array): boolean {
+function match(request: RegExp, head: Uint8Array): RegExpExecArray | null {
   const text = Buffer.from(head).toString("latin1");
-  return REPORT_REQUEST.test(text) && text.endsWith("\r\n\r\n") &&
+  const isAnswerable = text.endsWith("\r\n\r\n") &&
     !isFromBrowser((name) => new RegExp(`^${name}:[ \\t]*(.*)`, "im").exec(text)?.[1]);
+  return isAnswerable ? request.exec(text) : null;
 }
 
-function report(stream: ByteStream, reason: string): void {
-  const body = utf8(`[-]startup failed: ${reason}\n`);
-  const head = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n" +
+function respond(stream: ByteStream, status: string, text: string): void {
+  const body = utf8(text);
+  const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\n` +
     `Content-Length: ${body.length}\r\nConnection: close\r\n\r\n`;
   stream.listen({ onData: () => stream.destroy(), onEnd: () => stream.destroy(), onDrain() {}, onClose() {} });
   stream.write(concatBytes([utf8(head), body]));

@@ -150,8 +150,9 @@ export class Listener implements StreamAcceptor {
     this.#early.release();
   }
 
-  /** Until `accept`, answers `/readyz?verbose` with what the member waits for. */
-  reportWaiting(reason: string): void {
+  /** Until `accept`, answers `/readyz?verbose` with what the member waits for; see also `answersProbes`. */
+  reportWaiting(reason: string, answersProbes = false): void {
+    this.#early.answersProbes = answersProbes;
     this.#early.reason = reason;
   }
 

@@ -43,6 +43,11 @@ export class OperationsServer {
     return this.#listeners.map(({ address }) => address);
   }
 
+  /** Until `start`, tells probes that the member is alive and not ready. */
+  reportWaiting(reason: string): void {
+    for (const listener of this.#listeners) listener.reportWaiting(reason, true);
+  }
+
   start(options: OperationsOptions): void {
     const http1 = new Http1Server(
       {

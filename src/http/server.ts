@@ -114,8 +114,8 @@ export class ClientServer {
   }
 
   /** See `Listener.reportWaiting`. */
-  reportWaiting(reason: string): void {
-    for (const listener of this.#listeners) listener.reportWaiting(reason);
+  reportWaiting(reason: string, answersProbes = false): void {
+    for (const listener of this.#listeners) listener.reportWaiting(reason, answersProbes);
   }
 
   /** Clients of native gRPC that are connected go elsewhere, once what is in progress is done. */

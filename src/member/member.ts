@@ -224,6 +224,16 @@ export class Member implements MemberDatabase {
     return this.#parts.cluster.reconfiguration.add(peerUrls, isLearner, settle);
   }
 
+  /** See `Reconfiguration.admit`. */
+  admitLearner(id: bigint, peerUrls: readonly string[], settle: ReconfigurationSettle): void {
+    this.#parts.cluster.reconfiguration.admit(id, peerUrls, settle);
+  }
+
+  /** Whether the cluster has removed the member with this id. */
+  wasRemoved(id: bigint): boolean {
+    return this.membership.isRemoved(id);
+  }
+
   /** Makes a voter of a learner that has caught up with the leader, for the user of that token. */
   promoteMember(id: bigint, token: string | undefined, settle: ReconfigurationSettle): void {
     this.#parts.cluster.promotions.begin(id, token, settle);

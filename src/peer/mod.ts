@@ -20,9 +20,10 @@
  *
  * Read: transport; identity, admission, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
  * pipeline, snapshot_post, prober, peer; to those who are not known yet: remotes; the port: routes with bodies, answering,
- * snapshot_intake and snapshot_pieces; question_call; peer_transport.
+ * snapshot_intake and snapshot_pieces; question_call; reports; peer_transport.
  */
 export { PeerTransport, type PeerTransportParts } from "./peer_transport.ts";
 export { PeerFigures, PeerStatistics } from "./peer_statistics.ts";
 export { urlAsker } from "./question_call.ts";
+export { ReportClient } from "./reports.ts";
 export type { Answer, AskUrl, Question, SnapshotView, Transport, TransportHandler } from "./transport.ts";

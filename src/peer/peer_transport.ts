@@ -15,6 +15,7 @@ import { PeerStatistics } from "./peer_statistics.ts";
 import { callQuestion } from "./question_call.ts";
 import { Remotes } from "./remotes.ts";
 import { replyText } from "./reply.ts";
+import { answerReport, type ReportSource } from "./reports.ts";
 import { Routes } from "./routes.ts";
 import type { Answer, Question, SnapshotView, Transport, TransportHandler } from "./transport.ts";
 
@@ -55,6 +56,7 @@ export class PeerTransport implements Transport {
   /** From `start` to `stop`. */
   #running: Running | undefined;
   #stopped: Promise<void> | undefined;
+  #reports: ReportSource | undefined;
   /** For the metrics page. */
   readonly statistics = new PeerStatistics();
 
@@ -72,6 +74,11 @@ export class PeerTransport implements Transport {
   /** Takes over a stream that a peer has opened. `head` was already read from it and is valid until this returns. */
   serve(stream: ByteStream, head: Uint8Array = EMPTY_BYTES): void {
     this.#server.serve(stream, head);
+  }
+
+  /** From now on, also before `start`, requests for this member's report get a response. */
+  serveReports(source: ReportSource): void {
+    this.#reports = source;
   }
 
   start(id: bigint, clusterId: bigint, handler: TransportHandler): void {
@@ -171,6 +178,7 @@ export class PeerTransport implements Transport {
   }
 
   #handle(exchange: HttpExchange): void {
+    if (this.#reports !== undefined && answerReport(exchange, this.#reports)) return;
     const running = this.#running;
     if (running === undefined) replyText(exchange, 503, "the member is not running");
     else running.routes.handle(exchange);

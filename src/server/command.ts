@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { formatDuration } from "../base/duration.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
@@ -15,10 +16,12 @@ import {
   makeConfig,
   type Note,
   parseArguments,
+  placeMember,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readFileSettings,
   Settings,
+  UnplacedError,
   withoutSecrets,
 } from "../config/mod.ts";
 import { namesNear } from "../terminal/command_line/mod.ts";
@@ -27,6 +30,8 @@ import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.t
 import { defaultToDataVolume, withoutOverriddenDefaults } from "./container.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
+
+const PLACEMENT_RETRY_MS = 500;
 
 /**
  * Runs the command and returns the exit code of the process.
@@ -60,6 +65,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       return 0;
     }
     read = readSettings(settings, environment);
+    if (!isQuestion) await awaitPlacement(read.settings, environment);
     start = await configure(read, environment);
     if (isQuestion) {
       const log = openEarlyLog("warn", start.settings);
@@ -111,7 +117,24 @@ function readSettings(flagSettings: Settings, environment: Environment): ReadSet
 
 async function configure({ settings, notes }: ReadSettings, environment: Environment): Promise<Configured> {
   defaultToDataVolume(settings, environment);
+  await placeMember(settings);
   return { settings, config: makeConfig(settings, await findDefaultHost()), notes };
+}
+
+/** With `--cluster-peers`, waits until one of them resolves to this machine. */
+async function awaitPlacement(settings: Settings, environment: Environment): Promise<void> {
+  defaultToDataVolume(settings, environment);
+  for (let said = "";; await delay(PLACEMENT_RETRY_MS)) {
+    try {
+      return await placeMember(settings);
+    } catch (error) {
+      if (!(error instanceof UnplacedError)) throw error;
+      if (error.message !== said) {
+        openEarlyLog("warn", settings).warn("autopilot is waiting", { reason: error.message });
+      }
+      said = error.message;
+    }
+  }
 }
 
 async function openConfiguredLog(config: Config, environment: Environment): Promise<ProcessLogger> {

@@ -5,6 +5,9 @@ import type { Logger } from "../io/log.ts";
 import { ConfigError } from "../config/mod.ts";
 import { danglingLinkOn } from "../io/system/mod.ts";
 
+/** etcd's two, the archiver's work directory, and the autopilot's files. */
+const KNOWN_NAME = /^(?:member|proxy|backup|autopilot\.json(?:\.tmp)?|restoring|removed-.*)$/;
+
 /** "member": one has run here before. Throws a ConfigError if no member can start here. */
 export async function identifyDataDirectory(
   path: string,
@@ -21,8 +24,7 @@ export async function identifyDataDirectory(
     throw new ConfigError(`failed to list data directory ${path}: ${(error as Error).message}`);
   }
   for (const name of names) {
-    // "backup" is the archiver's work directory.
-    if (name !== "member" && name !== "proxy" && name !== "backup") {
+    if (!KNOWN_NAME.test(name)) {
       log.warn("found invalid file under data directory", { filename: name, "data-dir": path });
     }
   }

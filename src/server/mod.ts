@@ -5,7 +5,7 @@
  * It knows nothing of requests or data. A failure before the member serves is one line with a remedy, and a non-zero
  * exit code: 2 where Go's flag package would give it, 1 otherwise.
  *
- * Read: command, container, data_directory, serve, server (initial_cluster, join/, peer_port, security, access, authentication/,
+ * Read: command, container, data_directory, serve, server (initial_cluster, join/, autopilot/, peer_port, security, access, authentication/,
  * descriptors,
  * fronts/, backup/, operations with advice), signals, ready, banner, version.
  */

@@ -3,6 +3,7 @@
 import { writeSync } from "node:fs";
 import process from "node:process";
 import { isatty } from "node:tty";
+import { startRejoining } from "./autopilot/mod.ts";
 import { bannerText } from "./banner.ts";
 import { dropStartupCode, lockMemory, requireExecutableMemory } from "../io/system/mod.ts";
 import { MemberRemovedError } from "../member/mod.ts";
@@ -26,7 +27,8 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     });
     log.info("starting an etcd server", startFields(live.atStart, found === "member"));
     if (config.isMemoryLocked) await lockMemory();
-    server = await startServer(config, log, live);
+    const start = () => startServer(config, log, live);
+    server = await (config.autopilot === undefined ? start() : startRejoining(config, log, start));
   } catch (error) {
     if (error instanceof MemberRemovedError) {
       tellRemoved(log, error);

@@ -29,6 +29,7 @@ import {
   startTracing,
   type Tracing,
 } from "../observability/mod.ts";
+import { openPilot, type Pilot, type Start } from "./autopilot/mod.ts";
 import { type BackupProcess, startBackup } from "./backup/mod.ts";
 import {
   type BackupSettings,
@@ -84,6 +85,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   let doors: Doors | undefined;
   let backup: BackupProcess | undefined;
   let joined: ClusterCheck | undefined;
+  let pilot: Pilot | undefined;
   try {
     front = await openFront(config, security.client, log, onHandshakeRefused);
     monitoring = await OperationsServer.open({
@@ -91,16 +93,30 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       urls: config.listenMetricsUrls,
       security: security.client,
     });
+    pilot = config.autopilot &&
+      await openPilot({
+        config,
+        settings: config.autopilot,
+        log,
+        tls: security.peer.client(),
+        transport: peers.transport,
+      });
+    const piloted = await pilot?.prepare((reason) => {
+      front!.reportWaiting(reason, true);
+      monitoring!.reportWaiting(reason);
+    });
     const { budget } = front;
     const expiries = () => [...security.client?.expiries() ?? [], ...security.peer.expiries()];
     member = await startMember({
       config,
+      piloted,
       figures: () =>
         processFigures({
           methods: doors?.methods ?? [],
           budget,
           expiries: expiries(),
           backup: backup?.figures,
+          autopilot: pilot?.figures,
           peers: peers.transport.statistics,
         }),
       live,
@@ -110,6 +126,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       onFatal: onFailure,
       checkFounding: () => authentication.checkFounding(),
     });
+    await pilot?.steer(member, onFailure);
     joined = config.join && await startClusterCheck(config.join, { clock: systemClock, log, member, onFailure });
     events = new ClusterEvents(member, systemClock, (id) => peers.transport.statistics.of(id).isActive);
     certificates = new CertificateWatch({
@@ -127,9 +144,10 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       failure.then((reason) => Promise.reject(reason)),
     ]);
     const watched = { clock: systemClock, log, member, peers: peers.transport.statistics };
-    await awaitQuorum(watched, ready, (reason) => front!.reportWaiting(reason));
-    void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
+    await awaitQuorum(watched, ready, (reason) => front!.reportWaiting(reason, pilot !== undefined));
+    if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
   } catch (error) {
+    pilot?.stop();
     await Promise.all([front?.stop(0), monitoring?.stop(0)]);
     certificates?.stop();
     events?.stop();
@@ -147,6 +165,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   const promotion = await promote(config, member, log);
   let stopping: Promise<void> | undefined;
   const stop = () => {
+    pilot?.stop();
     promotion?.stop();
     joined?.stop();
     authentication.stop();
@@ -239,6 +258,8 @@ function backUp(config: Config, settings: BackupSettings, member: Member, log: P
 
 interface MemberStart {
   readonly config: Config;
+  /** With `--cluster-peers`: what replaces the flags that describe a new member. */
+  readonly piloted: Start | undefined;
   readonly live: LiveConfig;
   readonly security: Security;
   readonly log: ProcessLogger;
@@ -250,7 +271,7 @@ interface MemberStart {
 }
 
 function startMember(start: MemberStart): Promise<Member> {
-  const { config, live, security, log, transport, figures, onFatal } = start;
+  const { config, live, security, log, transport, figures, onFatal, piloted } = start;
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     clock: systemClock,
@@ -258,15 +279,15 @@ function startMember(start: MemberStart): Promise<Member> {
     ...accessOptions(config, log),
     entropy: systemEntropy,
     log,
-    name: config.name,
+    name: piloted?.name ?? config.name,
     dataDirectory: config.dataDir,
     walDirectory: config.isWalDirDedicated ? config.walDir : "",
     peerUrls: config.initialAdvertisePeerUrls.map((url) => url.text),
     clientUrls: config.advertiseClientUrls.map((url) => url.text),
-    clusterToken: config.initialClusterToken,
+    clusterToken: piloted?.clusterToken ?? config.initialClusterToken,
     transport,
     origin: async () => {
-      const origin = await originOf(config, security, log);
+      const origin = await (piloted?.origin() ?? originOf(config, security, log));
       if ("initial" in origin) start.checkFounding();
       return origin;
     },

@@ -152,6 +152,25 @@ add("max-client-buffered-bytes", "uint", "0", "Maximum memory per client, in add
 });
 
 group = "Clustering";
+const AUTOPILOT = { isOwn: true, hasOwnVariable: true };
+add(
+  "cluster-peers",
+  "list",
+  "",
+  "Members that manage their cluster themselves: host[:port],... or one DNS name.",
+  AUTOPILOT,
+);
+add("cluster-size", "uint", "0", "Number of voters to maintain (default: the number of --cluster-peers).", AUTOPILOT);
+add("cluster-size-file", "string", "", "File that holds the cluster size; a change needs no restart.", AUTOPILOT);
+add("cluster-address", "string", "", "This member's host[:port], where it cannot be detected.", AUTOPILOT);
+add(
+  "leader-priority",
+  "uint",
+  "1",
+  "Leadership moves to the highest priority (0: lead only if no other can).",
+  AUTOPILOT,
+);
+add("restore-if-empty", "bool", "false", "Restore the cluster from --backup-to if all members are empty.", AUTOPILOT);
 add(
   "initial-advertise-peer-urls",
   "urls",

@@ -55,6 +55,8 @@ export interface ReconfigurationParts extends ReconfigurationChecksParts {
 interface Pending {
   readonly settle: ReconfigurationSettle;
   readonly sinceMs: number;
+  /** See `admit`. */
+  readonly isExempt: boolean;
 }
 
 /** A change that waits to be proposed. */
@@ -97,6 +99,15 @@ export class Reconfiguration {
     const type = isLearner ? ChangeType.ADD_LEARNER_NODE : ChangeType.ADD_NODE;
     this.#request(type, id, utf8(memberJson(member)), settle);
     return id;
+  }
+
+  /**
+   * Proposes a learner under an id that it has drawn itself. The strict check is skipped: it would refuse while a voter is
+   * down, which is when a replacement is needed, and a learner does not change the quorum.
+   */
+  admit(id: bigint, peerUrls: readonly string[], settle: ReconfigurationSettle): void {
+    const context = utf8(memberJson({ id, name: "", peerUrls, clientUrls: [], isLearner: true }));
+    this.#request(ChangeType.ADD_LEARNER_NODE, id, context, settle, true);
   }
 
   /** Only a leader can: elsewhere it is not made because of "not_leader". */
@@ -173,7 +184,7 @@ export class Reconfiguration {
     for (const id of [...this.#pending.keys()]) this.#settle(id, undefined, "stopped");
   }
 
-  #request(type: number, nodeId: bigint, context: Uint8Array, settle: ReconfigurationSettle): void {
+  #request(type: number, nodeId: bigint, context: Uint8Array, settle: ReconfigurationSettle, isExempt = false): void {
     if (this.#isStopped) return settle(undefined, "stopped");
     if (this.#pending.size >= MEMBERSHIP_CHANGES_MAX) return settle(undefined, "too_many_requests");
     const { raft, nextId, nowMs, linearizableRead, wake } = this.#parts;
@@ -181,7 +192,7 @@ export class Reconfiguration {
     const id = (BigInt(member) << 48n) | BigInt(sequence);
     const confChange = create(ConfChangeSchema, { id, type: type as ConfChangeType, nodeId, context });
     const sinceMs = nowMs();
-    this.#pending.set(id, { settle, sinceMs });
+    this.#pending.set(id, { settle, sinceMs, isExempt });
     const queued = queuedOf(toBinary(ConfChangeSchema, confChange), sinceMs, false);
     if (queued === undefined) return this.#settle(id, undefined, "member_not_found");
     // A change that cannot be made is refused at once, also while there is no leader.
@@ -211,8 +222,9 @@ export class Reconfiguration {
     return isForwarded ? this.#parts.nowMs() - sinceMs < FORWARDED_HELD_MS_MAX : this.#pending.has(requestId);
   }
 
-  #whyNot({ change, isForwarded }: Queued): ReconfigurationError | undefined {
+  #whyNot({ requestId, change, isForwarded }: Queued): ReconfigurationError | undefined {
     const { raft, nowMs } = this.#parts;
+    if (this.#pending.get(requestId)?.isExempt) return undefined;
     // The other member has judged the change, by its own flags, but perhaps without knowing of one that was just made.
     const isJudged = isForwarded && (raft.role !== "leader" || nowMs() - this.#appliedMs >= FORWARDED_HELD_MS_MAX);
     return isJudged ? undefined : this.#checks.whyNot(change);

@@ -1,0 +1,84 @@
+/** The input and the output of every decision. */
+
+import type { Founder, ListedMember, Plan, Report } from "./report.ts";
+
+/** The result of one round of requests for reports. */
+export interface View {
+  readonly own: Report;
+  /** The others, each once. Each responded at the peer URL that it advertises. */
+  readonly peers: readonly Report[];
+  /** Addresses of `--cluster-peers` that gave no usable report, and names that did not resolve. */
+  readonly silent: readonly Silence[];
+  /** The peer URLs that `--cluster-peers` lists; undefined where it is one name for all. */
+  readonly listed: readonly string[] | undefined;
+  /** `--backup-to`, for messages. */
+  readonly backupUrl: string;
+  readonly learnersMax: number;
+  /** For a member: the others of its cluster, by ID. */
+  readonly contacts: ReadonlyMap<string, Contact>;
+  /** How long this member has been the leader; 0 if it is not. */
+  readonly leadingMs: number;
+}
+
+export interface Silence {
+  readonly address: string;
+  readonly reason: string;
+}
+
+export interface Contact {
+  /** How long Raft messages have been exchanged without a break; undefined: they are not now. */
+  readonly connectedMs: number | undefined;
+  /** How long it has been neither connected nor reporting; 0 if it is either. */
+  readonly awayMs: number;
+}
+
+/** What changes the disk must be durable before the next report shows it. */
+export type Action =
+  /** Nothing to do, and nothing to say. */
+  | { readonly kind: "none" }
+  /** Something is due, but cannot be done safely yet. */
+  | { readonly kind: "wait" }
+  /** Draw a token, and promise the plan that consists of it and these fields. */
+  | { readonly kind: "propose"; readonly founders: readonly Founder[]; readonly restores: boolean }
+  | { readonly kind: "promise"; readonly plan: Plan }
+  /** Forget the promised plan. */
+  | { readonly kind: "withdraw" }
+  /** Enter the stage "starting" with this plan, for good; then bootstrap the cluster, or restore it. */
+  | { readonly kind: "found"; readonly plan: Plan }
+  /** Report `joins` until the next decision. */
+  | { readonly kind: "apply"; readonly clusterId: string }
+  /** Enter the stage "starting" for good, with the disk's ID as member ID. */
+  | { readonly kind: "join"; readonly clusterId: string; readonly members: readonly ListedMember[] }
+  /** Stop, set the data aside, and continue as an empty disk. */
+  | { readonly kind: "set_aside" }
+  | { readonly kind: "add_learner"; readonly id: string; readonly peerUrl: string }
+  | { readonly kind: "promote"; readonly id: string }
+  | { readonly kind: "remove"; readonly id: string }
+  | { readonly kind: "update"; readonly id: string; readonly peerUrl: string }
+  | { readonly kind: "transfer"; readonly id: string };
+
+/** `reason` is for operators. It holds no times or counters, so it stays the same while the situation does. */
+export type Decision = Action & { readonly reason: string };
+
+export const NOTHING: Decision = { kind: "none", reason: "" };
+
+export function wait(reason: string): Decision {
+  return { kind: "wait", reason };
+}
+
+/** Orders names as people do: db2 before db10. The same on every machine, whatever its locale. */
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  const [x, y] = [a, b].map(({ name }) => name.replace(/\d+/g, (digits) => digits.padStart(20, "0")) + name);
+  return x < y ? -1 : x > y ? 1 : 0;
+}
+
+export function namesOf(named: readonly { readonly name: string }[]): string {
+  return named.toSorted(byName).map(({ name }) => name).join(", ");
+}
+
+/** Undefined if all are configured for the same size. */
+export function sizeDisagreement(reports: readonly Report[]): string | undefined {
+  if (reports.every(({ size }) => size === reports[0].size)) return undefined;
+  const sizes = reports.toSorted(byName).map(({ name, size }) => `${name} has ${size}`);
+  return `members disagree on the cluster size: ${sizes.join(", ")}`;
+}

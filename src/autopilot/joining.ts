@@ -1,0 +1,52 @@
+/** The decision of a member whose disk is empty. */
+
+import { type Decision, namesOf, type View, wait } from "./decision.ts";
+import { decideFounding } from "./founding.ts";
+import type { ClusterReport } from "./report.ts";
+
+export function decideEmpty(view: View): Decision {
+  const { own, peers } = view;
+  const founder = peers.find(({ stage, plan }) =>
+    stage !== "empty" && plan?.restores === false && plan.founders.some(({ disk }) => disk === own.disk)
+  );
+  if (founder !== undefined) {
+    const plan = founder.plan!;
+    return { kind: "found", plan, reason: `founding the cluster: ${namesOf(plan.founders)} are empty and have agreed` };
+  }
+  const reports = peers.flatMap(({ cluster }) => cluster ?? []).sort((a, b) => b.appliedIndex - a.appliedIndex);
+  if (reports.length === 0) return decideFounding(view);
+
+  const admitting = reports.find(({ members }) => members.some(({ id }) => id === own.disk));
+  if (admitting !== undefined) {
+    const { clusterId, members } = admitting;
+    return { kind: "join", clusterId, members, reason: `cluster ${clusterId} has added this member as a learner` };
+  }
+  if (reports.some(({ removed }) => removed.includes(own.disk))) {
+    return { kind: "set_aside", reason: "the cluster removed this member before it had started" };
+  }
+  const ids = clusterIds(reports);
+  const homes = clusterIds(reports.filter(({ members }) => members.some(({ name }) => name === own.name)));
+  if (ids.length > 1 && homes.length !== 1) {
+    return wait(`--cluster-peers leads to several clusters (${ids.join(", ")}): give each cluster its own peers`);
+  }
+  const clusterId = homes[0] ?? ids[0];
+  const home = reports.filter((report) => report.clusterId === clusterId);
+  return { kind: "apply", clusterId, reason: `waiting to join cluster ${clusterId}${obstacleOf(view, home)}` };
+}
+
+function clusterIds(reports: readonly ClusterReport[]): string[] {
+  return [...new Set(reports.map(({ clusterId }) => clusterId))].sort();
+}
+
+/** Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report. */
+function obstacleOf({ own, peers }: View, home: readonly ClusterReport[]): string {
+  if (!home.some(({ hasLeader }) => hasLeader)) {
+    return ", which has no leader. If most of its members have lost their data, run keelson recover on a survivor";
+  }
+  const voters = home[0].members.filter(({ isLearner }) => !isLearner);
+  const twin = peers.find(({ name, cluster }) => name === own.name && cluster?.clusterId === home[0].clusterId);
+  if (twin !== undefined) return `, whose member at ${twin.peerUrl} is also named ${own.name}: choose another --name`;
+  if (voters.some(({ name }) => name === own.name)) return "";
+  const size = peers.find(({ cluster }) => cluster === home[0])!.size;
+  return voters.length >= size ? `, which is complete at size ${size}: this member is a spare` : "";
+}

@@ -1,0 +1,25 @@
+/**
+ * The decisions of a cluster that manages its own membership (`--cluster-peers`): pure functions from what members
+ * report to the next action. `server/autopilot` collects the reports and executes the actions.
+ *
+ * It knows nothing of disks, networks, clocks or Raft. Members only read each other's reports; none sends an order.
+ *
+ * Invariants
+ * 1. No cluster is founded because a peer is silent: every known address must respond, with a disk that has never
+ *    belonged to a cluster, and every founder must have promised the same plan durably.
+ * 2. Only the leader changes the membership, one change at a time, and only if a quorum is up before and after it.
+ * 3. An identity belongs to one disk. An empty disk draws a new ID, and starts only under that ID or in a plan that
+ *    names it.
+ * 4. A member that is only away keeps its place until the size shrinks or a replacement has caught up.
+ * 5. No action deletes data.
+ *
+ * Read: report, decision, founding, joining, steering (with roster and resizing), journal.
+ */
+
+export type { Action, Contact, Decision, Silence, View } from "./decision.ts";
+export { decideEmpty } from "./joining.ts";
+export { Journal, type JournalEntry } from "./journal.ts";
+export type { BackupState, ClusterReport, Founder, ListedMember, Plan, Report } from "./report.ts";
+export { AWAY_REMOVAL_MS, AWAY_REPLACEMENT_MS } from "./resizing.ts";
+export { isParked } from "./roster.ts";
+export { decideMember, LEADER_SETTLING_MS } from "./steering.ts";

@@ -1,0 +1,60 @@
+/** What a member says of itself. On the peer port it is this object as JSON (frozen; fields may be added). IDs are hexadecimal. */
+
+export interface Report {
+  /** Random, drawn when the data directory was found empty. A disk that joins uses it as its member ID. */
+  readonly disk: string;
+  readonly name: string;
+  /** The peer URL that it advertises now. */
+  readonly peerUrl: string;
+  /** The number of voters that it is configured for. */
+  readonly size: number;
+  readonly priority: number;
+  /** "starting": it has durably decided to found or join a cluster, or is opening its data. */
+  readonly stage: "empty" | "starting" | "member";
+  /** While empty, the plan that it has promised. Later, the plan by which it founded its cluster. */
+  readonly plan?: Plan | undefined;
+  /** While empty, the ID of the cluster that it asks to be added to. */
+  readonly joins?: string | undefined;
+  /** It keeps the data of an earlier membership, set aside. */
+  readonly wasMember: boolean;
+  readonly backup: BackupState;
+  readonly restoresIfEmpty: boolean;
+  /** Present in the stage "member". */
+  readonly cluster?: ClusterReport | undefined;
+}
+
+/** What `--backup-to` holds. "none": the flag is not set. "unknown": not read yet, or unreadable. */
+export type BackupState = "none" | "unknown" | "empty" | "present";
+
+export interface Plan {
+  /** Random, so that two clusters at the same addresses differ. */
+  readonly token: string;
+  /** The first one is the coordinator, which alone decides whether the plan is executed. */
+  readonly founders: readonly Founder[];
+  /** The coordinator restores the backup as a single member, and the others join it. */
+  readonly restores: boolean;
+}
+
+export type Founder = Pick<Report, "disk" | "name" | "peerUrl">;
+
+export interface ClusterReport {
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly isLeader: boolean;
+  readonly hasLeader: boolean;
+  /** It has caught up since its start, is not quarantined, and its disk works. */
+  readonly isReady: boolean;
+  readonly appliedIndex: number;
+  /** Empty until a member that joins has heard from the leader. */
+  readonly members: readonly ListedMember[];
+  /** IDs that the cluster has removed; at least that of the member that asked, if it is one. */
+  readonly removed: readonly string[];
+}
+
+export interface ListedMember {
+  readonly id: string;
+  /** Empty until a member that joined has started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly isLearner: boolean;
+}

@@ -1,0 +1,126 @@
+/** The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say. */
+
+import { type Decision, sizeDisagreement, wait } from "./decision.ts";
+import type { Report } from "./report.ts";
+import { hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
+
+/** When the size shrinks, a member counts as gone after this long; a restart takes less. */
+export const AWAY_REMOVAL_MS = 5000;
+/** After this long, a spare under another name starts to catch up in place of a member that is away. */
+export const AWAY_REPLACEMENT_MS = 15_000;
+
+/** An empty disk under a known name: the old identity goes first, since its votes and acknowledgements are lost. */
+export function replaceWiped(roster: Roster): Decision | undefined {
+  for (const { name, peerUrl } of roster.applicants) {
+    const old = roster.seats.find((seat) => seat.name === "" ? seat.peerUrls.includes(peerUrl) : seat.name === name);
+    if (old?.isAway) return removal(roster, old, `${name} has come back with an empty disk`);
+  }
+  return undefined;
+}
+
+export function shrink(roster: Roster): Decision | undefined {
+  const { voters, view: { own: { size } } } = roster;
+  if (voters.length <= size) return undefined;
+  const doubt = sizeDoubt(roster);
+  if (doubt !== undefined) return wait(`not shrinking to ${size}: ${doubt}`);
+  const reason = `the cluster has ${voters.length} voters, and its size is ${size}`;
+  const last = voters.toReversed();
+  const departing = last.filter((seat) => isDeparting(roster, seat));
+  const chosen = [
+    ...departing.filter(({ isAway }) => isAway),
+    ...departing,
+    ...last.filter(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS),
+    // While a member is down, it may be the one that the operator has retired.
+    ...(voters.every(({ isUp }) => isUp) ? last : []),
+  ].find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
+  if (chosen !== undefined) return removal(roster, chosen, reason);
+  return wait(`${reason}; waiting to see whether ${labelsOf(voters.filter(({ isUp }) => !isUp))} comes back`);
+}
+
+/** Learners that run without `--cluster-peers` are the operator's, and are left alone while they are connected. */
+export function settleLearners(roster: Roster): Decision | undefined {
+  const { learners, applicants } = roster;
+  for (const learner of learners) {
+    const { id, label, report, isUp, awayMs } = learner;
+    if (report === undefined) {
+      if (awayMs < AWAY_REPLACEMENT_MS) continue;
+      if (applicants.length > 0 && hasVacancy(roster)) return removal(roster, learner, "it is away, and another waits");
+      if (isDeparting(roster, learner)) return removal(roster, learner, "it is away, and beyond the cluster size");
+    } else if (!hasVacancy(roster)) {
+      if (sizeDoubt(roster) === undefined) return removal(roster, learner, "the cluster needs no more voters");
+    } else if (isUp && learner.name !== "") {
+      return { kind: "promote", id, reason: `promoting ${label}: it has caught up` };
+    }
+  }
+  const behind = learners.filter(({ report, isUp }) => report !== undefined && !isUp);
+  return behind.length > 0 ? wait(`waiting for ${labelsOf(behind)} to catch up`) : undefined;
+}
+
+export function grow(roster: Roster): Decision | undefined {
+  const { seats, voters, learners, applicants, view: { own: { size }, learnersMax } } = roster;
+  if (!hasVacancy(roster)) return undefined;
+  const applicant = applicants.find((report) =>
+    !seats.some(({ name }) => name === report.name) && !isBeyondOrdinals(roster, report.name)
+  );
+  if (applicant === undefined) {
+    if (voters.length >= size || learners.some(({ report }) => report !== undefined)) return undefined;
+    return wait(`the cluster has ${voters.length} of ${size} voters; waiting for an empty member at --cluster-peers`);
+  }
+  const { disk: id, name, peerUrl } = applicant;
+  // An applicant's own size does not count, and a disagreement delays only what goes beyond the smallest size.
+  const smallest = Math.min(...reportsOf(voters).map((report) => report.size));
+  if (voters.length >= smallest && voters.length < size) return wait(`not adding ${name}: ${sizeDoubt(roster)}`);
+  if (learners.some(({ report }) => report !== undefined)) return undefined;
+  if (learners.length >= learnersMax) {
+    return wait(`not adding ${name}: ${labelsOf(learners)} is still a learner (--max-learners)`);
+  }
+  const holder = seats.find(({ peerUrls }) => peerUrls.includes(peerUrl));
+  if (holder !== undefined) return park(holder, name);
+  const why = voters.length < size
+    ? `the cluster has ${voters.length} of ${size} voters`
+    : `${labelsOf(voters.filter(({ isAway }) => isAway))} is away`;
+  return { kind: "add_learner", id, peerUrl, reason: `adding ${name} as a learner: ${why}` };
+}
+
+export function park(holder: Seat, successor: string): Decision {
+  const reason = `clearing the peer URL of ${holder.label}: ${successor} has that address now`;
+  return { kind: "update", id: holder.id, peerUrl: parkedUrl(holder), reason };
+}
+
+/** A replacement is promoted before the member that is away is removed, so there is at most one voter too many. */
+function hasVacancy({ voters, view: { own: { size } } }: Roster): boolean {
+  return voters.length < size || (voters.length === size && voters.some(({ awayMs }) => awayMs >= AWAY_REPLACEMENT_MS));
+}
+
+function removal({ voters }: Roster, seat: Seat, why: string): Decision {
+  const left = voters.filter((other) => other !== seat);
+  if (!hasQuorum(left)) return wait(`not removing ${seat.label}, although ${why}: no quorum would be left`);
+  if (!seat.isOwn) return { kind: "remove", id: seat.id, reason: `removing ${seat.label}: ${why}` };
+  const successor = left.find(({ isUp }) => isUp)!;
+  const reason = `transferring leadership to ${successor.label}: ${seat.label} is to be removed, since ${why}`;
+  return { kind: "transfer", id: successor.id, reason };
+}
+
+/** Why the size cannot be acted on; undefined if every voter that runs is configured for it. */
+function sizeDoubt({ voters }: Roster): string | undefined {
+  const mute = voters.filter(({ report, isAway }) => report === undefined && !isAway);
+  if (mute.length > 0) return `${labelsOf(mute)} reports no size; it may run without --cluster-peers`;
+  return sizeDisagreement(reportsOf(voters));
+}
+
+function reportsOf(seats: readonly Seat[]): Report[] {
+  return seats.flatMap(({ report }) => report ?? []);
+}
+
+/** The configuration itself says that this member is to go. */
+export function isDeparting(roster: Roster, { name, peerUrls }: Seat): boolean {
+  const { listed } = roster.view;
+  return listed === undefined ? isBeyondOrdinals(roster, name) : !peerUrls.some((url) => listed.includes(url));
+}
+
+/** A StatefulSet names its pods NAME-0, NAME-1, ..., and deletes those whose ordinal is not below its size. */
+function isBeyondOrdinals({ seats, view: { own, listed } }: Roster, name: string): boolean {
+  const [, stem, ordinal] = /^([^.]*-)(\d+)(?:\.|$)/.exec(name) ?? [];
+  if (listed !== undefined || stem === undefined || Number(ordinal) < own.size) return false;
+  return seats.some((seat) => seat.name.split(".")[0] === `${stem}0`);
+}

@@ -1,0 +1,84 @@
+/** A member's cluster as its view shows it: who is up, who is away, and who waits to be added. */
+
+import { quorumOf } from "../membership/mod.ts";
+import { byName, type View } from "./decision.ts";
+import type { ClusterReport, ListedMember, Report } from "./report.ts";
+
+export interface Seat extends ListedMember {
+  /** The name, or the peer URL of a member that has not started. */
+  readonly label: string;
+  readonly isOwn: boolean;
+  /** Undefined: it is away, or runs without `--cluster-peers`. */
+  readonly report: Report | undefined;
+  /** It reports, is ready, and exchanges Raft messages with this member. Only such members count towards a quorum. */
+  readonly isUp: boolean;
+  /** It neither reports nor exchanges Raft messages. */
+  readonly isAway: boolean;
+  readonly awayMs: number;
+  readonly connectedMs: number;
+}
+
+export interface Roster {
+  readonly view: View;
+  readonly cluster: ClusterReport;
+  /** By name, as are the other lists. */
+  readonly seats: readonly Seat[];
+  readonly voters: readonly Seat[];
+  readonly learners: readonly Seat[];
+  /** Empty disks that ask to be added, and have not been. */
+  readonly applicants: readonly Report[];
+}
+
+export function rosterOf(view: View, cluster: ClusterReport): Roster {
+  const { own, peers, contacts } = view;
+  const { clusterId, memberId, members } = cluster;
+  const seats = members.map((member): Seat => {
+    const isOwn = member.id === memberId;
+    const report = isOwn
+      ? own
+      : peers.find(({ cluster, disk }) =>
+        cluster === undefined ? disk === member.id : cluster.clusterId === clusterId && cluster.memberId === member.id
+      );
+    const { connectedMs, awayMs = 0 } = contacts.get(member.id) ?? {};
+    return {
+      ...member,
+      label: member.name || report?.name || member.peerUrls[0],
+      isOwn,
+      report,
+      isUp: isOwn || (connectedMs !== undefined && report?.cluster?.isReady === true),
+      isAway: report === undefined && connectedMs === undefined,
+      awayMs,
+      connectedMs: connectedMs ?? 0,
+    };
+  }).sort(byName);
+  return {
+    view,
+    cluster,
+    seats,
+    voters: seats.filter(({ isLearner }) => !isLearner),
+    learners: seats.filter(({ isLearner }) => isLearner),
+    applicants: peers.filter(({ stage, joins, disk }) =>
+      stage === "empty" && joins === clusterId && !members.some(({ id }) => id === disk)
+    ).sort(byName),
+  };
+}
+
+export function hasQuorum(voters: readonly Seat[]): boolean {
+  return voters.filter(({ isUp }) => isUp).length >= quorumOf(voters.length);
+}
+
+export function labelsOf(seats: readonly Seat[]): string {
+  return seats.map(({ label }) => label).join(", ");
+}
+
+/**
+ * No two members may have the same peer URL, yet addresses are reused and swapped. A member whose address another has
+ * taken is given this URL, which never resolves, until its new one can be recorded.
+ */
+export function parkedUrl({ id, peerUrls }: ListedMember): string {
+  return `${peerUrls[0].split(":")[0]}://moved-${id}.invalid:2380`;
+}
+
+export function isParked(peerUrl: string): boolean {
+  return /^\w+:\/\/moved-\w+\.invalid:/.test(peerUrl);
+}

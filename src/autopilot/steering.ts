@@ -1,0 +1,85 @@
+/** The decision of a member that belongs to a cluster. Only the leader changes it. */
+
+import { quorumOf } from "../membership/mod.ts";
+import { type Decision, namesOf, NOTHING, sizeDisagreement, type View, wait } from "./decision.ts";
+import { grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
+import { hasQuorum, labelsOf, type Roster, rosterOf } from "./roster.ts";
+
+/** Leadership moves by priority only after leader and successor have been stable for this long, so it cannot flap. */
+export const LEADER_SETTLING_MS = 3000;
+/** Entries by which a successor may lag: writes pause until it has caught up. */
+const SUCCESSOR_LAG_MAX = 5000;
+
+/** In the order of urgency. The first action wins; if there is none, the first reason to wait. */
+const STEPS = [followMoves, replaceWiped, shrink, settleLearners, grow, followPriority, noteAnomalies];
+
+export function decideMember(view: View): Decision {
+  const cluster = view.own.cluster!;
+  const { clusterId, memberId } = cluster;
+  if (view.peers.some(({ cluster }) => cluster?.clusterId === clusterId && cluster.removed.includes(memberId))) {
+    return { kind: "set_aside", reason: "the cluster has removed this member" };
+  }
+  const roster = rosterOf(view, cluster);
+  if (!cluster.isLeader) return (cluster.hasLeader ? undefined : noteLostQuorum(roster)) ?? NOTHING;
+  if (!hasQuorum(roster.voters)) {
+    const down = labelsOf(roster.voters.filter(({ isUp }) => !isUp));
+    return wait(`changing nothing: too few voters report that they are ready; waiting for ${down}`);
+  }
+  const decisions = STEPS.flatMap((step) => step(roster) ?? []);
+  return decisions.find(({ kind }) => kind !== "wait") ?? decisions[0] ?? NOTHING;
+}
+
+function followMoves({ seats }: Roster): Decision | undefined {
+  const moves = seats.flatMap((seat) => {
+    const peerUrl = seat.report?.peerUrl;
+    if (peerUrl === undefined || seat.peerUrls.includes(peerUrl)) return [];
+    return { seat, peerUrl, holder: seats.find(({ peerUrls }) => peerUrls.includes(peerUrl)) };
+  });
+  if (moves.length === 0) return undefined;
+  const { seat: { id, label }, peerUrl, holder } = moves.find(({ holder }) => holder === undefined) ?? moves[0];
+  if (holder !== undefined) return park(holder, label);
+  return { kind: "update", id, peerUrl, reason: `updating the peer URL of ${label}: it has moved to ${peerUrl}` };
+}
+
+function followPriority(roster: Roster): Decision | undefined {
+  const { voters, cluster, view: { own, leadingMs } } = roster;
+  if (leadingMs < LEADER_SETTLING_MS) return undefined;
+  const [best] = voters.filter((seat) =>
+    seat.isUp && seat.connectedMs >= LEADER_SETTLING_MS && seat.report!.priority > own.priority &&
+    seat.report!.cluster!.appliedIndex >= cluster.appliedIndex - SUCCESSOR_LAG_MAX &&
+    !(voters.length > own.size && isDeparting(roster, seat))
+  ).sort((a, b) => b.report!.priority - a.report!.priority);
+  if (best === undefined) return undefined;
+  const why = `its --leader-priority is ${best.report!.priority}, and that of ${own.name} is ${own.priority}`;
+  return { kind: "transfer", id: best.id, reason: `transferring leadership to ${best.label}: ${why}` };
+}
+
+function noteAnomalies({ view, cluster, voters }: Roster): Decision | undefined {
+  const foreign = view.peers.filter((peer) =>
+    peer.cluster !== undefined && peer.cluster.clusterId !== cluster.clusterId
+  );
+  if (foreign.length > 0) return wait(`ignoring ${namesOf(foreign)} at --cluster-peers: it belongs to another cluster`);
+  const disagreement = sizeDisagreement(voters.flatMap(({ report }) => report ?? []));
+  if (disagreement !== undefined) return wait(disagreement);
+  const away = voters.filter(({ isAway }) => isAway);
+  return away.length > 0 ? wait(`${labelsOf(away)} is away, and keeps its place`) : undefined;
+}
+
+function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Decision | undefined {
+  const away = voters.filter(({ isAway }) => isAway);
+  const needed = quorumOf(voters.length);
+  if (away.length === 0 || voters.length - away.length >= needed) return undefined;
+  const wiped = away.filter((seat) => peers.some(({ name, stage }) => name === seat.name && stage === "empty"));
+  const start = `no quorum, so nothing is changed: ${needed} of ${voters.length} voters are needed`;
+  if (voters.length - wiped.length < needed) {
+    return wait(
+      `${start}, and ${
+        labelsOf(wiped)
+      } came back empty. Put their data back, or stop this member and run keelson recover`,
+    );
+  }
+  const stages = size < needed
+    ? `. Shrink to ${size} in stages: start them again, wait until the cluster has removed them, and only then stop them`
+    : "";
+  return wait(`${start}; waiting for ${labelsOf(away)}${stages}. If their data is lost, run keelson recover`);
+}

@@ -1,0 +1,128 @@
+/** With `--cluster-peers`: which of the peers this member is, and the name and URLs that follow from that. */
+
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import { isLoopbackHost } from "../io/addresses.ts";
+import { systemNetwork } from "../io/system/mod.ts";
+import { isIpAddress, parseUrls } from "../membership/mod.ts";
+import { addressText, type AutopilotSettings, type PeerAddress, readAutopilot } from "./autopilot_settings.ts";
+import { interfaceAddresses } from "./default_host.ts";
+import { FLAGS, type Settings } from "./flags/mod.ts";
+
+const DEFAULT_DATA_DIRECTORY = "default.etcd";
+
+/** No peer is this machine. That may change, since DNS records often appear after the machine. */
+export class UnplacedError extends Error {
+  constructor(message: string) {
+    super(message);
+    this.name = "UnplacedError";
+  }
+}
+
+/** What placement needs to know of the machine. */
+export interface Machine {
+  readonly hostName: string;
+  readonly addresses: readonly string[];
+  /** Resolves to nothing where the name is unknown. */
+  readonly resolve: (host: string) => Promise<readonly string[]>;
+}
+
+function thisMachine(): Machine {
+  return {
+    hostName: hostname().toLowerCase(),
+    addresses: Object.values(interfaceAddresses()).flatMap((list) => list ?? []).map(({ address }) => address),
+    resolve: (host) => systemNetwork.resolve(host).catch(() => []),
+  };
+}
+
+/** Sets the name, the data directory and the URLs that the operator has left open. Rejects with an Error that says why not. */
+export async function placeMember(settings: Settings, machineOf: () => Machine = thisMachine): Promise<void> {
+  const autopilot = readAutopilot(settings);
+  if (autopilot === undefined) return;
+  const machine = machineOf();
+  const { peers, address, scheme } = autopilot;
+  const own = advertisedAddress(settings, autopilot) ?? address ?? await findOwn(peers, machine);
+  const host = address === undefined ? "0.0.0.0" : await listenHost(address, peers, machine);
+  const clientScheme = hasClientTls(settings) ? "https" : "http";
+  const isListed = peers.length > 1;
+  const name = settings.isSet("name") ? settings.string("name") : nameOf(own, isListed, machine);
+  // A name that was found out may change with the machine, and the data must be found all the same.
+  const isNameFixed = settings.isSet("name") ||
+    (address !== undefined && (isListed || isLoopbackHost(host)) && !existsSync(DEFAULT_DATA_DIRECTORY));
+  const clientPort = Number(urlsIn(settings, "listen-client-urls").find(({ port }) => port)?.port ?? own.port - 1);
+  const defaults = {
+    "name": name,
+    "data-dir": isNameFixed ? `${name}.etcd` : DEFAULT_DATA_DIRECTORY,
+    "initial-advertise-peer-urls": `${scheme}://${addressText(own)}`,
+    "listen-peer-urls": `${scheme}://${addressText({ host, port: own.port })}`,
+    "advertise-client-urls": `${clientScheme}://${addressText({ host: own.host, port: clientPort })}`,
+    "listen-client-urls": `${clientScheme}://${addressText({ host, port: clientPort })}`,
+  };
+  for (const [flag, text] of Object.entries(defaults)) {
+    if (!settings.isSet(flag)) settings.set(FLAGS.find(({ name }) => name === flag)!, text, "environment");
+  }
+}
+
+function urlsIn(settings: Settings, flag: string): ReturnType<typeof parseUrls> {
+  return settings.isSet(flag) ? parseUrls(settings.list(flag)) : [];
+}
+
+function hasClientTls(settings: Settings): boolean {
+  const urls = urlsIn(settings, "listen-client-urls");
+  if (urls.length > 0) return urls.some(({ scheme }) => scheme === "https");
+  return ["secret-file", "cert-file", "auto-tls"].some((name) => settings.value(name));
+}
+
+/** A member that moves to `--cluster-peers` may keep its `--initial-advertise-peer-urls`. */
+function advertisedAddress(settings: Settings, { address }: AutopilotSettings): PeerAddress | undefined {
+  const [url] = urlsIn(settings, "initial-advertise-peer-urls");
+  if (url === undefined) return undefined;
+  if (url.path !== "") {
+    throw new Error(`--cluster-peers and --initial-advertise-peer-urls=${url.text} cannot be used together`);
+  }
+  const advertised = { host: url.host.toLowerCase(), port: Number(url.port) };
+  if (address === undefined || addressText(address) === addressText(advertised)) return advertised;
+  throw new Error(`--cluster-address ${addressText(address)} contradicts --initial-advertise-peer-urls=${url.text}`);
+}
+
+async function findOwn(peers: readonly PeerAddress[], machine: Machine): Promise<PeerAddress> {
+  const resolved = await Promise.all(peers.map(({ host }) => machine.resolve(host)));
+  const local = resolved.map((found) =>
+    found.filter((each) => machine.addresses.includes(each) || isLoopbackHost(each))
+  );
+  // A machine with IPv4 and IPv6 is listed twice under one name.
+  const family = local[0].filter((host) => host.includes(":") === local[0][0].includes(":"));
+  const own = peers.length === 1
+    ? family.map((host) => ({ host, port: peers[0].port }))
+    : peers.filter(({ host }, i) => local[i].length > 0 || host === machine.hostName);
+  if (own.length === 1) return own[0];
+  if (own.length > 1) {
+    throw new Error(
+      `several of --cluster-peers are this machine (${
+        own.map(addressText).join(", ")
+      }): choose one with --cluster-address`,
+    );
+  }
+  const found = peers.map(({ host }, i) => `${host}: ${resolved[i].join(" ") || "not found"}`).join("; ");
+  throw new UnplacedError(
+    `none of --cluster-peers resolves to this machine (${found}); behind NAT, set --cluster-address`,
+  );
+}
+
+/**
+ * Members that share a machine each listen on their own address. A pod's name may resolve late or to its previous
+ * address, and an address behind NAT is not the machine's: those listen on all.
+ */
+async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], machine: Machine): Promise<string> {
+  const [found] = await machine.resolve(host);
+  if (found === undefined) return "0.0.0.0";
+  // Debian resolves the machine's own name to 127.0.1.1, which is not what its peers call.
+  if (isLoopbackHost(found)) return host === machine.hostName && host !== "localhost" ? "0.0.0.0" : found;
+  return machine.addresses.includes(found) && (peers.length > 1 || isIpAddress(host)) ? found : "0.0.0.0";
+}
+
+/** Under one DNS name for all, addresses change, so an IP address names only members that share a machine. */
+function nameOf({ host, port }: PeerAddress, isListed: boolean, { hostName }: Machine): string {
+  if (!isListed && isIpAddress(host) && !isLoopbackHost(host)) return hostName;
+  return port === 2380 ? host : `${host}-${port}`;
+}

@@ -1,0 +1,105 @@
+/** The backup of a member whose disk is empty. As with the archiver, a process of its own talks to the object store. */
+
+import { execFile } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import type { BackupState, Plan } from "../../autopilot/mod.ts";
+import type { BackupSettings, Config } from "../../config/mod.ts";
+import { ownCommand, systemDisk as disk } from "../../io/system/mod.ts";
+import { cleanPath, syncParent } from "../../storage/path.ts";
+
+/** How long a look at the backup may take, and how long its result counts. */
+const LOOK_MS_MAX = 60_000;
+const LOOK_INTERVAL_MS = 10_000;
+
+export class BackupLookout {
+  readonly #settings: BackupSettings | undefined;
+  readonly #onProblem: (problem: string) => void;
+  #state: BackupState;
+  #look: AbortController | undefined;
+  #dueMs = 0;
+
+  constructor(settings: BackupSettings | undefined, onProblem: (problem: string) => void) {
+    this.#settings = settings;
+    this.#onProblem = onProblem;
+    this.#state = settings === undefined ? "none" : "unknown";
+  }
+
+  get state(): BackupState {
+    return this.#state;
+  }
+
+  /** Starts a look in the background, if one is due. */
+  refresh(): void {
+    if (this.#settings === undefined || this.#look !== undefined || performance.now() < this.#dueMs) return;
+    const look = this.#look = new AbortController();
+    void run(["list", ...sourceOf(this.#settings)], LOOK_MS_MAX, look.signal).then(({ output, problem }) => {
+      if (look.signal.aborted) return;
+      this.#look = undefined;
+      this.#dueMs = performance.now() + LOOK_INTERVAL_MS;
+      if (problem === undefined) this.#state = /^cluster /m.test(output) ? "present" : "empty";
+      else this.#state = problem.includes("there is no backup in ") ? "empty" : "unknown";
+      if (this.#state === "unknown") this.#onProblem(`cannot read the backup: ${problem}`);
+    });
+  }
+
+  /** A cluster runs, and may be writing to the backup. */
+  forget(): void {
+    if (this.#settings === undefined) return;
+    this.#look?.abort();
+    this.#look = undefined;
+    this.#dueMs = 0;
+    this.#state = "unknown";
+  }
+}
+
+/**
+ * Restores the newest state as a cluster of one, and returns the command's summary. The WAL moves into place last: until
+ * then a restart finds no member, and restores again. Rejects with an Error that says why it failed.
+ */
+export async function restoreBackup(config: Config, { token, founders: [own] }: Plan): Promise<string> {
+  const { dataDir, walDir, isWalDirDedicated } = config;
+  // A restore that outlives a killed member must not write into the next one's directory.
+  const staging = `${dataDir}/restoring/${randomUUID()}`;
+  const stagedWal = isWalDirDedicated ? `${cleanPath(walDir)}.restoring` : undefined;
+  await disk.removeDirectory(`${dataDir}/restoring`);
+  if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
+  await disk.makeDirectory(staging);
+  const { output, problem } = await run([
+    ...["restore", ...sourceOf(config.backup!), "--data-dir", `${staging}/data`, "--work-dir", staging],
+    ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
+    ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
+  ], 0);
+  if (problem !== undefined) throw new Error(`--restore-if-empty failed: ${problem}`);
+  for (const name of ["backup", "member"]) {
+    if (await disk.stat(`${staging}/data/${name}`) === undefined) continue;
+    const target = `${dataDir}/${name}`;
+    if (await disk.stat(target) !== undefined) await disk.rename(target, `${dataDir}/removed-${name}-${randomUUID()}`);
+    await disk.rename(`${staging}/data/${name}`, target);
+    await disk.syncDirectory(dataDir);
+  }
+  if (stagedWal !== undefined) {
+    await disk.rename(stagedWal, walDir);
+    await syncParent(disk, cleanPath(walDir));
+  }
+  await disk.removeDirectory(`${dataDir}/restoring`);
+  return output.split("\n")[0].replace(` to ${staging}/data`, "");
+}
+
+function sourceOf({ address, args }: BackupSettings): string[] {
+  const key = args.indexOf("--backup-key-file");
+  return ["--from", address, ...key === -1 ? [] : args.slice(key, key + 2)];
+}
+
+/** Runs `keelson backup ...`. A `timeout` of 0 is none. */
+function run(
+  args: readonly string[],
+  timeout: number,
+  signal?: AbortSignal,
+): Promise<{ output: string; problem?: string }> {
+  const [program, ...own] = ownCommand();
+  return new Promise((resolve) => {
+    execFile(program, [...own, "backup", ...args], { timeout, signal }, (error, output, errors) => {
+      resolve(error === null ? { output } : { output, problem: errors.trim().replaceAll("\n", "; ") || "no response" });
+    });
+  });
+}

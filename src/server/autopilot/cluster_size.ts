@@ -1,0 +1,41 @@
+/** The configured number of voters. `--cluster-size-file` is read again in every round, so a resize needs no restart. */
+
+import { readFile } from "node:fs/promises";
+import { parseClusterSize } from "../../config/mod.ts";
+
+export class ClusterSize {
+  readonly #source: number | string;
+  #value: number;
+
+  private constructor(source: number | string, value: number) {
+    this.#source = source;
+    this.#value = value;
+  }
+
+  /** `source`: the size, or the path of its file. Rejects with an Error that names the file. */
+  static async open(source: number | string): Promise<ClusterSize> {
+    return new ClusterSize(source, await read(source));
+  }
+
+  get value(): number {
+    return this.#value;
+  }
+
+  /** Returns the problem if the file cannot be used now; the last size then stays in force. */
+  async refresh(): Promise<string | undefined> {
+    try {
+      this.#value = await read(this.#source);
+      return undefined;
+    } catch (error) {
+      return `keeping the cluster size ${this.#value}: ${(error as Error).message}`;
+    }
+  }
+}
+
+async function read(source: number | string): Promise<number> {
+  if (typeof source === "number") return source;
+  const text = await readFile(source, "utf8").catch((error: Error) => {
+    throw new Error(`--cluster-size-file cannot be read: ${error.message}`);
+  });
+  return parseClusterSize(text, `the content of --cluster-size-file ${source}`);
+}

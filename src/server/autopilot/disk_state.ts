@@ -1,0 +1,176 @@
+/**
+ * The autopilot's part of the data directory:
+ *
+ *   autopilot.json           the disk's ID, its promise or decision (formats.ts); absent until there is one
+ *   removed-<id>-<time>/     the data of an earlier membership; it opens as a data directory
+ */
+
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import type { Config } from "../../config/mod.ts";
+import type { Clock } from "../../io/clock.ts";
+import { type Disk, DiskError } from "../../io/disk.ts";
+import type { Entropy } from "../../io/entropy.ts";
+import type { Logger } from "../../io/log.ts";
+import { idText } from "../../membership/mod.ts";
+import { cleanPath, LOST_AND_FOUND, syncParent } from "../../storage/path.ts";
+import { Wal } from "../../storage/wal/mod.ts";
+import { type DiskRecord, parseRecord } from "./formats.ts";
+
+const RECORD_NAME = "autopilot.json";
+
+export interface DiskStateParts {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly entropy: Entropy;
+  readonly log: Logger;
+  readonly config: Pick<Config, "dataDir" | "walDir" | "isWalDirDedicated">;
+}
+
+export class DiskState {
+  readonly #parts: DiskStateParts;
+  readonly #path: string;
+  #record: DiskRecord;
+  #hasWal = false;
+  #wasMember = false;
+
+  private constructor(parts: DiskStateParts) {
+    this.#parts = parts;
+    this.#path = `${parts.config.dataDir}/${RECORD_NAME}`;
+    this.#record = this.#fresh();
+  }
+
+  /** Finishes an interrupted `setAside`. Rejects with a DiskError, or an Error if the record is damaged. */
+  static async open(parts: DiskStateParts): Promise<DiskState> {
+    const state = new DiskState(parts);
+    await state.#load();
+    return state;
+  }
+
+  get record(): DiskRecord {
+    return this.#record;
+  }
+
+  /** When it was opened. */
+  get hasWal(): boolean {
+    return this.#hasWal;
+  }
+
+  /** See `Report.wasMember`. */
+  get wasMember(): boolean {
+    return this.#wasMember;
+  }
+
+  /** `record` shows it only once it is durable. */
+  async save(record: DiskRecord): Promise<void> {
+    const { disk, config: { dataDir } } = this.#parts;
+    await disk.makeDirectory(dataDir);
+    await syncParent(disk, cleanPath(dataDir));
+    const temporary = `${this.#path}.tmp`;
+    await disk.remove(temporary);
+    const file = await disk.open(temporary, { write: true, create: true });
+    try {
+      await file.writeDurable(utf8(`${JSON.stringify(record)}\n`), 0);
+    } finally {
+      await file.close();
+    }
+    await disk.rename(temporary, this.#path);
+    await disk.syncDirectory(dataDir);
+    this.#record = record;
+  }
+
+  /** Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it. */
+  async setAside(): Promise<void> {
+    const { disk, clock, log, config: { dataDir, walDir, isWalDirDedicated } } = this.#parts;
+    if (this.#record.stage !== "removed") {
+      const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
+      // A crash between the moves would otherwise leave half a member.
+      await this.save({ disk: this.#record.disk, stage: "removed", aside: `removed-${this.#record.disk}-${time}` });
+    }
+    const aside = `${dataDir}/${this.#record.aside}`;
+    for (const name of ["member", "backup"]) {
+      if (await disk.stat(`${dataDir}/${name}`) === undefined) continue;
+      await disk.makeDirectory(aside);
+      await disk.rename(`${dataDir}/${name}`, `${aside}/${name}`);
+      await disk.syncDirectory(aside);
+    }
+    const walAside = isWalDirDedicated ? await this.#moveWal(`${cleanPath(walDir)}.${this.#record.aside}`) : undefined;
+    if (await disk.stat(aside) !== undefined) {
+      log.warn("set the data of this member aside; delete it once it is no longer needed", {
+        "path": aside,
+        ...walAside !== undefined && { "wal-path": walAside },
+      });
+    }
+    await disk.syncDirectory(dataDir);
+    await this.#forget();
+  }
+
+  async #load(): Promise<void> {
+    const { disk, config: { dataDir, walDir } } = this.#parts;
+    this.#record = await this.#read() ?? this.#record;
+    if (this.#record.stage === "removed") return await this.setAside();
+    this.#hasWal = await Wal.exists(disk, walDir);
+    if (!this.#hasWal && this.#record.stage !== "decided") {
+      // A database without its WAL has lost its votes, but may be the last copy of the keys.
+      if (await disk.stat(`${dataDir}/member/snap/db`) !== undefined) return await this.setAside();
+      if (this.#record.stage === "begun") return await this.#forget();
+    }
+    await this.#lookForAside();
+  }
+
+  async #read(): Promise<DiskRecord | undefined> {
+    const { disk } = this.#parts;
+    const stat = await disk.stat(this.#path);
+    if (stat === undefined) return undefined;
+    const file = await disk.open(this.#path);
+    try {
+      const bytes = new Uint8Array(stat.size);
+      const record = parseRecord(utf8Text(bytes.subarray(0, await file.read(bytes, 0))));
+      if (record !== undefined) return record;
+    } finally {
+      await file.close();
+    }
+    throw new Error(`${this.#path} is damaged: remove that file, and start again`);
+  }
+
+  async #forget(): Promise<void> {
+    const { disk, config: { dataDir } } = this.#parts;
+    await disk.remove(this.#path);
+    await disk.syncDirectory(dataDir);
+    this.#record = this.#fresh();
+    this.#hasWal = false;
+    await this.#lookForAside();
+  }
+
+  async #lookForAside(): Promise<void> {
+    const { disk, config: { dataDir } } = this.#parts;
+    const names = await disk.stat(dataDir) === undefined ? [] : await disk.list(dataDir);
+    this.#wasMember = names.some((name) => name.startsWith("removed-"));
+  }
+
+  /** File by file, since the directory may be a link or have an owner of its own. Returns undefined if it is empty. */
+  async #moveWal(target: string): Promise<string | undefined> {
+    const { disk, config: { walDir } } = this.#parts;
+    const names = await disk.stat(walDir) === undefined ? [] : await disk.list(walDir);
+    const files = names.filter((name) => name !== LOST_AND_FOUND);
+    if (files.length === 0) return undefined;
+    try {
+      await disk.makeDirectory(target);
+      await syncParent(disk, target);
+      for (const name of files) await disk.rename(`${walDir}/${name}`, `${target}/${name}`);
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      throw new Error(
+        `cannot set the WAL of this removed member aside (${error.message}): move the files out of ${walDir}`,
+      );
+    }
+    await disk.syncDirectory(target);
+    await disk.syncDirectory(walDir);
+    return target;
+  }
+
+  /** The top bit is clear and the lowest set, so the ID is none of those that Raft reserves. */
+  #fresh(): DiskRecord {
+    const random = new DataView(this.#parts.entropy.fill(new Uint8Array(8)).buffer).getBigUint64(0);
+    return { disk: idText(random >> 1n | 1n), stage: "empty" };
+  }
+}

@@ -1,0 +1,80 @@
+/** Validation of what the autopilot reads: the reports of peers, and its own record on disk (both frozen). */
+
+import * as v from "valibot";
+import type { Report } from "../../autopilot/mod.ts";
+import { isMemberId, parseUrls } from "../../membership/mod.ts";
+
+const Id = v.pipe(
+  v.string(),
+  v.check((text) => /^[1-9a-f][0-9a-f]{0,15}$/.test(text) && isMemberId(BigInt(`0x${text}`))),
+);
+const Count = v.pipe(v.number(), v.integer(), v.minValue(0));
+const Identity = { disk: Id, name: v.string(), peerUrl: v.pipe(v.string(), v.check(isPeerUrl)) };
+const Plan = v.object({
+  token: v.string(),
+  founders: v.pipe(v.array(v.object(Identity)), v.minLength(1)),
+  restores: v.boolean(),
+});
+const Members = v.array(v.object({ id: Id, name: v.string(), peerUrls: v.array(v.string()), isLearner: v.boolean() }));
+
+const ReportSchema = v.object({
+  ...Identity,
+  size: Count,
+  priority: Count,
+  stage: v.picklist(["empty", "starting", "member"]),
+  plan: v.optional(Plan),
+  joins: v.optional(Id),
+  wasMember: v.boolean(),
+  backup: v.picklist(["none", "unknown", "empty", "present"]),
+  restoresIfEmpty: v.boolean(),
+  cluster: v.optional(v.object({
+    clusterId: Id,
+    memberId: Id,
+    isLeader: v.boolean(),
+    hasLeader: v.boolean(),
+    isReady: v.boolean(),
+    appliedIndex: Count,
+    members: Members,
+    removed: v.array(Id),
+  })),
+});
+
+const RecordSchema = v.object({
+  /** See `Report.disk`. Once the member has begun, its member ID. */
+  disk: Id,
+  /** "decided": it will found or join, and may not have a WAL yet. "begun": it has had one. */
+  stage: v.picklist(["empty", "decided", "begun", "removed"]),
+  plan: v.optional(Plan),
+  joined: v.optional(v.object({ clusterId: Id, members: Members })),
+  /** In the stage "removed": the name of the directory that the data goes to. */
+  aside: v.optional(v.pipe(v.string(), v.regex(/^removed-[\w-]+$/))),
+});
+
+export type DiskRecord = Omit<v.InferOutput<typeof RecordSchema>, "plan" | "joined"> & {
+  readonly plan?: Report["plan"];
+  readonly joined?: Pick<NonNullable<Report["cluster"]>, "clusterId" | "members"> | undefined;
+};
+
+export function parseReport(text: string): Report | undefined {
+  return parse(ReportSchema, text);
+}
+
+export function parseRecord(text: string): DiskRecord | undefined {
+  return parse(RecordSchema, text);
+}
+
+function parse<Schema extends v.GenericSchema>(schema: Schema, text: string): v.InferOutput<Schema> | undefined {
+  try {
+    return v.parse(schema, JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
+function isPeerUrl(text: string): boolean {
+  try {
+    return parseUrls([text])[0].path === "";
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,147 @@
+/** The running member as the autopilot sees and steers it. */
+
+import type { ClusterReport, Contact, Decision, Report, View } from "../../autopilot/mod.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Member } from "../../member/mod.ts";
+import { idFromText, idText } from "../../membership/mod.ts";
+import type { Transport } from "../../peer/mod.ts";
+
+/** A member whose WAL write has been stuck for this long neither counts towards a quorum nor is made the leader. */
+const DISK_STALL_MS = 250;
+/** After a stall it stays so for this long, or leadership would move back and forth with a slow disk. */
+const DISK_DISTRUST_MS = 30_000;
+/** A leadership transfer pauses writes, so one that failed is not tried again before this. */
+const TRANSFER_PAUSE_MS = 30_000;
+
+export class MemberControls {
+  readonly #member: Member;
+  readonly #transport: Transport;
+  readonly #clock: Clock;
+  /** When each other member was last connected or reporting. */
+  #seenMs = new Map<string, number>();
+  /** For each member that is reached elsewhere than recorded: both URLs as one text. */
+  #detours = new Map<string, string>();
+  #isPublished = false;
+  #leadership = { term: 0, sinceMs: 0 };
+  #stalledMs = -Infinity;
+  #failedTransfer = { untilMs: 0, error: "" };
+
+  constructor(member: Member, transport: Transport, clock: Clock) {
+    this.#member = member;
+    this.#transport = transport;
+    this.#clock = clock;
+    // A member that never becomes ready fails its start elsewhere.
+    member.whenReady.then(() => this.#isPublished = true, () => {});
+  }
+
+  /** The peer URLs that the cluster has recorded for the others. */
+  get recordedUrls(): string[] {
+    const { id, members } = this.#member;
+    return members.filter((member) => member.id !== id).flatMap(({ peerUrls }) => peerUrls);
+  }
+
+  /** False for a while after its disk has stalled. */
+  get canLead(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#member.diskStalledMs >= DISK_STALL_MS) this.#stalledMs = nowMs;
+    return nowMs - this.#stalledMs >= DISK_DISTRUST_MS;
+  }
+
+  report(askerId: string): ClusterReport {
+    const member = this.#member;
+    const { leader, appliedIndex } = member.raftStatus;
+    const asker = idFromText(askerId);
+    return {
+      clusterId: idText(member.clusterId),
+      memberId: idText(member.id),
+      isLeader: member.isLeader,
+      hasLeader: leader !== 0n,
+      isReady: this.#isPublished && !member.isInQuarantine && !member.isInstallingSnapshot &&
+        member.diskStalledMs < DISK_STALL_MS,
+      appliedIndex,
+      members: member.members.map(({ id, name, peerUrls, isLearner }) => ({
+        id: idText(id),
+        name,
+        peerUrls,
+        isLearner,
+      })),
+      removed: asker !== undefined && member.wasRemoved(asker) ? [idText(asker)] : [],
+    };
+  }
+
+  /** Takes in the reports of a round. */
+  observe(peers: readonly Report[]): Pick<View, "contacts" | "leadingMs"> {
+    const { id: ownId, clusterId, members, isLeader, raftTerm } = this.#member;
+    const nowMs = this.#clock.monotonicMs();
+    const fellows = peers.filter(({ cluster }) => cluster?.clusterId === idText(clusterId));
+    this.#followMoves(fellows);
+    const contacts = new Map<string, Contact>();
+    const seenMs = new Map<string, number>();
+    for (const member of members.filter(({ id }) => id !== ownId)) {
+      const id = idText(member.id);
+      const sinceMs = this.#transport.activeSinceMs(member.id);
+      const isSeen = sinceMs !== undefined || peers.some(({ disk }) => disk === id);
+      seenMs.set(id, isSeen ? nowMs : this.#seenMs.get(id) ?? nowMs);
+      contacts.set(id, {
+        connectedMs: sinceMs === undefined ? undefined : nowMs - sinceMs,
+        awayMs: nowMs - seenMs.get(id)!,
+      });
+    }
+    this.#seenMs = seenMs;
+    if (isLeader && this.#leadership.term !== raftTerm) this.#leadership = { term: raftTerm, sinceMs: nowMs };
+    return { contacts, leadingMs: isLeader ? nowMs - this.#leadership.sinceMs : 0 };
+  }
+
+  /** Resolves to the error, or to undefined if the change was made or the decision is none. */
+  execute(decision: Decision): Promise<string | undefined> {
+    if (!("id" in decision)) return Promise.resolve(undefined);
+    const member = this.#member;
+    const id = idFromText(decision.id)!;
+    return new Promise((resolve) => {
+      const settle = (_members: unknown, error: string | undefined) => resolve(error?.replaceAll("_", " "));
+      switch (decision.kind) {
+        case "add_learner":
+          return member.admitLearner(id, [decision.peerUrl], settle);
+        case "promote":
+          return member.promoteMember(id, undefined, settle);
+        case "remove":
+          return member.removeMember(id, settle);
+        case "update":
+          return member.updateMember(id, [decision.peerUrl], settle);
+        case "transfer":
+          return this.#transfer(id, resolve);
+      }
+    });
+  }
+
+  #transfer(id: bigint, settle: (error: string | undefined) => void): void {
+    if (this.#clock.monotonicMs() < this.#failedTransfer.untilMs) return settle(this.#failedTransfer.error);
+    this.#member.moveLeader(id, (error) => {
+      if (error === undefined) return settle(undefined);
+      this.#failedTransfer = {
+        untilMs: this.#clock.monotonicMs() + TRANSFER_PAUSE_MS,
+        error: error.replaceAll("_", " "),
+      };
+      settle(this.#failedTransfer.error);
+    });
+  }
+
+  /**
+   * Calls each member where it says it is, without waiting for the member list. If most members have moved, there is no
+   * quorum that could record it first.
+   */
+  #followMoves(fellows: readonly Report[]): void {
+    for (const { cluster, peerUrl } of fellows) {
+      const { memberId } = cluster!;
+      const id = idFromText(memberId)!;
+      const recorded = this.#member.members.find((member) => member.id === id)?.peerUrls ?? [];
+      // The member sets the transport's URLs itself whenever the recorded ones change, so those are part of the key.
+      const detour = recorded.includes(peerUrl) ? undefined : `${recorded} ${peerUrl}`;
+      if (detour === this.#detours.get(memberId)) continue;
+      this.#transport.updatePeer(id, detour === undefined ? recorded : [peerUrl]);
+      if (detour === undefined) this.#detours.delete(memberId);
+      else this.#detours.set(memberId, detour);
+    }
+    for (const id of this.#detours.keys()) if (this.#member.wasRemoved(idFromText(id)!)) this.#detours.delete(id);
+  }
+}

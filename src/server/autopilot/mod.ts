@@ -1,0 +1,34 @@
+/**
+ * `--cluster-peers`: the process side of `src/autopilot`. It collects reports on the peer port, asks the pure module
+ * what to do, and does it. Only a member with the flag loads its code.
+ *
+ * Invariants
+ * 1. A promise, and the decision to found or to join, is durable before a report shows it and before a WAL exists.
+ * 2. An identity whose WAL is gone is never used again.
+ * 3. Data is moved, never deleted.
+ * 4. The leader changes the membership in its own process, so no client credential is involved.
+ *
+ * Read: formats, disk_state, survey, cluster_size, backups, narrator, member_controls, pilot, rejoining.
+ */
+
+import type { Config } from "../../config/mod.ts";
+import type { Logger } from "../../io/log.ts";
+import type { RunningServer } from "../signals.ts";
+import type { Pilot, PilotParts } from "./pilot.ts";
+
+export type { Pilot };
+export type { Start } from "./pilot.ts";
+
+/** Rejects with an Error that says what to do if the size file or the data directory cannot be used. */
+export async function openPilot(parts: PilotParts): Promise<Pilot> {
+  return await (await import("./pilot.ts")).Pilot.open(parts);
+}
+
+/** Runs `start`, and again with an empty disk whenever the cluster removes the member. */
+export async function startRejoining(
+  config: Config,
+  log: Logger,
+  start: () => Promise<RunningServer>,
+): Promise<RunningServer> {
+  return await (await import("./rejoining.ts")).startRejoining(config, log, start);
+}

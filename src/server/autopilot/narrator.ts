@@ -1,0 +1,71 @@
+/** Writes actions and refusals to the server log and the journal, without repeating itself. */
+
+import { type Decision, Journal, type JournalEntry } from "../../autopilot/mod.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/log.ts";
+import type { ProcessFigures } from "../../member/mod.ts";
+
+/** A wait is reported once it has lasted this long: members that start together say nothing of each other. */
+const WAIT_PATIENCE_MS = 2000;
+/** The same refusal is logged again after this long. */
+const REPEAT_MS = 60_000;
+
+export class Narrator {
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #journal = new Journal();
+  /** Refusals of the last `REPEAT_MS`, with the time at which each was logged. */
+  readonly #logged = new Map<string, number>();
+  #waitingSinceMs: number | undefined;
+
+  constructor(clock: Clock, log: Logger) {
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  get figures(): NonNullable<ProcessFigures["autopilot"]> {
+    const { entries, waiting } = this.#journal;
+    return {
+      events: entries.map(({ timeMs, kind, reason }) => ({ timeMs, text: reason, isRefusal: isRefusal(kind) })),
+      refusal: waiting?.reason,
+    };
+  }
+
+  /** The outcome of a round. */
+  tell({ kind, reason }: Decision): void {
+    if (kind === "wait" || kind === "apply") return this.#wait("wait", reason);
+    this.#waitingSinceMs = this.#journal.waiting = undefined;
+    if (kind === "none") return;
+    this.#log.info("autopilot action", { action: kind, reason });
+    this.#journal.add({ timeMs: this.#clock.wallMs(), kind, reason });
+  }
+
+  /** The outcome of a round whose action failed. It is tried again, so one failure is not worth a line. */
+  tellFailure({ reason }: Decision, error: string): void {
+    this.#wait("failed", `${reason}; not done yet (${error})`);
+  }
+
+  /** A problem beside the decisions. */
+  warn(reason: string): void {
+    this.#refuse({ timeMs: this.#clock.wallMs(), kind: "failed", reason });
+  }
+
+  #wait(kind: "wait" | "failed", reason: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - (this.#waitingSinceMs ??= nowMs) < WAIT_PATIENCE_MS) return;
+    this.#refuse(this.#journal.waiting = { timeMs: this.#clock.wallMs(), kind, reason });
+  }
+
+  #refuse(entry: JournalEntry): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [reason, loggedMs] of this.#logged) if (nowMs - loggedMs >= REPEAT_MS) this.#logged.delete(reason);
+    if (this.#logged.has(entry.reason)) return;
+    this.#logged.set(entry.reason, nowMs);
+    this.#log.warn("autopilot is waiting", { reason: entry.reason });
+    if (this.#journal.entries.at(-1)?.reason !== entry.reason) this.#journal.add(entry);
+  }
+}
+
+function isRefusal(kind: JournalEntry["kind"]): boolean {
+  return kind === "wait" || kind === "failed";
+}

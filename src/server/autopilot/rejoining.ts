@@ -1,0 +1,62 @@
+/** A member that its cluster has removed does not exit, which would make its supervisor restart it forever. It waits as a spare. */
+
+import process from "node:process";
+import type { Config } from "../../config/mod.ts";
+import type { Logger } from "../../io/log.ts";
+import { systemClock, systemDisk, systemEntropy } from "../../io/system/mod.ts";
+import { MemberRemovedError } from "../../member/mod.ts";
+import type { RunningServer } from "../signals.ts";
+import { DiskState } from "./disk_state.ts";
+
+export async function startRejoining(
+  config: Config,
+  log: Logger,
+  start: () => Promise<RunningServer>,
+): Promise<RunningServer> {
+  const setAside = async (): Promise<void> => {
+    await (await DiskState.open({ config, log, disk: systemDisk, clock: systemClock, entropy: systemEntropy }))
+      .setAside();
+  };
+  const startAsMember = async (): Promise<RunningServer> => {
+    for (;;) {
+      try {
+        return await start();
+      } catch (error) {
+        if (!(error instanceof MemberRemovedError)) throw error;
+        await setAside();
+      }
+    }
+  };
+  /** Undefined while it waits to join again: it then has nothing that a sudden end could hurt. */
+  let server: RunningServer | undefined = await endingOnSignal(startAsMember());
+  let isStopping = false;
+  const supervise = async (): Promise<Error> => {
+    for (;;) {
+      const reason = await server!.failure;
+      if (!(reason instanceof MemberRemovedError) || isStopping) return reason;
+      await server!.stop();
+      server = undefined;
+      await setAside();
+      server = await startAsMember();
+    }
+  };
+  return {
+    failure: supervise().catch((error: Error) => error),
+    async stop() {
+      isStopping = true;
+      await server?.stop();
+    },
+  };
+}
+
+/** Process 1 ignores signals that it does not handle, and a container that waits for its peers must still stop. */
+async function endingOnSignal<T>(waiting: Promise<T>): Promise<T> {
+  if (process.pid !== 1) return await waiting;
+  const exit = () => process.exit(0);
+  process.on("SIGTERM", exit).on("SIGINT", exit);
+  try {
+    return await waiting;
+  } finally {
+    process.off("SIGTERM", exit).off("SIGINT", exit);
+  }
+}
