@@ -28,6 +28,12 @@ export interface FileStat {
   readonly mode: number;
 }
 
+/** Bytes of a file system. */
+export interface DiskSpace {
+  readonly freeSize: number;
+  readonly totalSize: number;
+}
+
 export interface File {
   readonly path: string;
   /** Reads up to `target.length` bytes at `position`; returns the count, 0 at the end. */
@@ -68,6 +74,8 @@ export interface Disk {
   list(path: string): Promise<string[]>;
   /** Undefined where nothing is there. */
   stat(path: string): Promise<FileStat | undefined>;
+  /** The space of the file system that contains `path`. */
+  space(path: string): Promise<DiskSpace>;
   /** Creates a directory (mode 0700) and its missing parents; no error if it exists. */
   makeDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;

@@ -6,6 +6,7 @@ export function forwardedDisk(disk: Disk): Disk {
     open: (path, options) => disk.open(path, options),
     list: (path) => disk.list(path),
     stat: (path) => disk.stat(path),
+    space: (path) => disk.space(path),
     makeDirectory: (path) => disk.makeDirectory(path),
     rename: (from, to) => disk.rename(from, to),
     link: (from, to) => disk.link(from, to),

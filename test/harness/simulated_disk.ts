@@ -50,6 +50,8 @@ export interface SimulatedDiskOptions {
   readonly capacity?: number;
   /** Waits before an operation takes effect. Default: a few turns of the microtask queue, from the seed. */
   readonly latency?: (operation: Operation) => Promise<void>;
+  /** Waits before a read of a file that is open for reading only. Default: no wait. */
+  readonly readLatency?: (path: string) => Promise<void> | undefined;
 }
 
 /** A file as it is (`content`), as it is on the disk (`durable`), and how the one became the other. */
@@ -238,6 +240,11 @@ export class SimulatedDisk implements Disk {
     return { size: node.content.length, isDirectory: false, mode: 0o600 };
   }
 
+  async space(): Promise<{ freeSize: number; totalSize: number }> {
+    await this.#never();
+    return { freeSize: this.room, totalSize: this.capacity };
+  }
+
   makeDirectory(path: string): Promise<void> {
     return this.perform("make-directory", path, "", () => {
       let directory = this.#root;
@@ -356,6 +363,11 @@ export class SimulatedDisk implements Disk {
       return undefined;
     };
     return search(this.#root, "");
+  }
+
+  /** See SimulatedDiskOptions. */
+  readLatency(path: string): Promise<void> | undefined {
+    return this.#options.readLatency?.(path);
   }
 
   /** Bytes that may still be written beyond the present ends of the files. */
@@ -479,6 +491,8 @@ class SimulatedFile implements File {
 
   read(target: Uint8Array, position: number): Promise<number> {
     return this.#inOrder(async () => {
+      const latency = this.#isWritable ? undefined : this.#disk.readLatency(this.path);
+      if (latency !== undefined) await latency;
       if (this.#disk.isDead) return await never();
       return this.#read(target, position);
     });

@@ -1,10 +1,8 @@
 /** `backup run`: an archiver beside a member. */
 
-import { statfs } from "node:fs/promises";
 import { constants, setPriority } from "node:os";
 import { join } from "node:path";
-import { Archiver, type BackupSource, type DiskSpace } from "../../backup/mod.ts";
-import { DiskError } from "../../io/disk.ts";
+import { Archiver, type BackupSource } from "../../backup/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -38,7 +36,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     crypto: systemCrypto,
     compression: systemCompression,
     entropy: systemEntropy,
-    spaceOf,
+    spaceOf: (directory) => systemDisk.space(directory),
     restoredFrom: () => restoredFrom(dataDirectory),
     log,
     source,
@@ -68,16 +66,6 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   } finally {
     release();
     session?.caller.close();
-  }
-}
-
-async function spaceOf(directory: string): Promise<DiskSpace> {
-  try {
-    const { bavail, blocks, bsize } = await statfs(directory);
-    // Some network file systems report no size at all.
-    return { freeSize: blocks === 0 ? Infinity : bavail * bsize, totalSize: blocks * bsize };
-  } catch (error) {
-    throw new DiskError((error as NodeJS.ErrnoException).code ?? "EIO", "statfs", directory);
   }
 }
 

@@ -18,7 +18,7 @@
 import * as fs from "node:fs";
 import { constants } from "node:os";
 import { dirname } from "node:path";
-import type { Disk, File, FileStat, OpenOptions } from "../disk.ts";
+import type { Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { EAGAIN, EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc } from "./libc.ts";
 
@@ -283,6 +283,12 @@ class SystemDisk implements Disk {
       if ((error as DiskError).code === "ENOENT") return undefined;
       throw error;
     }
+  }
+
+  async space(path: string): Promise<DiskSpace> {
+    const { bavail, blocks, bsize } = await run<fs.StatsFs>("statfs", path, (done) => fs.statfs(path, done));
+    // Some network file systems report no size at all.
+    return { freeSize: blocks === 0 ? Infinity : bavail * bsize, totalSize: blocks * bsize };
   }
 
   async makeDirectory(path: string): Promise<void> {
