@@ -14,7 +14,7 @@ import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
-import { Loop, Requests } from "./loop/mod.ts";
+import { Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { type Bootstrapped, Publication } from "./startup/mod.ts";
 import { Figures } from "./stats/mod.ts";
@@ -58,8 +58,17 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   });
   const { replica } = core;
 
+  const walCatchUp: WalCatchUp = new WalCatchUp({
+    ...core,
+    walDirectory: directory.walPath,
+    // The file lacks what was written since the last checkpoint.
+    snapshotSize: () => Math.max(checkpointer.fileSize, keyspace.store.storedSize),
+    snapshotHold: () => peers.logHold,
+  });
+
   const database: DatabaseSubsystem = assembleDatabase(core, {
     wal,
+    retention: walCatchUp,
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
     onInstalled,
@@ -140,6 +149,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   const loop: Loop = new Loop({
     ...core,
     wal,
+    walCatchUp,
     applier,
     leadership,
     reconfiguration: cluster.reconfiguration,
@@ -147,7 +157,8 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
     // A rebuild replays the log from wherever the fetched database ends.
-    logHold: () => integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : peers.logHold,
+    logHold: () =>
+      integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
     saveSnapshot: database.saveSnapshot,
     installSnapshot: (snapshot) => database.install.install(snapshot),
     applyConfChange: (entry) => cluster.ownMembership.apply(entry),

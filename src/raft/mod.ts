@@ -16,11 +16,12 @@
  *
  * Read: types; options, raft; state with log, storage_progress, apply_progress and tracker/; dispatch with terms, then the
  * families: ticks, election, roles, proposal, sending, replication, following, read_index, transfer, configuration with
- * conf_change/, storage_messages; last ready.
+ * conf_change/, storage_messages; older_log; last ready.
  */
 export * from "./types.ts";
 export { decodeConfChange } from "./conf_change/mod.ts";
 export { RaftLog } from "./log.ts";
+export type { OlderLog } from "./older_log.ts";
 export type { RaftOptions } from "./options.ts";
 export type { StepOutcome } from "./outcome.ts";
 export { Raft } from "./raft.ts";

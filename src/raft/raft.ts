@@ -2,11 +2,12 @@ import { applyConfChange } from "./configuration.ts";
 import { dispatch } from "./dispatch.ts";
 import { campaignByTimeout } from "./election.ts";
 import type { RaftLog } from "./log.ts";
+import type { OlderLog } from "./older_log.ts";
 import { completeOptions, type RaftOptions } from "./options.ts";
 import type { StepOutcome } from "./outcome.ts";
 import { appendOwnProposal } from "./proposal.ts";
 import { Outbox } from "./ready.ts";
-import { onSnapshotStatus, onUnreachable } from "./replication.ts";
+import { onOlderLogRead, onSnapshotStatus, onUnreachable } from "./replication.ts";
 import { becomeFollower } from "./roles.ts";
 import { replicate } from "./sending.ts";
 import { State } from "./state.ts";
@@ -197,6 +198,17 @@ export class Raft {
    */
   offerSnapshot(snapshot: Snapshot | undefined): void {
     this.#state.snapshot = snapshot;
+  }
+
+  /** Members whose log ends before ours begins get their entries from here if they can, and a snapshot otherwise. */
+  offerOlderLog(olderLog: OlderLog): void {
+    this.#state.olderLog = olderLog;
+  }
+
+  /** A read that `OlderLog.take` began for this member has ended. */
+  resumeAppends(id: bigint): void {
+    replicate(this.#state);
+    onOlderLogRead(this.#state, id);
   }
 
   /** Brings a committed membership change into force and returns the new configuration. */

@@ -43,6 +43,14 @@ export function onUnreachable(state: State, id: bigint): void {
   if (state.role === "leader" && progress?.state === ProgressState.REPLICATE) progress.becomeProbe();
 }
 
+/** The older log has read entries for the member, or has found that it cannot. */
+export function onOlderLogRead(state: State, id: bigint): void {
+  const progress = state.tracker.progressOf(id);
+  if (state.role !== "leader" || progress?.state !== ProgressState.REPLICATE) return;
+  progress.isAppendPaused = false;
+  sendFurtherAppends(state, progress);
+}
+
 /** The snapshot on its way to the member arrived, or did not. */
 export function onSnapshotStatus(state: State, id: bigint, hasArrived: boolean): void {
   const progress = state.tracker.progressOf(id);
@@ -60,10 +68,18 @@ export function onSnapshotStatus(state: State, id: bigint, hasArrived: boolean):
  */
 function onAppendRejected(state: State, progress: Progress, message: Message): void {
   const { index, rejectHint, logTerm } = message;
-  const hint = logTerm > 0 ? state.log.lastIndexWithTermUpTo(rejectHint, logTerm) : rejectHint;
+  const hint = logTerm > 0 ? lastIndexWithTermUpTo(state, rejectHint, logTerm) : rejectHint;
   if (!progress.maybeDecreaseTo(index, hint)) return;
   if (progress.state === ProgressState.REPLICATE) progress.becomeProbe();
   sendAppend(state, progress);
+}
+
+/** As `RaftLog.lastIndexWithTermUpTo`, but the search continues in the older log. */
+function lastIndexWithTermUpTo({ log, olderLog }: State, from: number, term: number): number {
+  let index = log.lastIndexWithTermUpTo(from, term);
+  if (olderLog === undefined) return index;
+  while (index > 0 && index < log.offset && olderLog.termOrNone(index) > term) index--;
+  return index;
 }
 
 function onAppendAccepted(state: State, progress: Progress, index: number): void {

@@ -4,7 +4,13 @@ import { assert } from "../base/assert.ts";
 import { dataSize } from "./entry.ts";
 import type { State } from "./state.ts";
 import { type Progress, ProgressState } from "./tracker/mod.ts";
-import { isMember, MessageType, newMessage, NO_ENTRIES } from "./types.ts";
+import { type Entry, isMember, MessageType, newMessage, NO_ENTRIES } from "./types.ts";
+
+/**
+ * Bytes of entries from the older log that may be in flight to one member. There may be gigabytes of them, and the usual
+ * limit on messages would overflow the transport's queue and the member's inbox.
+ */
+const OLDER_INFLIGHT_SIZE_MAX = 8 * 1024 * 1024;
 
 /** Sends what was appended since the last time, and lets this member acknowledge it like any other. */
 export function replicate(state: State): void {
@@ -57,21 +63,42 @@ function maybeSendAppend(state: State, progress: Progress, evenIfEmpty: boolean)
   const { log, settings } = state;
   const previous = progress.next - 1;
   const previousTerm = log.termOrNone(previous);
-  if (previousTerm < 0) return maybeSendSnapshot(state, progress);
+  if (previousTerm < 0) return maybeSendOlder(state, progress, evenIfEmpty);
   // When too many appends are on their way, messages without entries still go out. They carry the commit index and find
   // out whether messages were lost.
   const mayCarry = progress.state !== ProgressState.REPLICATE || !progress.inflights.isFull;
   const entries = mayCarry ? log.sliceUpToSize(previous, log.lastIndex, settings.messageSizeMax) : NO_ENTRIES;
   if (entries.length === 0 && !evenIfEmpty) return false;
+  sendEntries(state, progress, previousTerm, entries);
+  return true;
+}
+
+/** For a member whose log ends before the one in memory begins. */
+function maybeSendOlder(state: State, progress: Progress, evenIfEmpty: boolean): boolean {
+  const { olderLog, settings } = state;
+  const previous = progress.next - 1;
+  const previousTerm = olderLog?.termOrNone(previous) ?? -1;
+  if (olderLog === undefined || previousTerm < 0) return maybeSendSnapshot(state, progress);
+  // Probes carry no entries, so nothing is read until the end of the member's log is known.
+  const { inflights } = progress;
+  const mayCarry = progress.state === ProgressState.REPLICATE && !inflights.isFull &&
+    inflights.bytes < OLDER_INFLIGHT_SIZE_MAX;
+  const entries = mayCarry ? olderLog.take(progress.id, previous, settings.messageSizeMax) : NO_ENTRIES;
+  if (entries.length === 0 && !evenIfEmpty) return false;
+  sendEntries(state, progress, previousTerm, entries);
+  if (entries.length === 0) progress.isAppendPaused = true;
+  return true;
+}
+
+function sendEntries(state: State, progress: Progress, previousTerm: number, entries: readonly Entry[]): void {
   const message = newMessage(MessageType.APPEND, progress.id);
-  message.index = previous;
+  message.index = progress.next - 1;
   message.logTerm = previousTerm;
   message.entries = entries;
   message.commit = state.commit;
   state.send(message);
   progress.recordSentEntries(entries.length, dataSize(entries));
   progress.recordSentCommit(state.commit);
-  return true;
 }
 
 function maybeSendSnapshot(state: State, progress: Progress): boolean {

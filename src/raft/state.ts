@@ -2,6 +2,7 @@ import { assert, AssertionError } from "../base/assert.ts";
 import { ApplyProgress } from "./apply_progress.ts";
 import { restoreConfiguration } from "./conf_change/mod.ts";
 import type { RaftLog } from "./log.ts";
+import type { OlderLog } from "./older_log.ts";
 import type { Settings } from "./options.ts";
 import { ReadQueue } from "./read_queue.ts";
 import { StorageProgress } from "./storage_progress.ts";
@@ -35,6 +36,8 @@ export class State {
   readonly tracker: ProgressTracker;
   /** The snapshot for members whose logs end before ours begins. Undefined: there is none at present. */
   snapshot: Snapshot | undefined;
+  /** See Raft.offerOlderLog. */
+  olderLog: OlderLog | undefined;
 
   /** Ticks since this member heard of the leader, or, as leader, since it last checked its quorum. */
   electionElapsed = 0;

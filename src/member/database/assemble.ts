@@ -9,7 +9,7 @@ import { Checkpointer, type CheckpointerParts } from "./checkpointer.ts";
 import { shelfOf, Shelving } from "./shelving.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 
-export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot"> {
+export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" | "retention"> {
   readonly wal: Wal;
   readonly checkpoint: CheckpointState;
   /** A snapshot has replaced the state, in which a compaction may be scheduled. */
@@ -43,6 +43,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     saveSnapshot,
     onReleased: core.retryJobs,
     recordSnapshot: links.recordSnapshot,
+    retention: links.retention,
   });
   const install = new SnapshotInstall({
     ...core,

@@ -8,7 +8,7 @@
  *      written anew may have been found under a name that is not durable yet
  *   4. the log holds a commit index that covers the snapshot, and behind it the snapshot's record, both durable: only a
  *      record that is committed counts
- *   5. segments before it are released, and purged beyond what the operator keeps
+ *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
  * A refresh ends after step 2. It only keeps the file current for operators who copy it, and releases nothing.
  *
@@ -29,7 +29,7 @@ import type { Pin } from "../../mvcc/mod.ts";
 import type { ConfState, Snapshot } from "../../raft/mod.ts";
 import { WriteGivenUp, type WritePace, type Written } from "../../storage/database.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
-import { purgeSegments, type Wal, type WalSnapshot } from "../../storage/wal/mod.ts";
+import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../storage/wal/mod.ts";
 import { type CapturedState, captureState, KeyBucket, otherBuckets } from "./buckets.ts";
 import type { CheckpointState } from "./checkpoint_state.ts";
 import { type FileSizes, freshSize, isCheckpointDue, isRewriteDue } from "./checkpoint_policy.ts";
@@ -59,6 +59,7 @@ export interface CheckpointerParts {
   readonly replica: Replica;
   readonly confState: () => ConfState;
   readonly wal: Wal;
+  readonly retention: SegmentRetention;
   readonly directory: DataDirectory;
   readonly state: CheckpointState;
   readonly statistics: Statistics;
@@ -190,13 +191,14 @@ export class Checkpointer {
 
   /** Removes released segments and old snapshot files beyond what is to be kept. */
   async purge(): Promise<void> {
-    const { options, directory, wal } = this.#parts;
+    const { options, directory, wal, retention } = this.#parts;
     try {
       await directory.snapshots.purge(options.snapshotsMax, this.#state.recordedIndex);
       await purgeSegments(options.disk, {
         directory: directory.walPath,
         countMax: options.walsMax,
         firstNeeded: wal.firstSequence,
+        retention,
         log: options.log,
       });
     } catch (error) {

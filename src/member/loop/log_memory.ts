@@ -18,6 +18,8 @@ export interface LogMemoryParts {
   readonly snapshotCatchUpEntries: number;
   /** The entries that are needed to continue from a snapshot. */
   readonly logHold: () => LogHold | undefined;
+  /** The entries up to this one are about to leave memory. */
+  readonly onCompacting: (index: number) => void;
 }
 
 /** How much of the log stays in memory for followers, and what they get instead of the rest. */
@@ -38,7 +40,7 @@ export class LogMemory {
 
   /** Lets go of applied entries beyond those that followers may still ask for. */
   compact(): void {
-    const { raft: { log, progress }, replica, snapshotCatchUpEntries, logHold } = this.#parts;
+    const { raft: { log, progress }, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
     const isLarge = log.size > LOG_MEMORY_SIZE_MAX;
     // A member that is alone keeps none. Whoever joins later begins with a snapshot, as it would with a longer log.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
@@ -49,7 +51,9 @@ export class LogMemory {
     if (indexMax <= log.offset) return;
     this.offerSnapshot();
     // If entries are large, the newest half stays for members that are only a little behind.
-    log.compact(isLarge ? this.#indexAtSize(LOG_MEMORY_SIZE_MAX / 2, indexMax) : Math.min(index, indexMax));
+    const offset = isLarge ? this.#indexAtSize(LOG_MEMORY_SIZE_MAX / 2, indexMax) : Math.min(index, indexMax);
+    onCompacting(offset);
+    log.compact(offset);
   }
 
   /** The entry up to which the log has to go for so many bytes to be left. */

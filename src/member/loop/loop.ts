@@ -10,16 +10,18 @@ import { LogWriter, type LogWriterParts } from "./log_writer.ts";
 import { Proposer } from "./proposer.ts";
 import { RaftMessages, type RaftMessagesParts } from "./raft_messages.ts";
 import type { Reconfiguration } from "../cluster/mod.ts";
+import type { WalCatchUp } from "./wal_catch_up.ts";
 
 export interface LoopParts
   extends
-    LogMemoryParts,
+    Omit<LogMemoryParts, "onCompacting">,
     Pick<LogWriterParts, "wal" | "saveSnapshot">,
     Pick<RaftMessagesParts, "inbox" | "send">,
     Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "timeline"> {
   readonly leadership: Leadership;
   readonly reconfiguration: Reconfiguration;
   readonly reads: PendingReads;
+  readonly walCatchUp: WalCatchUp;
   /** Puts the received state in the place of the present one. A rejection ends the loop. */
   readonly installSnapshot: (snapshot: Snapshot) => Promise<void>;
   /** Brings slow watchers forward a step if `catchesUp`, and hands streams what is to be sent; true while some are behind. */
@@ -57,7 +59,8 @@ export class Loop {
       onStep: () => this.wake(),
       onFault: (error) => this.#fail(error),
     });
-    this.#memory = new LogMemory(parts);
+    this.#memory = new LogMemory({ ...parts, onCompacting: (index) => parts.walCatchUp.onCompacting(index) });
+    parts.raft.offerOlderLog(parts.walCatchUp);
     this.timeline = new Timeline(parts.clock, this.#turn);
     this.log = new LogWriter({
       ...parts,
@@ -103,6 +106,7 @@ export class Loop {
   tick(): void {
     this.#parts.raft.tick();
     this.log.tick();
+    this.#parts.walCatchUp.tick();
     this.jobs.retryWaiting();
     this.wake();
   }
@@ -122,11 +126,11 @@ export class Loop {
     return recorded;
   }
 
-  /** Stops taking turns once the write to the log that is under way has ended. */
-  stop(): Promise<void> {
+  /** Stops taking turns once the write to the log and the reads of it that are under way have ended. */
+  async stop(): Promise<void> {
     this.#isStopped = true;
     this.#scheduler.setApplyBehind(false);
-    return this.log.stop();
+    await Promise.all([this.log.stop(), this.#parts.walCatchUp.stop()]);
   }
 
   readonly #scheduledTurn = (): void => {
@@ -149,8 +153,9 @@ export class Loop {
 
   /** One turn. True: there is more to do. */
   #work(): boolean {
-    const { raft, replica, reads, inbox, serveWatchers } = this.#parts;
+    const { raft, replica, reads, inbox, walCatchUp, serveWatchers } = this.#parts;
     this.#messages.receive();
+    walCatchUp.resume();
     this.proposer.propose(this.#turn.startMs);
     if (!reads.isEmpty && raft.leader !== NO_MEMBER) reads.ask(this.#turn.startMs, raft.leader);
     this.#takeReady();

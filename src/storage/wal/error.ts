@@ -4,12 +4,15 @@ export class WalError extends Error {
   readonly file: string;
   /** Byte offset in `file`. */
   readonly offset: number;
+  /** The fault alone, without its place and the advice. */
+  readonly found: string;
 
   constructor(file: string, offset: number, found: string, advice: string, options?: ErrorOptions) {
     super(`wal: ${file}, byte ${offset}: ${found}; ${advice}`, options);
     this.name = "WalError";
     this.file = file;
     this.offset = offset;
+    this.found = found;
   }
 }
 

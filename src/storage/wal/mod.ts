@@ -11,13 +11,14 @@
  *
  * 6. A segment is removed only when it was released: a snapshot whose record is durable covers what it holds.
  *
- * Absent: a second copy of the log in memory (the raft log holds what followers may need).
+ * Absent: a second copy of the log in memory (followers that lag get their entries through a cursor).
  *
  * Read: record (the format), scanner, segment, directory, wal (append, cut, open), reader, tail (what counts as torn), read_only,
- * scan, follower (a log that another process writes), entries, purge, error.
+ * scan, follower (a log that another process writes), cursor (committed entries of a running member), entries, purge, error.
  */
 export { WalError } from "./error.ts";
-export { type PurgeOptions, purgeSegments } from "./purge.ts";
+export { WalCursor } from "./cursor.ts";
+export { type PurgeOptions, purgeSegments, type SegmentRetention } from "./purge.ts";
 export { readWal } from "./read_only.ts";
 export { findSnapshot } from "./scan.ts";
 export { decodeEntries, encodeEntries } from "./entries.ts";

@@ -17,7 +17,7 @@ function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10): number {
     ...{ random: () => 0, electionTicks: 10, committedSizeMax: 1 << 20 },
   });
   const replica = { appliedIndex: 0, applied: { index: 0, term: 1 } };
-  const parts = { raft, replica, snapshotCatchUpEntries: CATCH_UP, logHold: () => hold };
+  const parts = { raft, replica, snapshotCatchUpEntries: CATCH_UP, logHold: () => hold, onCompacting() {} };
   const memory = new LogMemory(parts as unknown as LogMemoryParts);
   for (let index = 1; index <= ENTRIES; index++) {
     log.append({ index, term: 1, type: EntryType.NORMAL, data });

@@ -36,6 +36,14 @@ export const MUTATIONS: readonly Mutation[] = [
     }],
   },
   {
+    name: "send-overwritten-entry-from-wal",
+    replacements: [{
+      file: "src/storage/wal/cursor.ts",
+      before: "    if (entry.term !== this.#options.termAt(entry.index)) return;\n",
+      after: "",
+    }],
+  },
+  {
     name: "charge-steps-not-time",
     replacements: [{
       file: "src/admission/scheduler.ts",

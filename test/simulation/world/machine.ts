@@ -4,6 +4,7 @@ import { plainPasswords } from "../../harness/passwords.ts";
 import { services } from "../../../src/api/mod.ts";
 import { Budget, type BudgetShare } from "../../../src/admission/budget.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
+import { DiskError } from "../../../src/io/disk.ts";
 import type { ByteStream } from "../../../src/io/net.ts";
 import type { Method } from "../../../src/rpc/call/call.ts";
 import { systemCrypto } from "../../../src/io/system/mod.ts";
@@ -418,6 +419,7 @@ export class Machine {
       seed: this.#random.below(0xffffffff),
       fault: (operation) => this.#faultOf(operation),
       latency: (operation) => this.#latencyOf(operation),
+      readLatency: (path) => this.#readLatencyOf(path),
     };
   }
 
@@ -432,6 +434,17 @@ export class Machine {
       if (this.process !== undefined) this.process.hasFailedDisk = true;
     } else this.#world.onPowerLoss(this);
     return fault;
+  }
+
+  /** A running member reads its WAL for followers. Some of those reads outlast a term, and some fail. */
+  #readLatencyOf(path: string): Promise<void> | undefined {
+    const { process } = this;
+    if (process?.member === undefined || !path.endsWith(".wal")) return undefined;
+    if (this.#random.chance(0.01)) return Promise.reject(new DiskError("EIO", "read", path));
+    const isLate = this.#random.chance(0.02);
+    if (isLate) this.#world.coverage.count("late reads of the WAL");
+    const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
+    return new Promise((resolve) => void process.time.run(delayMs, resolve));
   }
 
   #latencyOf({ kind }: Operation): Promise<void> {

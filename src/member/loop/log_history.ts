@@ -1,0 +1,84 @@
+import type { RaftLog } from "../../raft/mod.ts";
+
+/** Bytes of entries after which a new span begins: the precision of `forget`. */
+const HISTORY_SPAN_SIZE = 1024 * 1024;
+/** Bytes that an entry takes in the WAL or in a message besides its data, about. */
+const ENTRY_OVERHEAD_SIZE = 32;
+
+/** Consecutive entries of one term. */
+interface Span {
+  readonly term: number;
+  lastIndex: number;
+  /** Bytes of all entries recorded before the span. */
+  readonly start: number;
+}
+
+/**
+ * The terms and sizes of the committed entries that have left the log in memory, in about 50 bytes per MiB of entries.
+ *
+ *     firstIndex                      lastIndex = the log's offset
+ *       | in the WAL only              | in memory
+ */
+export class LogHistory {
+  #spans: Span[] = [];
+  #firstIndex = 0;
+  #firstTerm = 0;
+  #size = 0;
+
+  /** Begins after this position. */
+  constructor(index: number, term: number) {
+    this.reset(index, term);
+  }
+
+  /** The position before the first entry. Its term is known, too. */
+  get firstIndex(): number {
+    return this.#firstIndex;
+  }
+
+  get lastIndex(): number {
+    return this.#spans.at(-1)?.lastIndex ?? this.#firstIndex;
+  }
+
+  reset(index: number, term: number): void {
+    this.#spans = [];
+    this.#firstIndex = index;
+    this.#firstTerm = term;
+  }
+
+  /** Records the entries of `log` that follow the last one recorded, up to `lastIndex`. */
+  extend(log: RaftLog, lastIndex: number): void {
+    let span = this.#spans.at(-1);
+    for (let index = this.lastIndex + 1; index <= lastIndex; index++) {
+      const { term, data } = log.entry(index);
+      if (span === undefined || span.term !== term || this.#size - span.start >= HISTORY_SPAN_SIZE) {
+        this.#spans.push(span = { term, lastIndex: index, start: this.#size });
+      }
+      span.lastIndex = index;
+      this.#size += data.length + ENTRY_OVERHEAD_SIZE;
+    }
+  }
+
+  /** Forgets the oldest entries until at most `sizeMax` bytes are left, but none after `indexMax`. */
+  forget(sizeMax: number, indexMax: number): void {
+    const spans = this.#spans;
+    while (spans.length > 0 && this.#size - spans[0].start > sizeMax && spans[0].lastIndex <= indexMax) {
+      const { lastIndex, term } = spans.shift()!;
+      this.#firstIndex = lastIndex;
+      this.#firstTerm = term;
+    }
+  }
+
+  /** The term at `index`; -1 outside [firstIndex, lastIndex]. */
+  termOrNone(index: number): number {
+    if (index < this.#firstIndex || index > this.lastIndex) return -1;
+    if (index === this.#firstIndex) return this.#firstTerm;
+    let low = 0;
+    let high = this.#spans.length - 1;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.#spans[middle].lastIndex < index) low = middle + 1;
+      else high = middle;
+    }
+    return this.#spans[low].term;
+  }
+}

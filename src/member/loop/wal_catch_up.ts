@@ -1,0 +1,225 @@
+/**
+ * Followers whose entries have left the leader's memory get them from its WAL, where that costs less than a snapshot.
+ *
+ * Raft asks for entries and never waits: a read runs in the background, and the next turn resumes the follower. Only
+ * committed entries are read, so a read that ends late, or in another term, returns nothing wrong.
+ */
+
+import { formatSize } from "../../base/size.ts";
+import { DiskError } from "../../io/disk.ts";
+import { idText } from "../../membership/mod.ts";
+import { type Entry, EntryType, NO_ENTRIES, type OlderLog, type Raft } from "../../raft/mod.ts";
+import { SEGMENT_SIZE, type SegmentRetention, WalCursor, WalError } from "../../storage/wal/mod.ts";
+import type { LogHold } from "../cluster/mod.ts";
+import type { MemberOptions } from "../core/mod.ts";
+import { LogHistory } from "./log_history.ts";
+import { WalFeed } from "./wal_feed.ts";
+
+/** A smaller snapshot is sent and installed in about a second, so the WAL is not read in its place. */
+const CATCH_UP_SNAPSHOT_SIZE_MIN = 100_000_000;
+/** Bytes of entries that are sent instead of a snapshot, or the size of that snapshot if it is larger. */
+const CATCH_UP_SIZE = 256 * 1024 * 1024;
+/** Ticks after which the file and the block of a follower that no longer asks are released. */
+const CATCH_UP_IDLE_TICKS = 100;
+/** After a failed read, followers get snapshots for this long, and the entries behind those stay in memory. */
+const CATCH_UP_PAUSE_MS = 600_000;
+/**
+ * Free space that retained segments leave besides a second database: a share of the file system, within limits. It is
+ * more than the backup leaves, so that catching up gives way first.
+ */
+const RESERVE_SHARE = 0.1;
+const RESERVE_SIZE_MIN = 8 * SEGMENT_SIZE;
+const RESERVE_SIZE_MAX = 4 * 1024 ** 3;
+
+export interface WalCatchUpParts {
+  readonly options: Pick<MemberOptions, "disk" | "clock" | "log">;
+  readonly raft: Raft;
+  readonly walDirectory: string;
+  /** Bytes that a snapshot would have now, about. */
+  readonly snapshotSize: () => number;
+  /** The entries that receivers of snapshots still need. */
+  readonly snapshotHold: () => LogHold | undefined;
+  /** Asks for a turn, which calls `resume`. */
+  readonly wake: () => void;
+}
+
+export class WalCatchUp implements OlderLog, SegmentRetention {
+  readonly #parts: WalCatchUpParts;
+  readonly #history: LogHistory;
+  readonly #feeds = new Map<bigint, WalFeed>();
+  /** Followers whose read has ended since the last turn. */
+  readonly #due = new Set<bigint>();
+  /** The WAL is not read for entries up to this one: they are purged, unreadable or ambiguous. */
+  #unusableIndex: number;
+  #pausedUntilMs = -Infinity;
+  #hasSpace = true;
+  /** At the last purge a follower lagged and there was no space for its segments. */
+  #wasShort = false;
+  /** An unexpected error of a read, which the next turn throws. */
+  #fault: Error | undefined;
+
+  constructor(parts: WalCatchUpParts) {
+    const { log } = parts.raft;
+    this.#parts = parts;
+    this.#history = new LogHistory(log.offset, log.term(log.offset));
+    // --force-new-cluster replaces uncommitted entries with membership changes of the same term, which index and term
+    // cannot tell apart. And a new member, whose log is empty, always begins with a snapshot.
+    let index = log.lastIndex;
+    while (index > log.offset && log.entry(index).type === EntryType.NORMAL) index--;
+    this.#unusableIndex = Math.max(index, 1);
+  }
+
+  /** The part of the snapshot hold that must stay in memory, because the WAL cannot be relied on for it. */
+  get memoryHold(): LogHold | undefined {
+    const hold = this.#parts.snapshotHold();
+    if (hold === undefined) return undefined;
+    const isOnDisk = this.#hasSpace && hold.snapshotSize >= CATCH_UP_SNAPSHOT_SIZE_MIN &&
+      hold.index >= this.#firstIndex && !this.#isPaused;
+    return isOnDisk ? undefined : hold;
+  }
+
+  /** The entries up to `index` are about to leave the log in memory. */
+  onCompacting(index: number): void {
+    const { raft, snapshotSize, snapshotHold } = this.#parts;
+    const history = this.#currentHistory();
+    history.extend(raft.log, index);
+    history.forget(Math.max(CATCH_UP_SIZE, snapshotSize()), snapshotHold()?.index ?? Infinity);
+  }
+
+  termOrNone(index: number): number {
+    return index >= this.#firstServedIndex ? this.#history.termOrNone(index) : -1;
+  }
+
+  take(id: bigint, index: number, sizeMax: number): readonly Entry[] {
+    let feed = this.#feeds.get(id);
+    if (feed?.isReading) return NO_ENTRIES;
+    if (feed === undefined || !feed.continues(index)) feed = this.#openFeed(id, index);
+    feed.idleTicks = 0;
+    const entries = feed.after(index, sizeMax);
+    // Applied entries are committed and durable.
+    if (entries.length === 0) feed.read(this.#parts.raft.appliedIndex, (error) => this.#onRead(id, index, error));
+    return entries;
+  }
+
+  /** Sends what has been read since the last turn. */
+  resume(): void {
+    if (this.#due.size === 0) return;
+    if (this.#fault !== undefined) throw this.#fault;
+    for (const id of this.#due) this.#parts.raft.resumeAppends(id);
+    this.#due.clear();
+  }
+
+  tick(): void {
+    for (const [id, feed] of this.#feeds) {
+      if (!feed.isReading && ++feed.idleTicks > CATCH_UP_IDLE_TICKS) this.#closeFeed(id);
+    }
+  }
+
+  /** Resolves when no segment is open. */
+  async stop(): Promise<void> {
+    const feeds = [...this.#feeds.values()];
+    this.#feeds.clear();
+    await Promise.all(feeds.map((feed) => feed.close()));
+  }
+
+  async firstRetainedIndex(): Promise<number> {
+    const { options: { disk, log }, raft, walDirectory, snapshotSize } = this.#parts;
+    if (raft.role !== "leader" || raft.progress.members.length === 1) return Infinity;
+    // Where the free space is unknown, there is taken to be none: a failure here must not stop the purge.
+    const { freeSize, totalSize } = await disk.space(walDirectory).catch(() => ({ freeSize: 0, totalSize: 0 }));
+    const reserve = snapshotSize() + Math.min(Math.max(totalSize * RESERVE_SHARE, RESERVE_SIZE_MIN), RESERVE_SIZE_MAX);
+    const index = this.#neededIndex;
+    this.#hasSpace = freeSize >= reserve;
+    const isShort = !this.#hasSpace && index < raft.log.offset;
+    if (isShort && !this.#wasShort) {
+      log.warn("not retaining WAL segments for followers, because disk space is low; they may need a snapshot", {
+        "free": formatSize(freeSize),
+        "reserve": formatSize(reserve),
+      });
+    }
+    this.#wasShort = isShort;
+    return this.#hasSpace ? index + 1 : Infinity;
+  }
+
+  onPurging(index: number): void {
+    this.#unusableIndex = Math.max(this.#unusableIndex, index);
+  }
+
+  get #isPaused(): boolean {
+    return this.#parts.options.clock.monotonicMs() < this.#pausedUntilMs;
+  }
+
+  /** The first position after which the WAL has all entries. */
+  get #firstIndex(): number {
+    return Math.max(this.#currentHistory().firstIndex, this.#unusableIndex);
+  }
+
+  /** A follower whose log ends before this position gets a snapshot. */
+  get #firstServedIndex(): number {
+    const { snapshotSize, snapshotHold } = this.#parts;
+    if (this.#isPaused) return Infinity;
+    if (snapshotSize() >= CATCH_UP_SNAPSHOT_SIZE_MIN) return this.#firstIndex;
+    // The database may have shrunk since a snapshot was sent.
+    return Math.max(this.#firstIndex, snapshotHold()?.index ?? Infinity);
+  }
+
+  /** Followers may ask for the entries after this position; Infinity: for none. */
+  get #neededIndex(): number {
+    const { raft } = this.#parts;
+    if (raft.role !== "leader") return Infinity;
+    const first = this.#firstServedIndex;
+    let index = Infinity;
+    for (const { id, match, next } of raft.progress.members) {
+      // Without a match, as after an election, the follower's log may end anywhere.
+      if (id !== raft.id && (match === 0 || next > first)) index = Math.min(index, Math.max(match, first));
+    }
+    return index;
+  }
+
+  /** The history begins again where a received snapshot has replaced the log. */
+  #currentHistory(): LogHistory {
+    const { log } = this.#parts.raft;
+    if (this.#history.lastIndex !== log.offset) this.#history.reset(log.offset, log.term(log.offset));
+    return this.#history;
+  }
+
+  #openFeed(id: bigint, index: number): WalFeed {
+    const { options: { disk, log }, raft, walDirectory: directory } = this.#parts;
+    if (!this.#feeds.has(id)) {
+      log.info("sending entries from the WAL to a follower", {
+        "to": idText(id),
+        "follower-index": index,
+        "commit-index": raft.commitIndex,
+      });
+    }
+    this.#closeFeed(id);
+    const termAt = (at: number) => at < raft.log.offset ? this.#history.termOrNone(at) : raft.log.termOrNone(at);
+    const feed = new WalFeed(new WalCursor({ disk, directory, index: index + 1, termAt }));
+    this.#feeds.set(id, feed);
+    return feed;
+  }
+
+  #closeFeed(id: bigint): void {
+    void this.#feeds.get(id)?.close();
+    this.#feeds.delete(id);
+  }
+
+  #onRead(id: bigint, index: number, error: Error | undefined): void {
+    const { options: { clock, log }, raft, wake } = this.#parts;
+    // If the entries were purged or forgotten meanwhile, the cursor may have skipped some, and a failure is no damage.
+    const isGone = index < this.#firstIndex;
+    if (isGone || error !== undefined) this.#closeFeed(id);
+    if (error instanceof WalError || error instanceof DiskError) {
+      if (!isGone) {
+        log.warn("cannot read the WAL for a follower; sending a snapshot instead", {
+          "to": idText(id),
+          "error": error instanceof WalError ? `${error.file}, byte ${error.offset}: ${error.found}` : error.message,
+        });
+        this.#unusableIndex = Math.max(this.#unusableIndex, raft.log.offset);
+        this.#pausedUntilMs = clock.monotonicMs() + CATCH_UP_PAUSE_MS;
+      }
+    } else this.#fault ??= error;
+    this.#due.add(id);
+    wake();
+  }
+}
