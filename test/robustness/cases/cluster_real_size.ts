@@ -1,33 +1,32 @@
 /**
- * A cluster of ordinary Kubernetes size under steady writes. A follower that was down, and an empty member that replaces it,
- * both need the leader's snapshot, whose transfer and installation outlast every request timeout.
+ * A cluster of ordinary Kubernetes size under steady writes. A follower whose entries the leader's WAL has lost, and an empty
+ * member that replaces it, both need the leader's snapshot, whose transfer and installation outlast every request timeout.
  */
-import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { bytes, Client, prefixEnd } from "../client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
-import { delay, type Server, within } from "../server.ts";
+import {
+  compareHashes,
+  eventually,
+  load,
+  PREFIX,
+  seconds,
+  SteadyWriter,
+  STEP_MS_MAX,
+  timed,
+} from "../cluster/steady_load.ts";
+import { delay, type Server } from "../server.ts";
 import { Cluster as ClusterService } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
 const KEY_COUNT = 150_000;
-const VALUE_SIZE = 10_000;
-const PREFIX = "/registry/";
-const PUTS_PER_TXN = 100;
-const LOADERS = 4;
-const WRITES_PER_SECOND = 400;
-/** Writes that are due beyond this many unanswered ones are skipped, so that a stalled cluster costs limited memory. */
-const WRITES_PENDING_MAX = 4000;
 const DOWN_MS = 25_000;
 /** Only a member that never returns fails the case. How long it takes depends on the machine, and is reported. */
 const AWAITED_MS_MAX = 300_000;
 const LOG_LINES_MAX = 200;
-/** For a step that only prepares or verifies. */
-const STEP_MS_MAX = 120_000;
-const POLL_MS = 250;
 
 /** The defaults, instead of the small log of other cluster cases, and a quota with room for the history. */
 const FLAGS = ["--snapshot-count=10000", "--snapshot-catchup-entries=5000", `--quota-backend-bytes=${8 * 2 ** 30}`];
@@ -43,15 +42,16 @@ export const clusterRealSize: Case = {
     // Also after a failure: the logs are what explains one.
     context.onEnd(() => directories.forEach((path) => rmSync(path, { recursive: true, force: true })));
     await cluster.start();
-    const loadMs = await timed(async () => await load(cluster.members[await cluster.untilLeader()]!));
+    const loadMs = await timed(async () => await load(cluster.members[await cluster.untilLeader()]!, KEY_COUNT));
 
     const leaderNumber = await cluster.untilLeader();
     const victimNumber = (leaderNumber + 1) % CLUSTER_SIZE;
     const [leader, victim] = [cluster.members[leaderNumber]!, cluster.members[victimNumber]!];
-    const writer = new SteadyWriter(await Client.open(leader.port));
+    const writer = new SteadyWriter(await Client.open(leader.port), KEY_COUNT);
     context.onEnd(() => void writer.stop());
     await victim.stop("SIGKILL");
     await delay(DOWN_MS);
+    removeOldSegments(leader);
     const restarted = await comeBack("the restarted follower", victim, leader, writer);
 
     await victim.stop("SIGKILL");
@@ -71,25 +71,11 @@ export const clusterRealSize: Case = {
   },
 };
 
-function keyOf(number: number): Uint8Array {
-  return bytes(`${PREFIX}${String(number).padStart(6, "0")}`);
-}
-
-async function load(server: Server): Promise<void> {
-  const value = randomBytes(VALUE_SIZE);
-  let next = 0;
-  const work = async (): Promise<void> => {
-    const client = await Client.open(server.port);
-    while (next < KEY_COUNT) {
-      const success = Array.from({ length: PUTS_PER_TXN }, () => ({
-        request: { case: "requestPut" as const, value: { key: keyOf(next++), value } },
-      }));
-      // A busy machine may cost an election. Writing the same values again changes nothing that is checked.
-      await eventually("a transaction of the initial load", STEP_MS_MAX, () => client.call(KV.method.txn, { success }));
-    }
-    client.close();
-  };
-  await Promise.all(Array.from({ length: LOADERS }, work));
+/** More than a segment was written while the follower was down, so the entries that it needs next go with these. */
+function removeOldSegments(leader: Server): void {
+  const directory = join(leader.dataDirectory, "member", "wal");
+  const segments = readdirSync(directory).filter((name) => name.endsWith(".wal")).sort();
+  for (const name of segments.slice(0, -1)) rmSync(join(directory, name), { force: true });
 }
 
 interface Return {
@@ -153,80 +139,4 @@ function newMember(context: Context, network: LocalNetwork, number: number): Ser
       ...["--listen-peer-urls", url, "--initial-advertise-peer-urls", url, ...FLAGS],
     ],
   });
-}
-
-async function compareHashes(members: readonly Server[]): Promise<void> {
-  const clients = await Promise.all(members.map(({ port }) => Client.open(port)));
-  const read = () => clients[0]!.call(KV.method.range, { key: keyOf(0) });
-  const { revision } = (await eventually("the last read", STEP_MS_MAX, read)).header!;
-  const hashes = await Promise.all(clients.map(async (client) => {
-    const hashKv = () => client.call(Maintenance.method.hashKV, { revision });
-    return (await eventually("HashKV", STEP_MS_MAX, hashKv)).hash;
-  }));
-  for (const client of clients) client.close();
-  check(new Set(hashes).size === 1, `the members' hashes at revision ${revision} differ: ${hashes.join(", ")}`);
-}
-
-/** Overwrites the keys in turn at a fixed rate, whatever the latency. */
-class SteadyWriter {
-  acknowledgedCount = 0;
-  /** The highest revision that was acknowledged. */
-  revision = 0n;
-  readonly #client: Client;
-  readonly #value = randomBytes(VALUE_SIZE);
-  readonly #startMs = performance.now();
-  readonly #timer = setInterval(() => this.#writeDue(), 10);
-  #dueCount = 0;
-  #pendingCount = 0;
-  #failedCount = 0;
-
-  constructor(client: Client) {
-    this.#client = client;
-  }
-
-  /** Returns a summary. */
-  stop(): string {
-    clearInterval(this.#timer);
-    this.#client.close();
-    return `${this.acknowledgedCount} of ${this.#dueCount} writes acknowledged, ${this.#failedCount} failed`;
-  }
-
-  #writeDue(): void {
-    const dueCount = (performance.now() - this.#startMs) / 1000 * WRITES_PER_SECOND;
-    for (; this.#dueCount < dueCount; this.#dueCount++) {
-      if (this.#pendingCount >= WRITES_PENDING_MAX) continue;
-      this.#pendingCount++;
-      this.#client.call(KV.method.put, { key: keyOf(this.#dueCount % KEY_COUNT), value: this.#value }).then(
-        ({ header }) => {
-          this.acknowledgedCount++;
-          if (header!.revision > this.revision) this.revision = header!.revision;
-        },
-        () => this.#failedCount++,
-      ).finally(() => this.#pendingCount--);
-    }
-  }
-}
-
-/** Repeats a request until it succeeds. Throws with its last error after `limitMs`. */
-async function eventually<T>(what: string, limitMs: number, request: () => Promise<T>): Promise<T> {
-  const endMs = performance.now() + limitMs;
-  for (;;) {
-    try {
-      return await within(endMs - performance.now(), request());
-    } catch (error) {
-      const isOver = performance.now() + POLL_MS >= endMs;
-      check(!isOver, `${what} did not succeed within ${seconds(limitMs)}: ${(error as Error).message}`);
-    }
-    await delay(POLL_MS);
-  }
-}
-
-async function timed(work: () => Promise<void>): Promise<number> {
-  const startMs = performance.now();
-  await work();
-  return performance.now() - startMs;
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
 }
