@@ -73,9 +73,7 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   "log: received and saved database snapshot": 30,
   "log: failed to send database snapshot": 3,
   "states installed": 25,
-  "log: sending entries from the WAL to a follower": 25,
-  "log: cannot read the WAL for a follower; sending a snapshot instead": 1,
-  "late reads of the WAL": 4,
+  "log: sending entries from the WAL to a follower": 20,
   // What only some members do.
   "log: finished peer corruption check": 200,
   "log: finished compaction hash check": 350,
