@@ -7,7 +7,8 @@
  * 1. A command loads only its own code: tables name commands, and their implementations are imported when they run.
  *
  * Read: run, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with snapshot_file); utl/, recover/ and backup/ (tools
- * that work on files); health/ and overview/ (status, doctor); proxy/; playground/ (dev, demo); completion/.
+ * that work on files); health/ and overview/ (status, doctor); proxy/; playground/ (dev, demo); trust/ (secret, cert);
+ * completion/.
  */
 
 export { run } from "./run.ts";

@@ -23,6 +23,7 @@ import { HEALTH_COMMANDS } from "./health/mod.ts";
 import { PLAYGROUND_COMMANDS } from "./playground/mod.ts";
 import { RECOVER } from "./recover/mod.ts";
 import { ROLLBACK_COMMANDS } from "./rollback/mod.ts";
+import { TRUST_COMMANDS } from "./trust/mod.ts";
 import { toolRoot } from "./tool_root.ts";
 import { findProxy, PROXY_COMMANDS } from "./proxy/mod.ts";
 import {
@@ -172,6 +173,7 @@ const KEELSON: Command = {
     NAMESPACE,
     BACKUP,
     RECOVER,
+    ...TRUST_COMMANDS,
     ...ROLLBACK_COMMANDS,
     { ...withFileFlags(HASH_KV), group: "Cluster" },
     { ...withFileFlags(MIGRATE), group: "Cluster" },
@@ -199,6 +201,8 @@ export function findTool(program: string, args: readonly string[]): Command | un
     return KEELSON.subcommands!.some((command) => command.name === first) ? KEELSON : undefined;
   }
   if (first === "-v" && second === undefined) return SHORT_VERSION;
+  // Members and clients both take it, so what follows decides.
+  if (/^--?secret-file(?:=|$)/.test(first)) return findTool(program, args.slice(first.includes("=") ? 1 : 2));
   if (first === CONFIG.name) return undefined;
   if (first === "help") return second === "flags" ? undefined : KEELSON;
   return !first.startsWith("-") || /^--?h(elp)?$/.test(first) || isClientFlag(first) ? KEELSON : undefined;

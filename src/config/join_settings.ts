@@ -9,6 +9,8 @@ export interface JoinSettings {
   readonly certificateFile: string;
   readonly keyFile: string;
   readonly authoritiesFile: string;
+  /** The cluster secret, which makes this member `root` there; empty: none. */
+  readonly secretFile: string;
   /** TLS is spoken also where an endpoint does not say so. */
   readonly hasTls: boolean;
   /** Empty: none. */
@@ -38,7 +40,7 @@ export function readJoin(settings: Settings): JoinSettings | undefined {
   if (user !== "" && password === "") {
     throw new Error("--join-user needs a password: write it as name:password, or set ETCD_JOIN_PASSWORD");
   }
-  const hasTls = ["join-cert", "join-key", "join-cacert"].some((name) => text(name) !== "");
+  const hasTls = ["join-cert", "join-key", "join-cacert", "secret-file"].some((name) => text(name) !== "");
   // Where nothing else is said, the cluster takes this member's certificate, and has one from the same authority.
   const shown = [["join-cert", "join-key"], ["client-cert-file", "client-key-file"], ["cert-file", "key-file"]]
     .map(([certificate, key]) => ({ certificateFile: text(certificate), keyFile: text(key) }))
@@ -49,6 +51,7 @@ export function readJoin(settings: Settings): JoinSettings | undefined {
     certificateFile: shown?.certificateFile ?? "",
     keyFile: shown?.keyFile ?? "",
     authoritiesFile: text("join-cacert") || text("trusted-ca-file"),
+    secretFile: text("secret-file"),
     hasTls,
     user,
     password,

@@ -57,7 +57,9 @@ export class LocalMember {
       // The member exits when its standard input closes.
       stdio: ["pipe", "ignore", "pipe"],
       // ETCD_ variables are meant for other members.
-      env: Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith("ETCD_"))),
+      env: Object.fromEntries(
+        Object.entries(environment).filter(([name]) => !/^(?:ETCD_|KEELSON_(?:SECRET_FILE|TLS_SAN)$)/.test(name)),
+      ),
       // Ctrl-C is for this process, which then stops its members.
       detached: true,
     });

@@ -14,7 +14,8 @@ export function withoutOverriddenDefaults(args: readonly string[], environment: 
   if (args.join(" ") !== environment.KEELSON_IMAGE_ARGS) return [...args];
   // The default advertised URL fits only the default listener.
   if (environment.ETCD_LISTEN_CLIENT_URLS) return [];
-  return args.filter((arg) => !(environment.ETCD_ADVERTISE_CLIENT_URLS && arg.startsWith("--advertise-client-urls=")));
+  return args.filter((arg) => !(environment.ETCD_ADVERTISE_CLIENT_URLS && arg.startsWith("--advertise-client-urls=")))
+    .map((arg) => environment.KEELSON_SECRET_FILE ? arg.replace("=http:", "=https:") : arg);
 }
 
 /**

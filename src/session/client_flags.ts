@@ -74,6 +74,13 @@ export const CLIENT_FLAGS: readonly Flag[] = [
     defaultValue: false,
     usage: "do not verify the server's certificate (for tests only)",
   },
+  {
+    name: "secret-file",
+    kind: "string",
+    defaultValue: "",
+    usage: "file with the cluster secret: connect over TLS, as root",
+    completes: "file",
+  },
   { name: "cert", kind: "string", defaultValue: "", usage: "client certificate file (mTLS)", completes: "file" },
   { name: "key", kind: "string", defaultValue: "", usage: "private key file for --cert", completes: "file" },
   {

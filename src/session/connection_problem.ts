@@ -19,7 +19,9 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
     codes.push(cause.message, String((cause as NodeJS.ErrnoException).code ?? ""));
   }
   const text = codes.join(" ");
-  const advice = error.status === "UNAVAILABLE" ? tlsAdvice(text, speaksTls(endpoint, tls !== undefined)) : undefined;
+  const advice = error.status === "UNAVAILABLE"
+    ? tlsAdvice(text, speaksTls(endpoint, tls !== undefined), tls?.secret)
+    : undefined;
   if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.` };
   if (/ENOTFOUND|EAI_AGAIN|getaddrinfo/.test(text)) {
     return { text: `The host name in ${endpoint} cannot be resolved: check --endpoints.` };

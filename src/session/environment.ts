@@ -10,12 +10,14 @@ import {
 import { CLIENT_FLAGS } from "./client_flags.ts";
 
 const PREFIX = "ETCDCTL_";
+export const SECRET_VARIABLE = "KEELSON_SECRET_FILE";
 
 /** `watch` reads these by itself. */
 const OF_WATCH: ReadonlySet<string> = new Set(["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"]);
 
-/** --dial-timeout is ETCDCTL_DIAL_TIMEOUT. */
+/** --dial-timeout is ETCDCTL_DIAL_TIMEOUT. --secret-file shares its variable with members. */
 export function variableName(flag: Flag): string {
+  if (flag.name === "secret-file") return SECRET_VARIABLE;
   return PREFIX + flag.name.toUpperCase().replaceAll("-", "_");
 }
 

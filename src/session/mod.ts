@@ -7,7 +7,7 @@
  * Invariants
  * 1. The first line of an error is etcdctl's; which layer failed, and the next step, stand below it.
  *
- * Read in this order: environment, endpoint, settings, open_caller, session, member_page; for failures explain, error_text,
+ * Read in this order: environment, endpoint, tls_settings, settings, open_caller, session, member_page; for failures explain, error_text,
  * connection_problem, tls_advice, diagnosis.
  */
 
@@ -15,6 +15,7 @@ export { speaksTls } from "./endpoint.ts";
 export { explain, explainLostLeader, headline, withFirstLine } from "./explain.ts";
 export { openCaller } from "./open_caller.ts";
 export { readMetric, readPage } from "./member_page.ts";
+export { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
 export { openSession, Session } from "./session.ts";
-export { type ClientSettings, readLogin, readSettings, tlsOf } from "./settings.ts";
+export { type ClientSettings, readLogin, readSecretFile, readSettings } from "./settings.ts";
 export { CLIENT_FLAGS, WRITE_OUT } from "./client_flags.ts";

@@ -13,9 +13,10 @@ export function openCaller(settings: ClientSettings): Caller {
   const { endpoints, login, tls } = settings;
   if (endpoints.length === 0) throw new CommandError(ExitCode.BAD_CONNECTION, "etcdclient: no available endpoints");
   const options = {
-    tls: tls === undefined && !settings.skipsVerification
-      ? undefined
-      : { ...tls, skipsVerification: settings.skipsVerification },
+    // Not a copy: the certificate from a secret is renewed in place.
+    tls: settings.skipsVerification
+      ? Object.create(tls ?? null, { skipsVerification: { value: true, enumerable: true } })
+      : tls,
     // As in etcdctl, a short --dial-timeout does not cut off a handshake that is in progress.
     connectTimeoutMs: Math.max(settings.dialTimeoutMs, settings.commandTimeoutMs),
     pings: { intervalMs: settings.keepaliveMs, timeoutMs: settings.keepaliveTimeoutMs },

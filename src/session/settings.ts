@@ -1,8 +1,9 @@
 import { formatDuration } from "../base/duration.ts";
 import { CommandError, type Console, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
-import { readEnvironment, variableName } from "./environment.ts";
+import { readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { speaksTls } from "./endpoint.ts";
+import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
 
 /** How to reach a member, as the flags and the environment say. */
 export interface ClientSettings {
@@ -26,16 +27,6 @@ export interface ClientSettings {
   readonly login: Login | undefined;
 }
 
-export interface TlsSettings {
-  readonly ca?: string;
-  readonly cert?: string;
-  readonly key?: string;
-  /** The name that servers' certificates must hold, if not the host that is called. */
-  readonly serverName?: string;
-  /** Applies Go's rules, as etcdctl does, to a chain that the runtime has refused. */
-  verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;
-}
-
 export type Login =
   | { readonly kind: "token"; readonly token: string }
   | { readonly kind: "password"; readonly name: string; readonly password: string };
@@ -45,14 +36,28 @@ const KEEPALIVE_MS_MIN = 10_000;
 
 /** Throws a CommandError with etcdctl's exit code. */
 export async function readSettings(flags: FlagValues, console: Console): Promise<ClientSettings> {
+  const secretFile = await readSecretFile(flags, console);
+  const isRoot = flags.isSet("secret-file");
+  if (isRoot && flags.isSet("cert")) {
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      "--secret-file and --cert cannot be used together: each says who the client is",
+    );
+  }
   // A flag or its variable: both count as set, for etcdctl does not tell them apart either.
   await readEnvironment(flags, console);
-  if (flags.boolean("debug")) printSettings(flags, console);
+  if (flags.boolean("debug")) printSettings(flags, secretFile, console);
   const discovered = await discoverEndpoints(flags, console);
   const endpoints = discovered.length > 0
     ? discovered
     : flags.strings("endpoints").map((endpoint) => endpoint.trim()).filter(Boolean);
-  const tls = readTls(flags);
+  const given = readTls(flags);
+  // The flag --secret-file overrides a certificate from the environment; a certificate overrides the variable.
+  const tls = secretFile === ""
+    ? given
+    : await secretTls(secretFile, isRoot ? { ca: given?.ca, serverName: given?.serverName } : given, (text, fields) => {
+      void console.log().then((log) => log.warn(text, fields));
+    });
   const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
   if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
   return {
@@ -70,6 +75,17 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
       return console.askSecret("Password: ");
     }),
   };
+}
+
+/** The path in --secret-file or its variable; empty: none. Warns if other users can read the file. */
+export async function readSecretFile(flags: FlagValues, console: Console): Promise<string> {
+  const file = flags.isSet("secret-file") ? flags.string("secret-file") : console.environment[SECRET_VARIABLE] ?? "";
+  if (file === "" && flags.isSet("secret-file")) {
+    throw new CommandError(ExitCode.BAD_ARGUMENTS, "empty string is passed to --secret-file option");
+  }
+  const exposure = file === "" ? undefined : (await import("../tls/mod.ts")).exposureOf(file);
+  if (exposure !== undefined) console.error(`Warning: ${exposure}\n`);
+  return file;
 }
 
 /** Empty without `--discovery-srv`, or if it finds nobody who may be called. */
@@ -99,10 +115,10 @@ async function trustThisMachine(): Promise<void> {
   setDefaultCACertificates(systemAuthorities());
 }
 
-function printSettings(flags: FlagValues, console: Console): void {
+function printSettings(flags: FlagValues, secretFile: string, console: Console): void {
   const secrets = new Set(["password", "auth-jwt-token", "user"]);
   for (const flag of CLIENT_FLAGS) {
-    const value = flags.value(flag.name);
+    const value = flag.name === "secret-file" ? secretFile : flags.value(flag.name);
     const text = flag.kind === "duration"
       ? formatDuration(value as number)
       : flag.kind === "strings"
@@ -125,46 +141,6 @@ function readTls(flags: FlagValues): TlsSettings | undefined {
   // Whoever owns the domain's DNS could name any host: its certificate must be for the domain itself.
   const serverName = flags.boolean("insecure-discovery") ? "" : flags.string("discovery-srv");
   return tlsOf(path("cert"), path("key"), path("cacert"), serverName, flags.boolean("insecure-transport"));
-}
-
-/** Paths, empty for none. Undefined: nothing asks for TLS. Throws a CommandError. */
-export function tlsOf(
-  cert: string,
-  key: string,
-  cacert: string,
-  serverName: string,
-  isInsecure: boolean,
-): TlsSettings | undefined {
-  if ((cert === "") !== (key === "")) {
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
-    );
-  }
-  if (cert === "" && cacert === "" && serverName === "" && isInsecure) return undefined;
-  const ca = cacert === "" ? undefined : readPem(cacert);
-  return {
-    ca,
-    async verify(certificates, host) {
-      const { systemAuthorities, verifyServer } = await import("../tls/mod.ts");
-      verifyServer(ca ?? systemAuthorities().join("\n"), certificates, host);
-    },
-    cert: cert === "" ? undefined : readPem(cert),
-    key: key === "" ? undefined : readPem(key),
-    ...serverName === "" ? {} : { serverName },
-  };
-}
-
-function readPem(path: string): string {
-  try {
-    return process.getBuiltinModule("node:fs").readFileSync(path, "utf8");
-  } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      isMissing ? `open ${path}: no such file or directory` : (error as Error).message,
-    );
-  }
 }
 
 /** `ask` is for a user whose password is not given. */

@@ -1,13 +1,19 @@
+import type { TlsSettings } from "./tls_settings.ts";
+
+const REJECTED = /BAD_CERTIFICATE|CERTIFICATE_UNKNOWN|UNKNOWN_CA|CERTIFICATE_EXPIRED|CERTIFICATE_REVOKED/;
+const UNKNOWN_CA =
+  /SELF_SIGNED_CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER|self.signed certificate|unable to (?:verify|get)|unknown authority/;
+
 /** What to do about a connection that TLS has kept from coming about, by the runtime's names for the reasons. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/CERTIFICATE_REQUIRED/, "the server requires a client certificate (mTLS): pass --cert and --key"],
   [
-    /BAD_CERTIFICATE|CERTIFICATE_UNKNOWN|UNKNOWN_CA|CERTIFICATE_EXPIRED|CERTIFICATE_REVOKED/,
+    REJECTED,
     "the server rejected the certificate in --cert; its log says why",
   ],
   [
-    /SELF_SIGNED_CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER|self.signed certificate|unable to (?:verify|get)|unknown authority/,
-    "the server's certificate is signed by an unknown CA: pass the CA bundle with --cacert",
+    UNKNOWN_CA,
+    "the server's certificate is signed by an unknown CA: pass the CA bundle with --cacert, or the cluster secret with --secret-file",
   ],
   [
     /CERT_NOT_YET_VALID|certificate is not yet valid|Z is before /,
@@ -29,7 +35,13 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Undefined where TLS is not to blame. `isSecure`: the call went to a URL with TLS. */
-export function tlsAdvice(text: string, isSecure: boolean): string | undefined {
+export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings["secret"]): string | undefined {
+  if (secret !== undefined && UNKNOWN_CA.test(text)) {
+    return `the server's certificate is not from a secret in ${secret.file}: this is another cluster's secret, or an old one`;
+  }
+  if (secret?.isRoot && REJECTED.test(text)) {
+    return `the server rejected the certificate from the first secret in ${secret.file}; its log says why`;
+  }
   const found = ADVICE.find(([pattern]) => pattern.test(text));
   if (found !== undefined) return found[1];
   const isCutOff = /ECONNRESET|connection was lost|socket hang up/.test(text);
@@ -40,6 +52,6 @@ export function tlsAdvice(text: string, isSecure: boolean): string | undefined {
   // A TLS server may answer with an alert, which is no HTTP/2.
   const isNonsense = /\bCANCEL\b|PROTOCOL_ERROR/.test(text);
   return !isSecure && (isCutOff || isNonsense)
-    ? "the server closed the connection: if it uses TLS, use https:// and --cacert"
+    ? "the server closed the connection: if it uses TLS, use https:// and --cacert, or --secret-file"
     : undefined;
 }

@@ -106,6 +106,11 @@ export class DerivedCa {
   }
 }
 
+/** Whether a certificate with this issuer is from a secret. A member renews such a certificate by itself. */
+export function isDerivedCaName(commonName: string): boolean {
+  return /^Keelson (?:client|peer) CA [0-9a-f]{12}$/.test(commonName);
+}
+
 /** The certificates of the CAs of all secrets, in PEM. */
 export async function derivedBundle(secrets: readonly Uint8Array[], realm: Realm): Promise<string> {
   const certificates = secrets.map(async (secret) => await (await DerivedCa.of(secret, realm)).certificate());

@@ -79,6 +79,11 @@ export function certificatesIn(text: string): Uint8Array[] {
   });
 }
 
+/** The common name of every certificate of a PEM text. */
+export function commonNamesIn(text: string): string[] {
+  return certificatesIn(text).map((der) => readCertificate(der).commonName);
+}
+
 function textOf(file: Uint8Array): string {
   return new TextDecoder().decode(file);
 }

@@ -32,7 +32,8 @@ export function readSecrets(file: Uint8Array): Secrets {
   const text = new TextDecoder(file[0] === 0xff && file[1] === 0xfe ? "utf-16le" : "utf-8").decode(file);
   const secrets = new Set<string>();
   for (const [index, line] of text.split(/\r\n|[\r\n]/).entries()) {
-    for (const word of line.replace(/(?:^|\s)#.*/, "").split(/\s+/).filter(Boolean)) {
+    // `>>` appends to the same line if the file has no final line end.
+    for (const word of line.replace(/(?:^|\s)#.*/, "").split(/\s+|(?=keelson1-)/).filter(Boolean)) {
       const [, digits, checksum] = FORMAT.exec(word) ?? [];
       if (digits !== undefined && checksum === checksumOf(digits)) secrets.add(digits);
       else if (word.startsWith(PREFIX)) {
@@ -64,8 +65,13 @@ export function watchSecrets(path: string, onBroken: OnBroken): WatchedFiles<Sec
 
 /** A warning if every user of this machine can read the file. Its group may: Kubernetes grants access that way. */
 export function exposureOf(path: string): string | undefined {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  if (process.platform === "win32" || !stats?.isFile() || (stats.mode & 0o004) === 0) return undefined;
+  try {
+    const stats = statSync(path);
+    if (process.platform === "win32" || !stats.isFile() || (stats.mode & 0o004) === 0) return undefined;
+  } catch {
+    // Reading the file reports why it cannot be used.
+    return undefined;
+  }
   return `other users can read the secret file, which gives full control of the cluster: run chmod 600 ${path}`;
 }
 

@@ -7,7 +7,7 @@ import { isWildcardHost } from "../io/addresses.ts";
 import type { Logger } from "../io/log.ts";
 import { normalAddress, readCertificate } from "./certificate.ts";
 import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";
-import { certificatesIn, type KeyPair } from "./pem_files.ts";
+import { certificatesIn, commonNamesIn, type KeyPair } from "./pem_files.ts";
 import { type Secrets, watchSecrets } from "./secret.ts";
 import type { WatchedFiles } from "./watched_files.ts";
 
@@ -113,7 +113,7 @@ export class SecretCredentials {
     return {
       pair: { ...made, own: readCertificate(certificatesIn(made.certificate)[0]) },
       bundle,
-      caNames: certificatesIn(bundle).map((der) => readCertificate(der).commonName),
+      caNames: commonNamesIn(bundle),
       secrets,
       issuedMs: nowMs,
     };

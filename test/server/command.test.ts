@@ -98,6 +98,12 @@ test("the settings are printed as a file, and nothing is started", () => {
 test("flags of clients may stand before the command, and those that a member has are a member's", () => {
   expect(command(["--endpoints=127.0.0.1:1", "get"]).lines[0]).toContain("get command needs");
   expect(findTool("keelson", ["-w", "json", "get"])?.name).toBe("keelson");
-  const shared = CLIENT_FLAGS.filter(({ name }) => findFlag(name) !== undefined).map(({ name }) => name);
+  const shared = CLIENT_FLAGS.filter(({ name }) => findFlag(name) !== undefined && name !== "secret-file").map((
+    { name },
+  ) => name);
   expect(shared.map((name) => findTool("keelson", [`--${name}=1`, "get"]))).toEqual(shared.map(() => undefined));
+  expect(findTool("keelson", ["--secret-file", "s", "get", "a"])?.name).toBe("keelson");
+  expect(findTool("keelson", ["--secret-file=s", "--endpoints=a", "get"])?.name).toBe("keelson");
+  expect(findTool("keelson", ["--secret-file", "get"])).toBeUndefined();
+  expect(findTool("keelson", ["--secret-file=s", "--name", "m1"])).toBeUndefined();
 });

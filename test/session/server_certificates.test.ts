@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createServer } from "node:tls";
 import { openSocket } from "../../src/client/grpc/socket.ts";
 import { targetOf } from "../../src/client/grpc/target.ts";
-import { tlsOf } from "../../src/session/settings.ts";
+import { tlsOf } from "../../src/session/tls_settings.ts";
 import { type ChainForm, chainForms } from "../tls/chain_forms.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-cacert-"));

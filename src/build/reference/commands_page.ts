@@ -16,7 +16,7 @@ behind a command, and \`man keelson-COMMAND\`, say the same as this page.
 
 ## Flags of all commands
 
-Each is also an environment variable: \`--endpoints\` is \`ETCDCTL_ENDPOINTS\`.
+Each is also an environment variable: \`--endpoints\` is \`ETCDCTL_ENDPOINTS\`. \`--secret-file\` is \`KEELSON_SECRET_FILE\`.
 
 ${flagTable(CLIENT_FLAGS)}${subcommands.map((command) => chapter(command, PROGRAM, "##")).join("")}`;
 }

@@ -16,7 +16,11 @@ export const CONSOLE: Command = {
   group: "Cluster",
   completes: [],
   summary: "Serves the web console locally, with your credentials",
-  examples: ["console", "console --cacert=ca.crt --cert=me.crt --key=me.key"],
+  examples: [
+    "console",
+    "console --endpoints=db1:2379 --secret-file=secret",
+    "console --cacert=ca.crt --cert=me.crt --key=me.key",
+  ],
   description: "Serves the web console on loopback until Ctrl-C, and prints a one-time link to it.\n" +
     "It reaches the cluster as every other command does, so it also works with mTLS.",
   argumentCount: 0,

@@ -73,7 +73,7 @@ async function unreachedFindings(reason: string, settings: ClientSettings): Prom
 }
 
 function ownCertificateFindings({ tls }: ClientSettings): Finding[] {
-  if (tls?.cert === undefined) return [];
+  if (tls?.cert === undefined || tls.secret?.isRoot) return [];
   try {
     return [certificateFinding("--cert", Date.parse(new X509Certificate(tls.cert).validTo) - Date.now())];
   } catch {

@@ -6,6 +6,7 @@ import { quantileOf } from "../../base/histogram.ts";
 import { targetOf } from "../../client/grpc/mod.ts";
 import { clockOffsetOf, type Measurements } from "../../membership/mod.ts";
 import { type ClientSettings, readPage } from "../../session/mod.ts";
+import { isDerivedCaName } from "../../tls/mod.ts";
 import type { Survey } from "../overview/mod.ts";
 
 /** Milliseconds that a TLS handshake may take. */
@@ -67,7 +68,7 @@ function p99sOf(page: string, name: string): Map<string, number> {
   return p99s;
 }
 
-/** Undefined without TLS, or if the handshake fails. */
+/** Undefined without TLS, if the handshake fails, or if the member renews the certificate from its secret. */
 function certificateEndMs(endpoint: string, settings: ClientSettings): Promise<number | undefined> {
   const { host, port, path, tls } = targetOf(endpoint, settings.tls ?? (settings.skipsVerification ? {} : undefined));
   if (tls === undefined) return Promise.resolve(undefined);
@@ -75,7 +76,8 @@ function certificateEndMs(endpoint: string, settings: ClientSettings): Promise<n
   return new Promise((resolve) => {
     // Only the date is read, and an expired certificate would not pass.
     const socket = connect({ ...at, ...tls, rejectUnauthorized: false, timeout: HANDSHAKE_MS_MAX }, () => {
-      resolve(Date.parse(socket.getPeerCertificate().valid_to) || undefined);
+      const { issuer, valid_to: end } = socket.getPeerCertificate();
+      resolve(isDerivedCaName(String(issuer?.CN)) ? undefined : Date.parse(end) || undefined);
       socket.destroy();
     });
     socket.on("error", () => resolve(undefined));

@@ -2,7 +2,7 @@ import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Member } from "../../client/messages/mod.ts";
 import type { ClusterMember } from "../../membership/mod.ts";
 import { systemAuthorities } from "../../tls/mod.ts";
-import { type ClientSettings, explain, openCaller, speaksTls, tlsOf } from "../../session/mod.ts";
+import { type ClientSettings, explain, openCaller, secretTls, speaksTls, tlsOf } from "../../session/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
 /** Milliseconds in which a member that joins a cluster has to reach it, and in which a call to it must be answered. */
@@ -21,13 +21,24 @@ export interface RunningCluster {
   close(): void;
 }
 
-/** Throws a CommandError where a file cannot be read, or an endpoint is none. */
-export function reachCluster(settings: JoinSettings): RunningCluster {
-  const client = clientSettings(settings);
+/** Opens a client for `endpoints`. Throws a CommandError where a file cannot be read, or an endpoint is none. */
+export type Reach = (endpoints: readonly string[]) => RunningCluster;
+
+/** Rejects with a CommandError where the secret cannot be used. */
+export async function prepareReach(settings: JoinSettings): Promise<Reach> {
+  const { secretFile, authoritiesFile } = settings;
+  const derived = secretFile === "" ? undefined : await secretTls(secretFile, tlsOf("", "", authoritiesFile, "", true));
+  return (endpoints) => {
+    const client = clientSettings({ ...settings, endpoints });
+    return reachCluster(derived === undefined ? client : { ...client, tls: derived });
+  };
+}
+
+function reachCluster(client: ClientSettings): RunningCluster {
   const caller = openCaller(client);
   const deadline = () => ({ signal: AbortSignal.timeout(JOIN_CALL_MS_MAX) });
   return {
-    endpoints: settings.endpoints,
+    endpoints: client.endpoints,
     async members() {
       const { header, members } = await caller.call(Cluster.memberList, { linearizable: true }, deadline());
       return { clusterId: header!.cluster_id, members: members.map(memberOf) };

@@ -25,7 +25,7 @@ export async function joinCluster(
   settings: JoinSettings,
   parts: Omit<JoinParts, "cluster">,
 ): Promise<ClusterOrigin> {
-  const cluster = (await import("./cluster.ts")).reachCluster(settings);
+  const cluster = (await (await import("./cluster.ts")).prepareReach(settings))(settings.endpoints);
   try {
     return await (await import("./join.ts")).joinCluster({ ...parts, cluster });
   } finally {
@@ -38,8 +38,8 @@ export async function startClusterCheck(
   settings: JoinSettings,
   parts: Omit<ClusterCheckParts, "endpoints" | "reach">,
 ): Promise<ClusterCheck> {
-  const { reachCluster } = await import("./cluster.ts");
-  const reach = (endpoint: string) => reachCluster({ ...settings, endpoints: [endpoint] });
+  const reachCluster = await (await import("./cluster.ts")).prepareReach(settings);
+  const reach = (endpoint: string) => reachCluster([endpoint]);
   return new (await import("./cluster_check.ts")).ClusterCheck({ ...parts, endpoints: settings.endpoints, reach });
 }
 
@@ -48,8 +48,9 @@ export async function startPromotion(
   settings: JoinSettings,
   parts: Omit<PromotionParts, "reach">,
 ): Promise<Promotion> {
-  const { leaderEndpoints, reachCluster } = await import("./cluster.ts");
+  const { leaderEndpoints, prepareReach } = await import("./cluster.ts");
+  const reachCluster = await prepareReach(settings);
   const reach = (clientUrls: readonly string[] = []) =>
-    reachCluster({ ...settings, endpoints: leaderEndpoints(clientUrls, settings) ?? settings.endpoints });
+    reachCluster(leaderEndpoints(clientUrls, settings) ?? settings.endpoints);
   return new (await import("./promotion.ts")).Promotion({ ...parts, reach });
 }

@@ -1,0 +1,99 @@
+import { lstatSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readSecretFile } from "../../session/mod.ts";
+import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../tls/mod.ts";
+
+/** RFC 5280's limit for a common name. */
+const NAME_LENGTH_MAX = 64;
+const LIFETIME_MS_MIN = 1000;
+
+interface OutputFile {
+  readonly path: string;
+  readonly text: string;
+  readonly mode: number;
+}
+
+export async function printCa(invocation: Invocation): Promise<number> {
+  const realm = invocation.flags.boolean("peer") ? "peer" : "client";
+  invocation.console.out(await derivedBundle(await secretsOf(invocation), realm));
+  return ExitCode.SUCCESS;
+}
+
+export async function issueCertificate(invocation: Invocation): Promise<number> {
+  const { flags, console, arguments: [user] } = invocation;
+  if (user === "" || [...user].length > NAME_LENGTH_MAX || /\p{Cc}/u.test(user)) {
+    throw badArguments(`a user name in a certificate has 1 to ${NAME_LENGTH_MAX} characters, and no control character`);
+  }
+  const lifetimeMs = flags.duration("lifetime");
+  if (lifetimeMs < LIFETIME_MS_MIN) throw badArguments("--lifetime must be at least 1s");
+  const directory = flags.string("out");
+  if (directory === "") throw badArguments("empty string is passed to --out option");
+
+  const secrets = await secretsOf(invocation);
+  const nowMs = Date.now();
+  const signer = await DerivedCa.of(secrets[0], "client");
+  const made = await signer.issue({ commonName: user, hosts: [], usages: ["client"], lifetimeMs }, nowMs);
+  const stem = join(directory, fileNameOf(user));
+  const ca = { path: join(directory, "ca.crt"), text: await derivedBundle(secrets, "client"), mode: 0o644 };
+  const certificate = { path: `${stem}.crt`, text: made.certificate, mode: 0o644 };
+  const key = { path: `${stem}.key`, text: made.key, mode: 0o600 };
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    // Several users' certificates share a directory and its ca.crt.
+    const files = hasSameCas(ca) ? [key, certificate] : [key, certificate, ca];
+    const existing = files.filter(({ path }) => lstatSync(path, { throwIfNoEntry: false }) !== undefined);
+    if (existing.length > 0 && !flags.boolean("force")) {
+      throw new Error(`not replacing ${existing.map(({ path }) => path).join(", ")}: pass --force, or another --out`);
+    }
+    replaceAll(files);
+  } catch (error) {
+    throw new CommandError(ExitCode.ERROR, (error as Error).message);
+  }
+  const until = new Date(nowMs + lifetimeMs).toISOString().replace(/\.\d+Z$/, "Z");
+  console.out(
+    `Issued a certificate for user ${JSON.stringify(user)}, valid until ${until}. Use it with:\n` +
+      `  --cacert ${ca.path} --cert ${certificate.path} --key ${key.path}\n`,
+  );
+  return ExitCode.SUCCESS;
+}
+
+async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
+  const file = await readSecretFile(flags, console);
+  if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
+  try {
+    return watchSecrets(file, () => {}).current;
+  } catch (error) {
+    throw badArguments((error as Error).message);
+  }
+}
+
+/** A name that stays inside the directory on every system, and is not the CA's. */
+function fileNameOf(user: string): string {
+  const name = user.replace(/[/\\:*?"<>|]|^\./g, "_");
+  return name.toLowerCase() === "ca" ? `${name}-user` : name;
+}
+
+/** The name of a derived CA holds the fingerprint of its key. */
+function hasSameCas({ path, text }: OutputFile): boolean {
+  try {
+    return commonNamesIn(readFileSync(path, "utf8")).sort().join() === commonNamesIn(text).sort().join();
+  } catch {
+    return false;
+  }
+}
+
+/** All are written before any is renamed, so a full disk does not leave a new key beside an old certificate. */
+function replaceAll(files: readonly OutputFile[]): void {
+  const temporary = (path: string): string => `${path}.${process.pid}.new`;
+  try {
+    for (const { path, text, mode } of files) writeFileSync(temporary(path), text, { mode, flag: "wx", flush: true });
+    for (const { path } of files) renameSync(temporary(path), path);
+  } finally {
+    for (const { path } of files) rmSync(temporary(path), { force: true });
+  }
+}
+
+function badArguments(text: string): CommandError {
+  return new CommandError(ExitCode.BAD_ARGUMENTS, text);
+}

@@ -1,0 +1,69 @@
+/**
+ * `keelson secret` and `keelson cert`: the cluster secret, and certificates from it for programs that cannot take the secret.
+ * No command here connects to a member.
+ *
+ * Invariants
+ * 1. A private key is readable by its owner only, from the moment its file exists.
+ * 2. No file is replaced without --force.
+ *
+ * Read in this order: secret, cert.
+ */
+
+import type { Command } from "../../terminal/command_line/mod.ts";
+
+const YEAR_MS = 365 * 24 * 3_600_000;
+
+const SECRET: Command = {
+  name: "secret",
+  group: "Cluster",
+  summary: "Generates a cluster secret",
+  examples: ["secret new > secret"],
+  subcommands: [{
+    name: "new",
+    completes: [],
+    summary: "Prints a new cluster secret",
+    examples: ["secret new > secret", "secret new >> secret"],
+    description: "Prints a new secret for --secret-file. Its holder has full control of the cluster.\n" +
+      "A new file that the output is redirected to becomes readable by its owner only.",
+    argumentCount: 0,
+    run: async (invocation) => (await import("./secret.ts")).printNewSecret(invocation),
+  }],
+};
+
+const CERT: Command = {
+  name: "cert",
+  group: "Cluster",
+  summary: "Issues client certificates from the cluster secret",
+  examples: ["cert issue billing --secret-file secret --out billing"],
+  subcommands: [
+    {
+      name: "ca",
+      completes: [],
+      summary: "Prints the CA bundle of the cluster secret",
+      examples: ["cert ca --secret-file secret > ca.crt"],
+      description: "Prints the CA certificate of each secret in --secret-file. A client that logs in with\n" +
+        "a password or a token needs nothing else.",
+      argumentCount: 0,
+      flags: [{ name: "peer", kind: "bool", defaultValue: false, usage: "print the CAs of the peer port instead" }],
+      run: async (invocation) => (await import("./cert.ts")).printCa(invocation),
+    },
+    {
+      name: "issue",
+      argumentsUsage: "<user>",
+      completes: [],
+      summary: "Writes a client certificate for a user",
+      examples: ["cert issue billing --secret-file secret --out billing"],
+      description: "Writes ca.crt, <user>.crt and <user>.key for any etcd client. The certificate\n" +
+        "authenticates as <user>, who needs an account: see `keelson user add --no-password`.",
+      argumentCount: 1,
+      flags: [
+        { name: "out", kind: "string", defaultValue: ".", usage: "directory for the files", completes: "file" },
+        { name: "lifetime", kind: "duration", defaultValue: YEAR_MS, usage: "how long the certificate is valid" },
+        { name: "force", kind: "bool", defaultValue: false, usage: "replace existing files" },
+      ],
+      run: async (invocation) => (await import("./cert.ts")).issueCertificate(invocation),
+    },
+  ],
+};
+
+export const TRUST_COMMANDS: readonly Command[] = [SECRET, CERT];
