@@ -16,12 +16,16 @@
  * A connection counts for its address, and also for the user who has called on it last, once there is one: who counts as
  * "the client" of an operator's limits is that user, or else the address.
  *
+ * A connection that works for a tenant (see tenancy) gets its part of memory and time from the tenant's account instead, so
+ * tenants that share a user or an address do not compete. The operator's limits per client still apply to it.
+ *
  * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's. Bytes
  * and connections are added up in a `Tally`. Calls and requests a second are judged by the core thread, which sees them all.
  */
 import { ClientAccount, ClientAccounts, clientAddress } from "./client_account.ts";
 import { TALLY_UNIT_SIZE } from "./limits.ts";
 import { msUntil, RateMeter } from "./rate_meter.ts";
+import { TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
 import { Amount, type Tally } from "../base/tally.ts";
 
@@ -116,12 +120,14 @@ export class Budget {
   readonly #counters: BigInt64Array;
   readonly #addresses: ClientAccounts;
   readonly #users: ClientAccounts;
+  readonly #tenants: ClientAccounts;
   #peak = 0;
 
   constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
     this.#counters = tally?.counters ?? new BigInt64Array(PEAK_COUNTER + 1);
     this.#addresses = new ClientAccounts("address", tally);
     this.#users = new ClientAccounts("user", tally);
+    this.#tenants = new ClientAccounts("tenant", tally);
     this.limit = limit;
     this.limits = { ...NO_LIMITS, ...limits };
     this.firstSize = Math.min(BUDGET_FIRST_SIZE_MAX, Math.floor(limit * BUDGET_FIRST_SIZE_FRACTION));
@@ -156,9 +162,9 @@ export class Budget {
     Atomics.add(this.#counters, CLIENT_LIMITS.indexOf(limit), 1n);
   }
 
-  /** Addresses and users that are known. */
+  /** Addresses, users and tenants that are known. */
   get accountCount(): number {
-    return this.#addresses.size + this.#users.size;
+    return this.#addresses.size + this.#users.size + this.#tenants.size;
   }
 
   /** For BudgetShare, after each change. */
@@ -219,6 +225,16 @@ export class Budget {
     return this.#users.get(name);
   }
 
+  /** For BudgetShare. */
+  tenant(id: string): ClientAccount {
+    return this.#tenants.get(id);
+  }
+
+  /** For BudgetShare. */
+  forgetTenantIfUnused(tenant: ClientAccount): void {
+    this.#tenants.forgetIfUnused(tenant);
+  }
+
   /** For BudgetShare: accounts for which one that was closed, or holds less, has counted. */
   forgetIfUnused(address: ClientAccount, client: ClientAccount): void {
     this.#addresses.forgetIfUnused(address);
@@ -238,11 +254,15 @@ export class BudgetShare implements MemoryBudget {
   credential: unknown = undefined;
   /** Hears of each change that `setUser` makes. */
   onUser: ((name: string | undefined) => void) | undefined = undefined;
+  /** The same for `setTenant`. */
+  onTenant: ((id: string | undefined) => void) | undefined = undefined;
   readonly time: TimeAccount;
   readonly #budget: Budget;
   readonly #address: ClientAccount;
   /** The user who calls on this connection, or its address. */
   #client: ClientAccount;
+  #tenant: ClientAccount | undefined = undefined;
+  #vote: TenantVote | undefined = undefined;
   /** It counts among those on which `#client` calls. */
   #isUsed = false;
   #used = 0;
@@ -268,15 +288,14 @@ export class BudgetShare implements MemoryBudget {
   tryReserve(size: number): boolean {
     const budget = this.#budget;
     const { firstSize, firstPool, furtherPool } = budget;
-    const address = this.#address;
     const client = this.#client;
     const used = this.#used + size;
     const first = Math.min(used, firstSize);
     const moreFirst = first - Math.min(this.#used, firstSize);
     const more = size - moreFirst;
     if (
-      moreFirst > 0 && !hasRoom(firstPool, first, Math.max(address.first.used, client.first.used), moreFirst) ||
-      more > 0 && (!hasRoom(furtherPool, used - first, Math.max(address.further.used, client.further.used), more) ||
+      moreFirst > 0 && !hasRoom(firstPool, first, this.#firstOfClient, moreFirst) ||
+      more > 0 && (!hasRoom(furtherPool, used - first, this.#furtherOfClient, more) ||
           client.further.used + more > budget.limits.clientBytesMax)
     ) {
       budget.noteRefusal("bytes");
@@ -293,7 +312,7 @@ export class BudgetShare implements MemoryBudget {
 
   release(size: number): void {
     this.#change(this.#used - size);
-    if (this.#isClosed) this.#budget.forgetIfUnused(this.#address, this.#client);
+    if (this.#isClosed) this.#forgetUnusedAccounts();
   }
 
   /** Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no room, and nothing is counted. */
@@ -315,7 +334,7 @@ export class BudgetShare implements MemoryBudget {
     if (client === previous || this.#isClosed) return;
     this.#leave();
     this.#client = client;
-    this.time.moveTo(client.time);
+    this.#placeTime();
     this.onUser?.(name);
     if (client === this.#address) return;
     const first = Math.min(this.#used, this.#budget.firstSize);
@@ -323,6 +342,25 @@ export class BudgetShare implements MemoryBudget {
     client.callCount += this.#callCount;
     client.first.add(first);
     client.further.add(this.#used - first);
+  }
+
+  /** Notes that a permitted request was for this tenant; undefined: for none. */
+  noteTenant(id: string | undefined): void {
+    if ((this.#vote ??= new TenantVote()).add(id)) this.setTenant(id);
+  }
+
+  /** From now on the connection's memory and time count for this tenant; undefined: for none. */
+  setTenant(id: string | undefined): void {
+    const previous = this.#tenant;
+    if (id === previous?.name || this.#isClosed) return;
+    if (previous !== undefined) {
+      this.#countFor(previous, -1);
+      this.#budget.forgetTenantIfUnused(previous);
+    }
+    this.#tenant = id === undefined ? undefined : this.#budget.tenant(id);
+    if (this.#tenant !== undefined) this.#countFor(this.#tenant, 1);
+    this.#placeTime();
+    this.onTenant?.(id);
   }
 
   /** Why the client has to wait with a call that has just begun; undefined: it need not. */
@@ -367,7 +405,33 @@ export class BudgetShare implements MemoryBudget {
     this.#isUsed = false;
     this.#address.shareCount--;
     if (this.#client !== this.#address) this.#client.shareCount--;
+    if (this.#tenant !== undefined) this.#tenant.shareCount--;
+    this.#forgetUnusedAccounts();
+  }
+
+  /** What the connection's client holds of each pool, for `hasRoom`. */
+  get #firstOfClient(): number {
+    return this.#tenant?.first.used ?? Math.max(this.#address.first.used, this.#client.first.used);
+  }
+
+  get #furtherOfClient(): number {
+    return this.#tenant?.further.used ?? Math.max(this.#address.further.used, this.#client.further.used);
+  }
+
+  #countFor(tenant: ClientAccount, sign: 1 | -1): void {
+    const first = Math.min(this.#used, this.#budget.firstSize);
+    tenant.shareCount += sign;
+    tenant.first.add(sign * first);
+    tenant.further.add(sign * (this.#used - first));
+  }
+
+  #placeTime(): void {
+    this.time.moveTo(this.#tenant === undefined ? this.#client.time : timeWithin(this.#tenant, this.#client));
+  }
+
+  #forgetUnusedAccounts(): void {
     this.#budget.forgetIfUnused(this.#address, this.#client);
+    if (this.#tenant !== undefined) this.#budget.forgetTenantIfUnused(this.#tenant);
   }
 
   #wait(limit: ClientLimit, waitMs: number): Wait {
@@ -409,6 +473,10 @@ export class BudgetShare implements MemoryBudget {
     if (client !== address) {
       client.first.add(moreFirst);
       client.further.add(more - moreFirst);
+    }
+    if (this.#tenant !== undefined) {
+      this.#tenant.first.add(moreFirst);
+      this.#tenant.further.add(more - moreFirst);
     }
     budget.firstPool.add(moreFirst);
     budget.furtherPool.add(more - moreFirst);

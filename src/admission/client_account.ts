@@ -6,7 +6,7 @@ import { Amount, type Tally } from "../base/tally.ts";
 /** Clients of one kind that are known, at which those who have left are forgotten; and then at twice what is left. */
 const ACCOUNTS_PRUNED_AT_MIN = 1024;
 
-/** A client, known by its address or as a user, and what all of its connections hold together. */
+/** A client, known by its address or as a user, or a tenant; and what all of its connections hold together. */
 export class ClientAccount {
   readonly name: string;
   /** Connections that have not been closed, and shares of them in the budget. */
@@ -22,6 +22,8 @@ export class ClientAccount {
   readonly time = new TimeAccount();
   /** The part of its time for connections that have no share yet. */
   readonly handshakes = new TimeAccount(this.time);
+  /** A tenant's time by client: see `timeWithin`. */
+  clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;
 
   constructor(kind: string, name: string, tally: Tally | undefined) {
     this.name = name;
@@ -44,7 +46,7 @@ export class ClientAccounts {
   readonly #kind: string;
   readonly #tally: Tally | undefined;
 
-  constructor(kind: "address" | "user", tally: Tally | undefined) {
+  constructor(kind: "address" | "user" | "tenant", tally: Tally | undefined) {
     this.#kind = kind;
     this.#tally = tally;
   }

@@ -3,7 +3,7 @@
  *
  * It knows nothing of protocols or of what requests mean.
  *
- * Read: client_account (rate_meter), budget, reservation, login_attempts, scheduler (time_account).
+ * Read: client_account (rate_meter), tenancy, budget, reservation, login_attempts, scheduler (time_account).
  */
 
 export {

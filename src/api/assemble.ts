@@ -23,6 +23,7 @@ import {
   LocalServices,
   lockService,
   maintenanceService,
+  namespacesService,
   reflectionService,
   watchService,
 } from "./services/mod.ts";
@@ -83,6 +84,7 @@ export function serviceMethods(
     ...clusterService(member),
     ...maintenanceService(member, options),
     ...authService(facade),
+    ...namespacesService(facade),
     ...inspectService(member, { ...options, console: options.console ?? (() => "off") }),
   ], facade);
   return [...methods, ...servicesBuiltOn(methods, options.clock)];

@@ -10,6 +10,7 @@ import { ServerReflection } from "../gen/grpc/reflection/v1/reflection_pb.ts";
 import { ServerReflection as ServerReflectionAlpha } from "../gen/grpc/reflection/v1alpha/reflection_pb.ts";
 import { Inspect } from "../gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../gen/keelson/v1/lease_pb.ts";
+import { Namespaces } from "../gen/keelson/v1/namespace_pb.ts";
 import { Watch as BrowserWatch } from "../gen/keelson/v1/watch_pb.ts";
 import { Election } from "../gen/v3electionpb/election_pb.ts";
 import { Lock } from "../gen/v3lockpb/lock_pb.ts";
@@ -30,4 +31,5 @@ export const serviceDescriptors: readonly DescService[] = [
   BrowserWatch,
   BrowserLease,
   Inspect,
+  Namespaces,
 ];

@@ -87,6 +87,7 @@ export type { StopOptions } from "./lifecycle.ts";
 export { Member } from "./member.ts";
 export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
 export {
+  type AdmittedWrite,
   ANYBODY,
   type Caller,
   type FolderItem,
@@ -98,6 +99,11 @@ export {
   LEASES_PER_STEP,
   type LoginError,
   type LoginResult,
+  type Namespace,
+  NamespaceError,
+  type NamespaceProblem,
+  NamespaceRefusal,
+  type NamespaceUsage,
   newestRevisionTime,
   type Proof,
   type ReadError,
@@ -109,6 +115,7 @@ export {
   type SpaceUse,
   type StateFacade,
   type StateUsage,
+  type Tenant,
 } from "./facade/mod.ts";
 // Values of the core that appear in requests and responses.
 export { type AuthError, type Permission, PermissionType } from "../auth/mod.ts";

@@ -113,6 +113,7 @@ export class CompactionJob {
         }
         if (!survives) {
           const row = chunk.rowAt(position);
+          this.#state.observer?.onCompacting(row);
           if (ends === Infinity) {
             this.#removeKey(row);
             left -= 5;

@@ -21,7 +21,7 @@
  * bigints, 0n for none.
  *
  * Read: types, record, slab, history (history_chunk), key_index, state, write_transaction, range_job (row_sort, page_counts), found_key, compaction
- * (revision_key, revision_hash, slab_packing), shelves, shelving_job, hash_job, revision_cursor, pin, store.
+ * (revision_key, revision_hash, slab_packing), shelves, shelving_job, hash_job, revision_cursor, row_walk, pin, store.
  */
 export * from "./types.ts";
 export { type CompactOptions, Store } from "./store.ts";
@@ -33,6 +33,7 @@ export { CompactionJob, type CompactionState } from "./compaction.ts";
 export { HashJob, type HashState } from "./hash_job.ts";
 export { Places, type ShelfFile } from "./shelves.ts";
 export { Pin, PIN_LOOK_INTERVAL_MS } from "./pin.ts";
+export type { RowWalk } from "./row_walk.ts";
 export { RevisionCursor } from "./revision_cursor.ts";
 export {
   isRevisionKey,

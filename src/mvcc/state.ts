@@ -16,6 +16,7 @@ import {
   RECORD_KEYS_ONLY,
   type RecordForm,
   type RevisionError,
+  type RowObserver,
 } from "./types.ts";
 import { writeVarint } from "../base/varint.ts";
 
@@ -31,6 +32,7 @@ export class StoreState {
   /** Hashes of finished compactions by ascending revision. */
   readonly hashes: KeyValueHash[] = [];
   readonly operations: OperationCounts = { ranges: 0, puts: 0, deletes: 0, txns: 0, putSize: 0 };
+  observer: RowObserver | undefined = undefined;
   openRangeCount = 0;
   revision = 1;
   compactRevision = -1;

@@ -9,6 +9,7 @@ import type { Pin } from "./pin.ts";
 import { RangeJob } from "./range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { checkKeyValue, framedSize, RecordView } from "./record.ts";
+import { liveRows, RowWalk } from "./row_walk.ts";
 import type { Places, ShelfFile } from "./shelves.ts";
 import { ShelvingJob } from "./shelving_job.ts";
 import { FRESH, SlabPool } from "./slab.ts";
@@ -21,6 +22,7 @@ import {
   RECORD_FULL,
   type RecordForm,
   type RevisionError,
+  type RowObserver,
   type StoreSizes,
 } from "./types.ts";
 import { WriteTransaction } from "./write_transaction.ts";
@@ -251,7 +253,22 @@ export class Store {
     return new RangeJob(this.#state, query, query.revision <= 0 ? current : query.revision, current, withCount);
   }
 
+  /** See `liveRows`. */
+  liveRows(key: Uint8Array, rangeEnd: Uint8Array, rowsMax: number, entriesMax: number): number[] {
+    return liveRows(this.#state, key, rangeEnd, rowsMax, entriesMax);
+  }
+
   // --- history
+
+  /** Sets the one observer. It does not hear of `restoreRow`. */
+  observe(observer: RowObserver | undefined): void {
+    this.#state.observer = observer;
+  }
+
+  /** Begins a walk over all rows of the keys with `prefix`. It pins nothing. */
+  walkRows(prefix: Uint8Array): RowWalk {
+    return new RowWalk(this.#state, prefix);
+  }
 
   /** Rows of committed transactions have ids below this. */
   get endRow(): number {

@@ -59,6 +59,14 @@ export const RECORD_WITHOUT_VALUE = 2;
 export const RECORD_EVENT = 3;
 export type RecordForm = 0 | 1 | 2 | 3;
 
+/** Hears of every row that comes or goes. It may read rows, but must not use the index, which its caller is walking. */
+export interface RowObserver {
+  /** `row` is the newest row of the key `bytes[start, end)` now. `replacedRow` was live until then, or is NO_ROW. */
+  onWritten(bytes: Uint8Array, start: number, end: number, row: number, replacedRow: number): void;
+  /** Compaction is about to remove `row`. */
+  onCompacting(row: number): void;
+}
+
 /** Bytes that a store holds in memory. */
 export interface StoreSizes {
   /** Slabs in use by the store, with their unused ends. */

@@ -96,6 +96,7 @@ export class WriteTransaction {
       index.replaceFound(row);
     }
     this.previousRow = entry > 0 ? entry : NO_ROW;
+    state.observer?.onWritten(key, 0, key.length, row, this.previousRow);
     return row;
   }
 
@@ -249,6 +250,8 @@ export class DeleteJob {
     writeTombstone(slabs.buffers[slabs.slab], slabs.offset, bytes, start, keySize);
     this.deleted++;
     const sub = history.nextRow - this.#transactionRow;
-    return history.append(this.#main, sub, TOMBSTONE, entry, slabs.slab, slabs.offset);
+    const row = history.append(this.#main, sub, TOMBSTONE, entry, slabs.slab, slabs.offset);
+    this.#state.observer?.onWritten(bytes, start, start + keySize, row, entry);
+    return row;
   }
 }

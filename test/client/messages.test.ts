@@ -7,9 +7,9 @@ import { Inspect as InspectService } from "../../src/gen/keelson/v1/inspect_pb.t
 import * as messages from "../../src/client/messages/mod.ts";
 import type { Schema } from "../../src/client/messages/mod.ts";
 
-const { Auth, Cluster, Inspect, KeelsonLease, KeelsonWatch, KV, Lease, Maintenance, Watch } = messages;
-const METHODS = [Auth, Cluster, Inspect, KeelsonLease, KeelsonWatch, KV, Lease, Maintenance, Watch].flatMap((service) =>
-  Object.values(service)
+const { Auth, Cluster, Inspect, KeelsonLease, KeelsonWatch, KV, Lease, Maintenance, Namespaces, Watch } = messages;
+const METHODS = [Auth, Cluster, Inspect, KeelsonLease, KeelsonWatch, KV, Lease, Maintenance, Namespaces, Watch].flatMap(
+  (service) => Object.values(service),
 );
 
 const DESCRIPTORS = new Map(

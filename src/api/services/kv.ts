@@ -32,10 +32,11 @@ import {
 import { Reservation } from "../../admission/mod.ts";
 import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
 import type { StreamCall, UnaryCall } from "../../rpc/call/mod.ts";
-import type { Caller, StateFacade } from "../../member/mod.ts";
+import { type AdmittedWrite, type Caller, NamespaceRefusal, type StateFacade } from "../../member/mod.ts";
 import { ApiError, fromApply, fromMember, fromRead } from "../errors.ts";
 import { replyWithHeader, replyWithSmallRange } from "../header.ts";
 import { LongRequests } from "./long_requests.ts";
+import { fromRefusal } from "./namespaces.ts";
 import { decode, decodeStreamed, fail, unaryFault } from "../request.ts";
 import type { Access, ServiceMethod } from "../service.ts";
 import { checkDeleteRange, checkPut, checkRange, checkRangeStream, checkTxn } from "./validation.ts";
@@ -81,6 +82,8 @@ function range(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint
   const request = decode(decodeRangeRequest, bytes);
   const objection = checkRange(request);
   if (objection !== undefined) return fail(call, objection);
+  const refusal = facade.namespaces.admitRead(caller, call, request.key, request.rangeEnd);
+  if (refusal !== undefined) return fail(call, fromRefusal(refusal));
   facade.range(caller, call, request, (found, held, error) => {
     if (found === undefined) fail(call, fromRead(error!));
     else if (held === undefined) replyWithSmallRange(call, facade, found);
@@ -90,15 +93,19 @@ function range(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint
 
 function put(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
   const request = decode(decodePutRequest, bytes);
-  if (refuseForSpace(facade, caller, call, putCost(request))) return;
-  const objection = checkPut(request);
-  if (objection !== undefined) return fail(call, objection);
-  propose(facade, caller, call, RaftOperation.PUT, bytes);
+  // Before the cluster's quota: a tenant that is over its own must not raise the alarm that stops all others.
+  const admitted = facade.namespaces.admitPut(caller, call, request);
+  if (admitted instanceof NamespaceRefusal) return fail(call, fromRefusal(admitted));
+  if (refuse(facade, caller, call, putCost(request), checkPut(request))) return admitted?.end();
+  propose(facade, caller, call, RaftOperation.PUT, bytes, admitted);
 }
 
 function deleteRange(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
-  const objection = checkDeleteRange(decode(decodeDeleteRangeRequest, bytes));
+  const request = decode(decodeDeleteRangeRequest, bytes);
+  const objection = checkDeleteRange(request);
   if (objection !== undefined) return fail(call, objection);
+  const refusal = facade.namespaces.admitDelete(caller, call, request);
+  if (refusal !== undefined) return fail(call, fromRefusal(refusal));
   proposeForRecords(facade, caller, call, RaftOperation.DELETE_RANGE, bytes, 1);
 }
 
@@ -112,12 +119,18 @@ function* txn(
 ): Steps<void> {
   const request = yield* decodeShallowTxn(bytes);
   if (request === undefined) return fail(call, ApiError.TOO_MANY_OPERATIONS);
-  if (refuseForSpace(facade, caller, call, txnCost(request))) return;
+  const { namespaces } = facade;
+  const cost = txnCost(request);
   const objection = yield* checkTxn(request, options.txnOperationsMax);
-  if (objection !== undefined) return fail(call, objection);
+  const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, request, cost > 0) : undefined;
+  // Nothing yields from here on: steps that are abandoned would never end what was admitted.
+  const admitted = plan && namespaces.admitTxn(caller, call, plan);
+  if (admitted instanceof NamespaceRefusal) return fail(call, fromRefusal(admitted));
+  if (refuse(facade, caller, call, cost, objection)) return admitted?.end();
   if (!isReadOnly(request)) {
-    return proposeForRecords(facade, caller, call, RaftOperation.TXN, bytes, operationCount(request));
+    return proposeForRecords(facade, caller, call, RaftOperation.TXN, bytes, operationCount(request), admitted);
   }
+  admitted?.end();
   // The request may outlive the call's buffer when the read has to wait.
   const kept = isCopy ? request : decodeTxnRequest(bytes.slice());
   facade.readTxn(caller, call, kept, (outcome, held, error) => {
@@ -172,6 +185,19 @@ export function refuseForSpace(facade: StateFacade, caller: Caller, call: UnaryC
   return true;
 }
 
+/** Refuses a write for the cluster's quota or else for `objection`, in etcd's order. True: it is refused. */
+function refuse(
+  facade: StateFacade,
+  caller: Caller,
+  call: UnaryCall,
+  cost: number,
+  objection: ApiError | undefined,
+): boolean {
+  if (refuseForSpace(facade, caller, call, cost)) return true;
+  if (objection !== undefined) fail(call, objection);
+  return objection !== undefined;
+}
+
 /** Replicates an operation and answers with its outcome. */
 export function propose(
   facade: StateFacade,
@@ -179,10 +205,12 @@ export function propose(
   call: UnaryCall,
   operation: number,
   bytes: Uint8Array,
+  admitted?: AdmittedWrite,
 ): void {
   const estimatedMs = facade.beginWrite(call, 1, bytes.length);
   facade.propose(caller, operation, bytes, (outcome, error) => {
     facade.endWrite(call, estimatedMs);
+    admitted?.end();
     if (outcome === undefined) fail(call, fromMember(error!));
     else answer(facade, call, outcome);
   });
@@ -196,11 +224,13 @@ function proposeForRecords(
   operation: number,
   bytes: Uint8Array,
   count: number,
+  admitted?: AdmittedWrite,
 ): void {
   const held = new Reservation(call.budget);
   const estimatedMs = facade.beginWrite(call, count, bytes.length);
   facade.propose(caller, operation, bytes, (outcome, error) => {
     facade.endWrite(call, estimatedMs);
+    admitted?.end();
     if (outcome !== undefined) return answer(facade, call, outcome, held);
     // The entry may still be applied, or be half applied at this moment: it then holds nothing any more.
     held.end();
@@ -228,6 +258,8 @@ function rangeStream(
   const request = decodeStreamed(decodeRangeRequest, bytes.slice());
   const objection = checkRangeStream(request);
   if (objection !== undefined) return fail(call, objection);
+  const refusal = facade.namespaces.admitRead(caller, call, request.key, request.rangeEnd);
+  if (refusal !== undefined) return fail(call, fromRefusal(refusal));
   new RangeStream(facade, caller, options, call, request).next();
 }
 

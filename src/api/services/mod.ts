@@ -3,7 +3,7 @@
  *
  * They know nothing of transports or interceptors.
  *
- * Read: validation, long_requests, kv, watch, lease, maintenance (snapshot), cluster, auth; local_client, lease_queue
+ * Read: validation, long_requests, kv, watch, lease, maintenance (snapshot), cluster, auth, namespaces; local_client, lease_queue
  * (queue_claims), lock, election; health, reflection, browser_watch, browser_lease.
  */
 
@@ -18,5 +18,6 @@ export { leaseService } from "./lease.ts";
 export { LocalServices } from "./local_client.ts";
 export { lockService } from "./lock.ts";
 export { maintenanceService } from "./maintenance.ts";
+export { namespacesService } from "./namespaces.ts";
 export { reflectionService } from "./reflection.ts";
 export { watchService } from "./watch.ts";

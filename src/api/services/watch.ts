@@ -152,6 +152,7 @@ class WatchSession implements WatchOwner {
     const hasRoom = this.#call.budget.tryReserve(cost);
     if (hasRoom) this.#counted += cost;
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
+    if (denied === undefined) this.#facade.namespaces.noteWatch(this.#call, request.key);
     const refusal = denied !== undefined ? fromApply(denied) : hasRoom ? undefined : NO_ROOM;
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
     this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));

@@ -9,6 +9,7 @@ import {
 import type { Logger } from "../../io/log.ts";
 import { RaftOperation } from "../../wire/mod.ts";
 import type { LeaseDuties } from "./lease_duties.ts";
+import type { NamespaceGate } from "./namespaces/mod.ts";
 import { logPassedOver, type Replica, type Statistics } from "../core/mod.ts";
 import type { Versions } from "../cluster/mod.ts";
 
@@ -18,6 +19,7 @@ export interface AppliedOperationsParts {
   readonly statistics: Statistics;
   readonly duties: LeaseDuties;
   readonly versions: Versions;
+  readonly namespaces: NamespaceGate;
   readonly onAccessChanged: () => void;
   /** Entries that take longer to apply are logged; 0 never. */
   readonly warningApplyMs: () => number;
@@ -38,6 +40,7 @@ export class AppliedOperations {
 
   onApplied(operation: number, body: Uint8Array, outcome: Outcome, durationMs: number): void {
     const { log, replica, statistics, duties, versions, onAccessChanged } = this.#parts;
+    this.#parts.namespaces.refresh();
     // As in etcd, a range at a revision that is compacted counts as answered.
     const hasSucceeded = outcome.error === undefined || outcome.error === "compacted";
     statistics.applySeconds.observe(operation, hasSucceeded, durationMs);

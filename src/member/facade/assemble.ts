@@ -70,6 +70,7 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     ...core,
     duties,
     versions,
+    namespaces: facade.namespaces,
     onAccessChanged: () => facade.onAccessChanged(),
     warningApplyMs: options.warningApplyMs,
   });

@@ -15,6 +15,7 @@ import type { Job } from "../../base/steps.ts";
 import { type Begin, type Settle, SharedWork } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
+import { NamespaceAdministration, NamespaceGate } from "./namespaces/mod.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
 import { StateAccess } from "./state_access.ts";
 import { StateLeases, type StateLeasesParts } from "./state_leases.ts";
@@ -64,6 +65,8 @@ export class StateFacade {
   readonly access: StateAccess;
   readonly logins: Logins;
   readonly inspection: Inspection;
+  readonly namespaces: NamespaceGate;
+  readonly namespaceAdministration: NamespaceAdministration;
   readonly #parts: StateFacadeParts;
   readonly #keyspace: Keyspace;
   readonly #scheduler: Scheduler;
@@ -82,6 +85,12 @@ export class StateFacade {
     this.access = new StateAccess(parts.replica, parts.requests);
     this.logins = new Logins(parts);
     this.inspection = new Inspection(parts);
+    this.namespaces = new NamespaceGate(parts);
+    this.namespaceAdministration = new NamespaceAdministration({
+      gate: this.namespaces,
+      requests: parts.requests,
+      propose: (caller, operation, body, settle) => this.propose(caller, operation, body, settle),
+    });
     this.#callers = new Callers(parts);
     this.#watchRights = new WatchRights(parts);
   }

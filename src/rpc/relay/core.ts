@@ -102,6 +102,7 @@ class CoreLane extends Lane implements CallLane {
     this.#relay = relay;
     this.peer = peer;
     this.share.onUser = (name = "") => this.send(ToFront.USER, 0, 0, utf8(name));
+    this.share.onTenant = (id = "") => this.send(ToFront.TENANT, 0, 0, utf8(id));
   }
 
   override receive(bytes: Uint8Array, view: DataView, start: number, end: number): void {

@@ -195,6 +195,9 @@ export class FrontLane extends Lane {
       case ToFront.USER:
         this.share.setUser(utf8Text(bytes) || undefined);
         break;
+      case ToFront.TENANT:
+        this.share.setTenant(utf8Text(bytes) || undefined);
+        break;
       case ToFront.PIECE:
         this.#bodies.get(id)?.add(bytes);
         break;

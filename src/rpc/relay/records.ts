@@ -51,6 +51,8 @@ export const ToFront = {
   TAKEN: 8,
   /** The user for whom the connection counts; empty for none. */
   USER: 9,
+  /** The tenant for which the connection counts; empty for none. */
+  TENANT: 10,
 } as const;
 
 /** A receiver reports what it has taken once that is this part of a window. To report each message would double the wake-ups. */

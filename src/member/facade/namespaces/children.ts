@@ -1,0 +1,59 @@
+import { hasPrefix } from "./prefix_table.ts";
+import { Tenant } from "./tenant.ts";
+
+/** The children of one namespace, found by the bytes of a key without allocating. */
+export class Children {
+  size = 0;
+  readonly #chains = new Map<number, Tenant>();
+  /** Bytes that all children have in common. */
+  readonly #commonSize: number;
+  /** Secret, so that clients cannot choose names that collide. */
+  readonly #seed: number;
+
+  constructor(commonSize: number, seed: number) {
+    this.#commonSize = commonSize;
+    this.#seed = seed;
+  }
+
+  /** The child whose prefix is `bytes[start, end)`. */
+  find(bytes: Uint8Array, start: number, end: number): Tenant | undefined {
+    let child = this.#chains.get(this.#hash(bytes, start, end));
+    while (child !== undefined && !hasPrefix(bytes, start, end, child.prefix)) child = child.next;
+    return child;
+  }
+
+  add(prefix: Uint8Array): Tenant {
+    const child = new Tenant(prefix);
+    const hash = this.#hash(prefix, 0, prefix.length);
+    child.next = this.#chains.get(hash);
+    this.#chains.set(hash, child);
+    this.size++;
+    return child;
+  }
+
+  delete(child: Tenant): void {
+    const hash = this.#hash(child.prefix, 0, child.prefix.length);
+    let before = this.#chains.get(hash)!;
+    this.size--;
+    if (before !== child) {
+      while (before.next !== child) before = before.next!;
+      before.next = child.next;
+    } else if (child.next === undefined) this.#chains.delete(hash);
+    else this.#chains.set(hash, child.next);
+  }
+
+  *[Symbol.iterator](): Iterator<Tenant> {
+    for (const first of this.#chains.values()) {
+      for (let child: Tenant | undefined = first; child !== undefined; child = child.next) yield child;
+    }
+  }
+
+  #hash(bytes: Uint8Array, start: number, end: number): number {
+    let hash = this.#seed;
+    for (let i = start + this.#commonSize; i < end; i++) {
+      hash = Math.imul(hash ^ bytes[i], 0x9e3779b1);
+      hash ^= hash >>> 15;
+    }
+    return hash;
+  }
+}

@@ -1,0 +1,234 @@
+import { compareBytes, equalBytes, latin1 } from "../../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
+import type { Job, JobState } from "../../../base/steps.ts";
+import type { Entropy } from "../../../io/entropy.ts";
+import type { Logger } from "../../../io/log.ts";
+import { NO_ROW, RecordView, type RowObserver, type Store } from "../../../mvcc/mod.ts";
+import {
+  decodeDefinition,
+  DEFINITIONS_END,
+  DEFINITIONS_PREFIX,
+  type NamespaceDefinition,
+  overlap,
+  quoted,
+} from "./definition.ts";
+import { Namespace } from "./namespace.ts";
+import { hasPrefix, PrefixTable } from "./prefix_table.ts";
+
+/** Definitions that are read. Every change of one rebuilds the lookup table within one turn. */
+export const NAMESPACES_MAX = 4096;
+
+export interface DirectoryParts {
+  readonly log: Logger;
+  readonly entropy: Entropy;
+  readonly runJob: (job: Job) => void;
+}
+
+/** One key under the reserved prefix. */
+export interface StoredDefinition {
+  readonly name: Uint8Array;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  /** A string says how it is damaged. */
+  readonly definition: NamespaceDefinition | string;
+  /** Either it is in effect, or there is a reason why not. */
+  namespace: Namespace | undefined;
+  ignoredFor: string | undefined;
+}
+
+/** The namespaces that one MVCC store defines, with their usage. It follows every change of that store. */
+export class Directory implements RowObserver {
+  readonly store: Store;
+  /** A definition was written since the last `reload`. */
+  isStale = false;
+  readonly #parts: DirectoryParts;
+  readonly #record = new RecordView();
+  /** By name in Latin-1, in the order of the names. */
+  #stored = new Map<string, StoredDefinition>();
+  #storedByRow = new Map<number, StoredDefinition>();
+  /** Ordered by prefix. */
+  #namespaces: Namespace[] = [];
+  #table = new PrefixTable<Namespace>([]);
+  #uncounted: Namespace[] = [];
+  #hasJob = false;
+
+  constructor(store: Store, parts: DirectoryParts) {
+    this.store = store;
+    this.#parts = parts;
+    store.observe(this);
+  }
+
+  get namespaces(): readonly Namespace[] {
+    return this.#namespaces;
+  }
+
+  get stored(): ReadonlyMap<string, StoredDefinition> {
+    return this.#stored;
+  }
+
+  find(key: Uint8Array): Namespace | undefined {
+    return this.#table.find(key, 0, key.length);
+  }
+
+  /** A namespace that overlaps `prefix`. */
+  overlapping(prefix: Uint8Array): Namespace | undefined {
+    return overlappingAt(this.#namespaces, positionOf(this.#namespaces, prefix), prefix);
+  }
+
+  /** Another store has replaced this one. */
+  close(): void {
+    this.store.observe(undefined);
+    this.#uncounted = [];
+  }
+
+  // --- definitions
+
+  /** Reads the definitions again. Of two that overlap, the older one is in effect, so all members agree. */
+  reload(): void {
+    const before = this.#stored;
+    this.isStale = false;
+    this.#readStored();
+    const namespaces: Namespace[] = [];
+    for (const [id, stored] of [...this.#stored].sort(([, a], [, b]) => a.createRevision - b.createRevision)) {
+      this.#activate(stored, before.get(id)?.namespace, namespaces);
+    }
+    for (const [id, { name, namespace }] of before) {
+      if (namespace === undefined || this.#stored.has(id)) continue;
+      this.#parts.log.warn("namespace definition was deleted; its limits no longer apply", { name: quoted(name) });
+    }
+    this.#namespaces = namespaces;
+    this.#table = new PrefixTable(namespaces);
+    this.#uncounted = namespaces.filter(({ walk }) => !walk.isDone);
+    // Most new namespaces are small, and are counted before their creator gets the response.
+    if (this.#countStep() === "done" || this.#hasJob) return;
+    this.#hasJob = true;
+    this.#parts.runJob({ step: () => (this.#hasJob = this.#countStep() === "running") ? "running" : "done" });
+  }
+
+  #readStored(): void {
+    const rows = this.store.liveRows(DEFINITIONS_PREFIX, DEFINITIONS_END, NAMESPACES_MAX + 1, Infinity);
+    if (rows.length > NAMESPACES_MAX) {
+      rows.pop();
+      this.#parts.log.warn("too many namespace definitions; the last names are ignored", { limit: NAMESPACES_MAX });
+    }
+    const known = this.#storedByRow;
+    this.#stored = new Map();
+    this.#storedByRow = new Map();
+    for (const row of rows) {
+      const stored = known.get(row) ?? this.#read(row);
+      this.#storedByRow.set(row, stored);
+      this.#stored.set(latin1(stored.name), stored);
+    }
+  }
+
+  #read(row: number): StoredDefinition {
+    const record = this.#record;
+    this.store.readRecord(row, record);
+    const name = record.key().subarray(DEFINITIONS_PREFIX.length);
+    const { createRevision, modRevision } = record;
+    const definition = decodeDefinition(name, record.value());
+    return { name, createRevision, modRevision, definition, namespace: undefined, ignoredFor: undefined };
+  }
+
+  /** Inserts the namespace of `stored` into `namespaces`, unless it has to be ignored. */
+  #activate(stored: StoredDefinition, previous: Namespace | undefined, namespaces: Namespace[]): void {
+    const { definition } = stored;
+    if (typeof definition === "string") return this.#ignore(stored, definition);
+    const position = positionOf(namespaces, definition.prefix);
+    const other = overlappingAt(namespaces, position, definition.prefix);
+    if (other !== undefined) {
+      return this.#ignore(stored, `the prefix overlaps namespace ${quoted(other.definition.name)}`);
+    }
+    stored.namespace = this.#namespaceFor(definition, previous);
+    stored.ignoredFor = undefined;
+    namespaces.splice(position, 0, stored.namespace);
+  }
+
+  #ignore(stored: StoredDefinition, reason: string): void {
+    if (stored.ignoredFor !== reason) {
+      this.#parts.log.warn("namespace definition is ignored", { name: quoted(stored.name), reason });
+    }
+    stored.namespace = undefined;
+    stored.ignoredFor = reason;
+  }
+
+  /** A change of limits keeps the usage. */
+  #namespaceFor(definition: NamespaceDefinition, previous: Namespace | undefined): Namespace {
+    if (previous?.definition === definition) return previous;
+    if (previous?.definition.isEach === definition.isEach && equalBytes(previous.prefix, definition.prefix)) {
+      previous.redefine(definition);
+      return previous;
+    }
+    const seed = new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getInt32(0);
+    return new Namespace(definition, this.store.walkRows(definition.prefix), seed);
+  }
+
+  // --- usage
+
+  #countStep(): JobState {
+    const { store } = this;
+    const record = this.#record;
+    for (let left = JOB_STEP_BUDGET; left > 0 && this.#uncounted.length > 0;) {
+      const namespace = this.#uncounted.at(-1)!;
+      left = namespace.walk.step(left, (row) => {
+        store.readHead(row, record);
+        if (store.isLive(row)) namespace.count(record, sizeOf(record), 1, 0);
+        else namespace.count(record, 0, 0, sizeOf(record));
+      });
+      if (namespace.walk.isDone) this.#uncounted.pop()!.resetCeilings();
+    }
+    return this.#uncounted.length > 0 ? "running" : "done";
+  }
+
+  onWritten(bytes: Uint8Array, start: number, end: number, row: number, replacedRow: number): void {
+    const namespace = this.#table.find(bytes, start, end);
+    if (namespace === undefined) {
+      if (hasPrefix(bytes, start, end, DEFINITIONS_PREFIX)) this.isStale = true;
+      return;
+    }
+    const { store } = this;
+    const record = this.#record;
+    // If the walk has yet to reach the new row, the same is true of the older one.
+    if (namespace.walk.isAhead(bytes, start, end, row)) return;
+    let replacedSize = 0;
+    if (replacedRow !== NO_ROW && !namespace.walk.isAhead(bytes, start, end, replacedRow)) {
+      store.readHead(replacedRow, record);
+      replacedSize = sizeOf(record);
+    }
+    const replacedCount = replacedSize > 0 ? 1 : 0;
+    store.readHead(row, record);
+    if (store.isTombstone(row)) namespace.count(record, -replacedSize, -replacedCount, replacedSize + sizeOf(record));
+    else namespace.count(record, sizeOf(record) - replacedSize, 1 - replacedCount, replacedSize);
+  }
+
+  onCompacting(row: number): void {
+    if (this.#namespaces.length === 0) return;
+    const record = this.#record;
+    this.store.readHead(row, record);
+    const { bytes, keyStart, keyEnd } = record;
+    const namespace = this.#table.find(bytes, keyStart, keyEnd);
+    if (namespace?.walk.isAhead(bytes, keyStart, keyEnd, row) === false) namespace.count(record, 0, 0, -sizeOf(record));
+  }
+}
+
+/** What a record counts as usage. */
+export function sizeOf(record: RecordView): number {
+  return record.keyEnd - record.keyStart + record.valueSize;
+}
+
+/** Where `prefix` belongs among ordered namespaces. */
+function positionOf(namespaces: readonly Namespace[], prefix: Uint8Array): number {
+  let low = 0;
+  let high = namespaces.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compareBytes(namespaces[middle].prefix, prefix) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The namespaces do not overlap each other, so only the two neighbors can overlap `prefix`. */
+function overlappingAt(namespaces: readonly Namespace[], position: number, prefix: Uint8Array): Namespace | undefined {
+  return namespaces.slice(Math.max(0, position - 1), position + 1).find((other) => overlap(other.prefix, prefix));
+}

@@ -1,0 +1,200 @@
+/** What a transaction may do to each tenant, found before it is known which branches it takes. */
+import { Pace } from "../../../apply/mod.ts";
+import { compareBytes, EMPTY_BYTES, isFromKey, latin1, startsWith } from "../../../base/bytes.ts";
+import type { Steps } from "../../../base/steps.ts";
+import { NO_ROW, RecordView, type Store } from "../../../mvcc/mod.ts";
+import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../../wire/mod.ts";
+import { DEFINITIONS_END, DEFINITIONS_PREFIX } from "./definition.ts";
+import { type Directory, sizeOf } from "./directory.ts";
+import type { Growth } from "./tenant.ts";
+
+/** Index entries that the range deletes of one transaction are searched for credit in. Further keys give none. */
+const CREDIT_ENTRIES_MAX = 4096;
+
+export type AccessKind = "read" | "write";
+
+/** One tenant's part of a transaction. */
+export interface Touch extends Growth {
+  /** Any key of the tenant. */
+  readonly key: Uint8Array;
+}
+
+/** By the tenant's prefix in Latin-1. */
+type Touches = Map<string, Touch>;
+
+const record = new RecordView();
+
+export function growthOfPut(store: Store, put: PutRequest): Growth {
+  return growthOver(store, store.getRow(put.key, 0), put);
+}
+
+function growthOver(store: Store, row: number, { key, value, ignoreValue }: PutRequest): Growth {
+  // With `ignoreValue` a put keeps its size, or fails.
+  let size = ignoreValue ? 0 : key.length + value.length;
+  if (row !== NO_ROW && !ignoreValue) {
+    store.readHead(row, record);
+    size -= sizeOf(record);
+  }
+  const keyCount = row === NO_ROW && !ignoreValue ? 1 : 0;
+  return { size, keyCount, grossSize: Math.max(0, size), grossKeyCount: keyCount };
+}
+
+export function isDefinitionKey(key: Uint8Array): boolean {
+  return startsWith(key, DEFINITIONS_PREFIX);
+}
+
+/** A range across the reserved prefix is harmless while that is empty. */
+export function deletesDefinitions(directory: Directory, { key, rangeEnd }: DeleteRangeRequest): boolean {
+  if (directory.stored.size === 0) return false;
+  if (rangeEnd.length === 0) return isDefinitionKey(key);
+  return compareBytes(key, DEFINITIONS_END) < 0 &&
+    (isFromKey(rangeEnd) || compareBytes(rangeEnd, DEFINITIONS_PREFIX) > 0);
+}
+
+export class TxnPlan {
+  touches: readonly Touch[] = [];
+  changesDefinitions = false;
+  /** False: applying it will deny it. */
+  isPermitted = true;
+  readonly #directory: Directory;
+  readonly #may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean;
+  readonly #pace = new Pace();
+  #frees = false;
+  #doesMore = false;
+  /** Rows whose removal has been credited in the top-level branch at hand. */
+  readonly #credited = new Set<number>();
+  #creditEntriesLeft = CREDIT_ENTRIES_MAX;
+
+  constructor(directory: Directory, may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean) {
+    this.#directory = directory;
+    this.#may = may;
+  }
+
+  /** It deletes or shrinks keys, and otherwise only reads single keys, as Kubernetes' conditional deletes do. */
+  get onlyFrees(): boolean {
+    return this.#frees && !this.#doesMore;
+  }
+
+  /** `hasPuts`: there is growth that deletes could make up for. */
+  *read(request: TxnRequest, hasPuts: boolean): Steps<void> {
+    if (!hasPuts) this.#creditEntriesLeft = 0;
+    this.touches = [...(yield* this.#txn(request, true)).values()];
+  }
+
+  /** For each tenant, the worse of the two branches. */
+  *#txn({ compare, success, failure }: TxnRequest, isTop: boolean): Steps<Touches> {
+    const touches = yield* this.#branch(success);
+    if (isTop) this.#credited.clear();
+    const others = yield* this.#branch(failure);
+    for (const [id, { key }] of others) if (!touches.has(id)) touches.set(id, emptyTouch(key));
+    for (const [id, touch] of touches) {
+      const other = others.get(id) ?? emptyTouch(touch.key);
+      touch.size = Math.max(touch.size, other.size);
+      touch.keyCount = Math.max(touch.keyCount, other.keyCount);
+      touch.grossSize = Math.max(touch.grossSize, other.grossSize);
+      touch.grossKeyCount = Math.max(touch.grossKeyCount, other.grossKeyCount);
+      if (this.#pace.isOver()) yield;
+    }
+    for (const { key, rangeEnd } of compare) {
+      this.#touch(touches, "read", key, rangeEnd);
+      if (this.#pace.isOver()) yield;
+    }
+    return touches;
+  }
+
+  *#branch(operations: readonly RequestOp[]): Steps<Touches> {
+    const touches: Touches = new Map();
+    for (const operation of operations) {
+      if (operation.kind === "put") this.#put(touches, operation.put);
+      else if (operation.kind === "delete") this.#delete(touches, operation.delete);
+      else if (operation.kind === "range") {
+        this.#doesMore ||= operation.range.rangeEnd.length > 0;
+        this.#touch(touches, "read", operation.range.key, operation.range.rangeEnd);
+      } else if (operation.kind === "txn") {
+        for (const [id, nested] of yield* this.#txn(operation.txn, false)) {
+          const touch = touches.get(id);
+          if (touch === undefined) touches.set(id, nested);
+          else add(touch, nested);
+        }
+      }
+      if (this.#pace.isOver()) yield;
+    }
+    return touches;
+  }
+
+  #put(touches: Touches, put: PutRequest): void {
+    this.changesDefinitions ||= isDefinitionKey(put.key);
+    if (put.prevKv) this.isPermitted &&= this.#may("read", put.key, EMPTY_BYTES);
+    const touch = this.#touch(touches, "write", put.key, EMPTY_BYTES);
+    if (touch === undefined) {
+      this.#doesMore = true;
+      return;
+    }
+    const { store } = this.#directory;
+    const row = store.getRow(put.key, 0);
+    const growth = growthOver(store, row, put);
+    if (growth.size < 0) this.#frees = true;
+    else this.#doesMore = true;
+    if (growth.size >= 0 || this.#credit(row)) add(touch, growth);
+  }
+
+  #delete(touches: Touches, request: DeleteRangeRequest): void {
+    const { key, rangeEnd } = request;
+    const { store } = this.#directory;
+    this.#frees = true;
+    this.changesDefinitions ||= deletesDefinitions(this.#directory, request);
+    if (request.prevKv) this.isPermitted &&= this.#may("read", key, rangeEnd);
+    const touch = this.#touch(touches, "write", key, rangeEnd);
+    if (touch === undefined || this.#creditEntriesLeft <= 0) return;
+    const rows = rangeEnd.length === 0 ? [store.getRow(key, 0)] : this.#rowsOf(request);
+    const prefix = this.#directory.find(key)!.tenantPrefix(key);
+    for (const row of rows) {
+      if (row === NO_ROW || !this.#credit(row)) continue;
+      store.readHead(row, record);
+      const deleted = record.bytes.subarray(record.keyStart, record.keyEnd);
+      // The range may reach into other tenants.
+      const other = this.#directory.find(deleted)?.tenantPrefix(deleted);
+      if (other === undefined || compareBytes(other, prefix) !== 0) continue;
+      touch.size -= sizeOf(record);
+      touch.keyCount--;
+    }
+  }
+
+  #rowsOf({ key, rangeEnd }: DeleteRangeRequest): number[] {
+    const left = this.#creditEntriesLeft;
+    const rows = this.#directory.store.liveRows(key, rangeEnd, left, left);
+    this.#creditEntriesLeft -= rows.length;
+    // Tombstones take time too.
+    this.#pace.spend(left);
+    return rows;
+  }
+
+  #credit(row: number): boolean {
+    if (this.#credited.has(row)) return false;
+    this.#credited.add(row);
+    return true;
+  }
+
+  /** A range counts for the tenant in which it begins. */
+  #touch(touches: Touches, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): Touch | undefined {
+    if (this.#directory.namespaces.length === 0) return undefined;
+    this.isPermitted &&= this.#may(kind, key, rangeEnd);
+    const namespace = this.#directory.find(key);
+    if (namespace === undefined) return undefined;
+    const id = namespace.definition.isEach ? latin1(namespace.tenantPrefix(key)) : namespace.rest.id;
+    let touch = touches.get(id);
+    if (touch === undefined) touches.set(id, touch = emptyTouch(key));
+    return touch;
+  }
+}
+
+function emptyTouch(key: Uint8Array): Touch {
+  return { key, size: 0, keyCount: 0, grossSize: 0, grossKeyCount: 0 };
+}
+
+function add(sum: Growth, growth: Growth): void {
+  sum.size += growth.size;
+  sum.keyCount += growth.keyCount;
+  sum.grossSize += growth.grossSize;
+  sum.grossKeyCount += growth.grossKeyCount;
+}
