@@ -23,6 +23,7 @@ import { Watch, type WatchResponse, WatchResponseSchema } from "../../../src/gen
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { Inspect } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
+import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import {
   Watch as BrowserWatch,
   WatchResponseSchema as BrowserWatchResponseSchema,
@@ -267,6 +268,13 @@ const SOURCES = [
   source(4, Inspect.method.history, (random) => ({ key: key(random) })),
   source(1, Inspect.method.search, (random) => ({ text: key(random), inValues: random.chance(0.5) })),
   source(1, Inspect.method.space, (random) => ({ prefix: key(random) })),
+
+  // Create has no prefix, so it stores nothing: a definition would be a key that the model does not know.
+  source(1, Namespaces.method.create, (random) => ({ name: key(random) })),
+  source(1, Namespaces.method.list, NOTHING),
+  source(1, Namespaces.method.get, (random) => ({ name: key(random) })),
+  source(1, Namespaces.method.update, (random) => ({ name: key(random) })),
+  source(1, Namespaces.method.delete, (random) => ({ name: key(random) })),
 
   source(1, Health.method.check, NOTHING),
   source(1, Auth.method.authStatus, NOTHING),

@@ -16,6 +16,7 @@ import { ServerReflection } from "../../../src/gen/grpc/reflection/v1/reflection
 import { ServerReflection as OldServerReflection } from "../../../src/gen/grpc/reflection/v1alpha/reflection_pb.ts";
 import { Inspect } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
+import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import { Watch as BrowserWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { Election, type LeaderKey } from "../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../src/gen/v3lockpb/lock_pb.ts";
@@ -275,6 +276,12 @@ rule(Inspect.method.search, user);
 rule(Inspect.method.space, user);
 rule(Inspect.method.slowCalls, user);
 rule(Inspect.method.history, ({ key }) => [read({ key })]);
+
+rule(Namespaces.method.create, admin);
+rule(Namespaces.method.list, admin);
+rule(Namespaces.method.get, admin);
+rule(Namespaces.method.update, admin);
+rule(Namespaces.method.delete, admin);
 
 rule(Health.method.check, open);
 rule(Health.method.list, open);

@@ -6,6 +6,7 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { decodeMessage, isReadOnly, TXN_STEP_OPERATIONS } from "../../../apply/mod.ts";
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
+import { keyText } from "../../../base/key_text.ts";
 import { Permission_Type } from "../../../gen/authpb/auth_pb.ts";
 import {
   AuthenticateRequestSchema,
@@ -48,6 +49,12 @@ import {
   SearchRequestSchema,
   SpaceRequestSchema,
 } from "../../../gen/keelson/v1/inspect_pb.ts";
+import {
+  NamespaceCreateRequestSchema,
+  NamespaceDeleteRequestSchema,
+  NamespaceGetRequestSchema,
+  NamespaceUpdateRequestSchema,
+} from "../../../gen/keelson/v1/namespace_pb.ts";
 import {
   CampaignRequestSchema,
   LeaderRequestSchema,
@@ -250,6 +257,30 @@ const ELECTION: Record<string, AuditedMethod> = {
   Resign: change(keyed(ResignRequestSchema, ({ leader }) => oneRange("delete", leader?.key ?? NO_KEY))),
 };
 
+/** Bytes of a name or prefix that are turned into text; `aboutText` cuts that further. */
+const NAMESPACE_TEXT_SIZE_MAX = 1024;
+const namespaceText = (bytes: Uint8Array): string => keyText(bytes.subarray(0, NAMESPACE_TEXT_SIZE_MAX));
+
+const NAMESPACES: Record<string, AuditedMethod> = {
+  Create: change(about(NamespaceCreateRequestSchema, ({ name, prefix, each, limits }) => ({
+    namespace: namespaceText(name),
+    prefix: namespaceText(prefix),
+    each: String(each),
+    bytes: limits?.bytes.toString(),
+    keys: limits?.keys.toString(),
+    requests_per_second: limits?.requestsPerSecond.toString(),
+  }))),
+  List: read(),
+  Get: read(about(NamespaceGetRequestSchema, ({ name }) => ({ namespace: namespaceText(name) }))),
+  Update: change(about(NamespaceUpdateRequestSchema, ({ name, newBytes, newKeys, newRequestsPerSecond }) => ({
+    namespace: namespaceText(name),
+    bytes: newBytes.value?.toString(),
+    keys: newKeys.value?.toString(),
+    requests_per_second: newRequestsPerSecond.value?.toString(),
+  }))),
+  Delete: change(about(NamespaceDeleteRequestSchema, ({ name }) => ({ namespace: namespaceText(name) }))),
+};
+
 const belowPrefix = (prefix: Uint8Array) => oneRange("read", prefix, prefixEnd(prefix));
 
 const SERVICES: Readonly<Record<string, Readonly<Record<string, AuditedMethod>>>> = {
@@ -290,6 +321,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, AuditedMethod>>>
     Space: read(keyed(SpaceRequestSchema, ({ prefix }) => belowPrefix(prefix))),
     SlowCalls: read(),
   },
+  "keelson.v1.Namespaces": NAMESPACES,
   "v3lockpb.Lock": LOCK,
   "v3electionpb.Election": ELECTION,
 };

@@ -102,7 +102,13 @@ export class Directory implements RowObserver {
     // Most new namespaces are small, and are counted before their creator gets the response.
     if (this.#countStep() === "done" || this.#hasJob) return;
     this.#hasJob = true;
-    this.#parts.runJob({ step: () => (this.#hasJob = this.#countStep() === "running") ? "running" : "done" });
+    this.#parts.runJob({
+      step: () => {
+        const state = this.#countStep();
+        this.#hasJob = state === "running";
+        return state;
+      },
+    });
   }
 
   #readStored(): void {
