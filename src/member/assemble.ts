@@ -193,6 +193,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     publication.onInstalled();
     cluster.ownMembership.update();
     facade.onAccessChanged();
+    facade.namespaces.refresh();
     if (compaction !== undefined) space.compactions.start(compaction);
   }
 

@@ -22,7 +22,9 @@ test("a tenant that takes all the memory it can leaves some for another with the
 
 test("time is divided among tenants, then their clients, then connections", () => {
   const budget = new Budget();
-  const [a1, a2, ann, b] = [["/a/"], ["/a/"], ["/a/", "ann"], ["/b/"]].map(([id, user]) => connect(budget, id, user).time);
+  const [a1, a2, ann, b] = [["/a/"], ["/a/"], ["/a/", "ann"], ["/b/"]].map(([id, user]) =>
+    connect(budget, id, user).time
+  );
   expect(a1.parent).toBe(a2.parent!);
   expect(a1.parent).not.toBe(ann.parent!);
   expect(a1.parent!.parent).toBe(ann.parent!.parent!);

@@ -101,10 +101,13 @@ test("a transaction counts with its worse branch in every namespace that it touc
 
 test("writes in flight count, so one member never overshoots", async () => {
   const { member, put, usage } = await withAcme({ bytes: 100n }, true);
-  const calls = Array.from({ length: 30 }, (_, i) =>
-    i % 2 === 0
-      ? member.startCall(KV.method.put, entry(`/a/x/${i}`, 10))
-      : member.startCall(KV.method.txn, { success: [putOp(`/a/x/${i}`, 10)] }));
+  const calls = Array.from(
+    { length: 30 },
+    (_, i) =>
+      i % 2 === 0
+        ? member.startCall(KV.method.put, entry(`/a/x/${i}`, 10))
+        : member.startCall(KV.method.txn, { success: [putOp(`/a/x/${i}`, 10)] }),
+  );
   await member.clock.run(Promise.allSettled(calls.map(({ response }) => response)));
   expect(await usage()).toEqual([100, 10, 0]);
   await member.call(KV.method.deleteRange, { key: bytes("/a/x/0") });
@@ -119,7 +122,9 @@ test("with each, every child has the limits for itself", async () => {
   expect(await member.errorOf(KV.method.put, { ...entry("/a/z/1", 10), lease: 9n })).toContain("lease not found");
   const first = await member.call(get, { name, childrenLimit: 2 });
   const second = await member.call(get, { name, childrenAfter: first.children[1].prefix });
-  expect([first, second].map(({ children, hasMoreChildren }) => [children.map((c) => latin1(c.prefix)), hasMoreChildren]))
+  expect(
+    [first, second].map(({ children, hasMoreChildren }) => [children.map((c) => latin1(c.prefix)), hasMoreChildren]),
+  )
     .toEqual([[["/a/", "/a/x/"], true], [["/a/y/"], false]]);
   expect(first.namespace).toMatchObject({ childCount: 3n, usage: { keys: 3n } });
 });

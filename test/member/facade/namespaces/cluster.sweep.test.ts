@@ -20,13 +20,19 @@ async function expectRecount(cluster: Cluster, namespaceCount: number): Promise<
     expect(namespaces).toHaveLength(namespaceCount);
     expect(usagesOf(namespaces)).toEqual(recount(store, namespaces));
     expect(usagesOf(namespaces)).toEqual(usagesOf(directories()[0].namespaces));
-    expect(namespaces.flatMap((one) => [...one.tenants()]).filter(({ pendingCount }) => pendingCount !== 0)).toEqual([]);
+    expect(namespaces.flatMap((one) => [...one.tenants()]).filter(({ pendingCount }) => pendingCount !== 0)).toEqual(
+      [],
+    );
   }
 }
 
 test.each([1, 2])("usage equals a recount after failovers, snapshots and lease expiry (seed %d)", async (seed) => {
   const random = new SimulatedRandom(seed);
-  const cluster = await Cluster.start(3, { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 }, seed);
+  const cluster = await Cluster.start(
+    3,
+    { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 },
+    seed,
+  );
   for (let round = 0; round < 4; round++) {
     const away = await cluster.untilLeader();
     if (round % 2 === 0) cluster.crash(away);

@@ -37,7 +37,10 @@ class World {
 
   define(name: string, prefix: string, isEach = false): void {
     const limits = { bytes: 0, keys: 0, requestsPerSecond: 0 };
-    this.put(definitionKey(bytes(name)), encodeDefinition({ name: bytes(name), prefix: bytes(prefix), isEach, limits }));
+    this.put(
+      definitionKey(bytes(name)),
+      encodeDefinition({ name: bytes(name), prefix: bytes(prefix), isEach, limits }),
+    );
   }
 
   step(): void {
@@ -64,7 +67,8 @@ test.each([1, 2, 3])("usage equals a recount when keys change and compact while 
   const world = new World();
   const folder = () => `${["/a", "/b", "/c", "\xff"][random.below(4)]}/${random.below(4)}`;
   // One hot key has more revisions than a step counts.
-  const key = () => bytes(random.chance(0.4) ? "/a/1/hot" : `${folder()}${random.chance(0.9) ? "/" : ""}${random.below(60)}`);
+  const key = () =>
+    bytes(random.chance(0.4) ? "/a/1/hot" : `${folder()}${random.chance(0.9) ? "/" : ""}${random.below(60)}`);
   const change = () => {
     if (random.chance(0.85)) return world.put(key(), new Uint8Array(random.below(20)));
     if (random.chance(0.95)) return world.delete(key());
@@ -116,7 +120,12 @@ test("damaged and overlapping definitions are ignored with one warning each", ()
   const world = new World();
   world.define("old", "/a/");
   const damaged = ["", "{", "null", "7", '{"prefix":7}', '{"prefix":""}', '{"prefix":"_"}', '{"prefix":"x","each":1}'];
-  damaged.push('{"prefix":"x","keys":-1}', '{"prefix":"x","bytes":"1"}', '{"prefix":"x","bytes":1e99}', "[".repeat(9000));
+  damaged.push(
+    '{"prefix":"x","keys":-1}',
+    '{"prefix":"x","bytes":"1"}',
+    '{"prefix":"x","bytes":1e99}',
+    "[".repeat(9000),
+  );
   damaged.forEach((value, i) => world.put(definitionKey(bytes(`bad${i}`)), bytes(value)));
   world.put(definitionKey(EMPTY_BYTES), bytes('{"prefix":"x"}'));
   world.define("inner", "/a/b");
