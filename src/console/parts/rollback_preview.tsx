@@ -1,0 +1,91 @@
+/** The difference that a rollback would write. */
+
+import { useState } from "preact/hooks";
+import { keyText } from "../../base/key_text.ts";
+import {
+  type Change,
+  copyOf,
+  historySource,
+  kindOf,
+  type Plan,
+  planNotes,
+  type PlanOptions,
+  planRollback,
+} from "../../rollback/mod.ts";
+import { etcd } from "../session.ts";
+import { Diff } from "./diff.tsx";
+import { count, counted, size } from "./format.ts";
+
+/** Changes that are listed, and the bytes of their values. */
+const SAMPLE_COUNT_MAX = 50;
+const SAMPLE_SIZE_MAX = 16 * 1024 * 1024;
+
+const NOTHING = new Uint8Array(0);
+const TAGS = { create: ["good", "Create"], update: ["", "Update"], delete: ["bad", "Delete"] } as const;
+
+export interface Preview {
+  readonly revision: number;
+  readonly plan: Plan;
+  readonly sample: readonly Change[];
+}
+
+export async function loadPreview(revision: number, options: PlanOptions): Promise<Preview> {
+  const sample: Change[] = [];
+  let sampleSize = 0;
+  const onChange = (change: Change) => {
+    if (sample.length === SAMPLE_COUNT_MAX || sampleSize > SAMPLE_SIZE_MAX) return;
+    sample.push(copyOf(change));
+    sampleSize += (change.before?.value.length ?? 0) + (change.after?.value.length ?? 0);
+  };
+  const plan = await planRollback(etcd, historySource(etcd, options.prefix, revision), { ...options, onChange });
+  return { revision, plan, sample };
+}
+
+export function PreviewView({ preview: { revision, plan, sample } }: { readonly preview: Preview }) {
+  const { summary, changeCount } = plan;
+  const facts = [
+    ["Back to revision", count(revision)],
+    ["To create", count(summary.create)],
+    ["To update", count(summary.update)],
+    ["To delete", count(summary.delete)],
+    ["Unchanged", count(summary.unchanged)],
+    ["To write", size(summary.writeSize)],
+  ];
+  return (
+    <>
+      <dl class="facts">
+        {facts.map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+      {planNotes(summary, "The option above restores such keys without a lease.").map((note) => <p key={note}>{note}
+      </p>)}
+      {changeCount === 0 && <p>Nothing to change.</p>}
+      {sample.map((change) => <ChangeRow key={keyText(change.key)} change={change} />)}
+      {changeCount > sample.length && <p class="quiet">And {counted(changeCount - sample.length, "more key")}.</p>}
+    </>
+  );
+}
+
+function ChangeRow({ change }: { readonly change: Change }) {
+  const [isOpen, setOpen] = useState(false);
+  const [tone, label] = TAGS[kindOf(change)];
+  const name = keyText(change.key);
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        <span class={`tag c5 ${tone}`}>{label}</span> <span class="mono wrap">{name}</span>
+      </summary>
+      {isOpen && (
+        <Diff
+          keyName={name}
+          before={change.before?.value ?? NOTHING}
+          after={change.after?.value ?? NOTHING}
+        />
+      )}
+    </details>
+  );
+}
