@@ -117,7 +117,9 @@ async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], 
   const [found] = await machine.resolve(host);
   if (found === undefined) return "0.0.0.0";
   // Debian resolves the machine's own name to 127.0.1.1, which is not what its peers call.
-  if (isLoopbackHost(found)) return host === machine.hostName && host !== "localhost" ? "0.0.0.0" : found;
+  if (isLoopbackHost(found)) {
+    return host.split(".")[0] === machine.hostName.split(".")[0] && !isLoopbackHost(host) ? "0.0.0.0" : found;
+  }
   return machine.addresses.includes(found) && (peers.length > 1 || isIpAddress(host)) ? found : "0.0.0.0";
 }
 

@@ -40,7 +40,8 @@ export class ReportClient {
       if (status === 200) return { text: utf8Text(body) };
       return { failure: status === 404 ? "it runs without --cluster-peers" : `HTTP status ${status}` };
     } catch (error) {
-      if (error instanceof HttpError) return { failure: error.message };
+      // Without the request, which repeats the URL.
+      if (error instanceof HttpError) return { failure: error.message.replace(/^GET \S+: /, "") };
       throw error;
     }
   }

@@ -12,8 +12,8 @@ import { type Environment, FLAGS, type Settings } from "../config/mod.ts";
  */
 export function withoutOverriddenDefaults(args: readonly string[], environment: Environment): string[] {
   if (args.join(" ") !== environment.KEELSON_IMAGE_ARGS) return [...args];
-  // The default advertised URL fits only the default listener.
-  if (environment.ETCD_LISTEN_CLIENT_URLS) return [];
+  // The default advertised URL fits only the default listener, and a member that finds its peers derives both.
+  if (environment.ETCD_LISTEN_CLIENT_URLS || environment.KEELSON_CLUSTER_PEERS) return [];
   return args.filter((arg) => !(environment.ETCD_ADVERTISE_CLIENT_URLS && arg.startsWith("--advertise-client-urls=")))
     .map((arg) => environment.KEELSON_SECRET_FILE ? arg.replace("=http:", "=https:") : arg);
 }

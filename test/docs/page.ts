@@ -109,7 +109,7 @@ function withPorts(text: string, { clientPort, peerPort }: PageOptions): string 
 function writePrograms(directory: string, { clientPort, peerPort, command, programs }: PageOptions): void {
   const client = `http://localhost:${clientPort}`, peer = `http://localhost:${peerPort}`;
   const ports = `case "\${1:--} $*" in
-*--listen-client-urls*) ;;
+*--listen-client-urls* | *--cluster-peers*) ;;
 -* | config*) export ETCD_LISTEN_CLIENT_URLS=${client} ETCD_ADVERTISE_CLIENT_URLS=${client} ETCD_LISTEN_PEER_URLS=${peer} \\
   ETCD_INITIAL_ADVERTISE_PEER_URLS=${peer} ETCD_INITIAL_CLUSTER=default=${peer} ;;
 esac`;

@@ -14,6 +14,7 @@ test("only the image's own arguments yield to variables", () => {
   expect(withoutOverriddenDefaults(DEFAULTS, { ...IMAGE, ETCD_ADVERTISE_CLIENT_URLS: "http://a:1" })).toEqual([
     DEFAULTS[0],
   ]);
+  expect(withoutOverriddenDefaults(DEFAULTS, { ...IMAGE, KEELSON_CLUSTER_PEERS: "a,b,c" })).toEqual([]);
   expect(withoutOverriddenDefaults(DEFAULTS, LISTEN)).toEqual(DEFAULTS);
   expect(withoutOverriddenDefaults([DEFAULTS[0]], { ...IMAGE, ...LISTEN })).toEqual([DEFAULTS[0]]);
 });

@@ -133,7 +133,8 @@ function refuseWithQuorum(
     : `${names} ${answering.length === 1 ? "is" : "are"} reachable, which makes a quorum with ${self.name}`;
   throw new CommandError(
     ExitCode.ERROR,
-    `nothing is lost: ${who}\nStart ${self.name} as before. (If another program listens on a member's peer URL, stop it first.)`,
+    `nothing is lost: ${who}\nStart ${self.name} as before. (If another program listens on a member's peer URL, stop it first.)` +
+      "\nMembers with --cluster-peers listen even if their disk is empty: stop those that have lost their data, too.",
   );
 }
 

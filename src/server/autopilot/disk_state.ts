@@ -17,6 +17,7 @@ import { Wal } from "../../storage/wal/mod.ts";
 import { type DiskRecord, parseRecord } from "./formats.ts";
 
 const RECORD_NAME = "autopilot.json";
+const DATABASE_PATH = "member/snap/db";
 
 export interface DiskStateParts {
   readonly disk: Disk;
@@ -81,6 +82,7 @@ export class DiskState {
   /** Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it. */
   async setAside(): Promise<void> {
     const { disk, clock, log, config: { dataDir, walDir, isWalDirDedicated } } = this.#parts;
+    await this.#refuseInUse();
     if (this.#record.stage !== "removed") {
       const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
       // A crash between the moves would otherwise leave half a member.
@@ -111,10 +113,20 @@ export class DiskState {
     this.#hasWal = await Wal.exists(disk, walDir);
     if (!this.#hasWal && this.#record.stage !== "decided") {
       // A database without its WAL has lost its votes, but may be the last copy of the keys.
-      if (await disk.stat(`${dataDir}/member/snap/db`) !== undefined) return await this.setAside();
+      if (await disk.stat(`${dataDir}/${DATABASE_PATH}`) !== undefined) return await this.setAside();
       if (this.#record.stage === "begun") return await this.#forget();
     }
     await this.#lookForAside();
+  }
+
+  /** A second process on the directory, started with another `--wal-dir`, sees a database without a WAL. */
+  async #refuseInUse(): Promise<void> {
+    const { disk, config: { dataDir } } = this.#parts;
+    const path = `${dataDir}/${DATABASE_PATH}`;
+    if (await disk.stat(path) === undefined) return;
+    const file = await disk.open(path, { write: true });
+    const isFree = await file.tryLock().finally(() => file.close());
+    if (!isFree) throw new Error(`another process uses the data directory ${dataDir}: give each member its own`);
   }
 
   async #read(): Promise<DiskRecord | undefined> {

@@ -9,6 +9,8 @@ import type { ProcessFigures } from "../../member/mod.ts";
 const WAIT_PATIENCE_MS = 2000;
 /** The same refusal is logged again after this long. */
 const REPEAT_MS = 60_000;
+/** Reasons of one wait that are remembered. */
+const REASONS_MAX = 64;
 
 export class Narrator {
   readonly #clock: Clock;
@@ -16,7 +18,8 @@ export class Narrator {
   readonly #journal = new Journal();
   /** Refusals of the last `REPEAT_MS`, with the time at which each was logged. */
   readonly #logged = new Map<string, number>();
-  #waitingSinceMs: number | undefined;
+  /** Since the last action: when each reason to wait was first given. */
+  readonly #firstMs = new Map<string, number>();
 
   constructor(clock: Clock, log: Logger) {
     this.#clock = clock;
@@ -34,7 +37,8 @@ export class Narrator {
   /** The outcome of a round. */
   tell({ kind, reason }: Decision): void {
     if (kind === "wait" || kind === "apply") return this.#wait("wait", reason);
-    this.#waitingSinceMs = this.#journal.waiting = undefined;
+    this.#firstMs.clear();
+    this.#journal.waiting = undefined;
     if (kind === "none") return;
     this.#log.info("autopilot action", { action: kind, reason });
     this.#journal.add({ timeMs: this.#clock.wallMs(), kind, reason });
@@ -52,8 +56,14 @@ export class Narrator {
 
   #wait(kind: "wait" | "failed", reason: string): void {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - (this.#waitingSinceMs ??= nowMs) < WAIT_PATIENCE_MS) return;
-    this.#refuse(this.#journal.waiting = { timeMs: this.#clock.wallMs(), kind, reason });
+    const entry = { timeMs: this.#clock.wallMs(), kind, reason };
+    if (!this.#firstMs.has(reason)) {
+      if (this.#firstMs.size === REASONS_MAX) this.#firstMs.clear();
+      this.#firstMs.set(reason, nowMs);
+    }
+    const isDue = nowMs - this.#firstMs.get(reason)! >= WAIT_PATIENCE_MS;
+    if (isDue || this.#journal.waiting !== undefined) this.#journal.waiting = entry;
+    if (isDue) this.#refuse(entry);
   }
 
   #refuse(entry: JournalEntry): void {
