@@ -140,6 +140,22 @@ groups:
           summary: "{{ $labels.instance }} is predicted to exceed its quota within four hours"
           description: "The prediction extrapolates the last four hours. Find the writer with keelson_quota_prefix_bytes and grpc_server_started_total."
 
+      - alert: KeelsonNamespaceQuotaFilling
+        expr: keelson_namespace_quota_ratio > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: namespace {{ $labels.name }} {{ $labels.prefix }} has used {{ $value | humanizePercentage }} of its quota"
+          description: "Its writes are rejected at 100%. `keelson namespace list` shows the usage. Delete keys, or raise the limit with `keelson namespace update`."
+
+      - alert: KeelsonNamespaceIgnored
+        expr: keelson_namespaces_ignored > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} ignores {{ $value }} namespace definitions"
+          description: "Their limits are not enforced. `keelson namespace list` gives the reason. Delete them and create them again."
+
       # --- Requests
 
       - alert: etcdHighNumberOfFailedGRPCRequests

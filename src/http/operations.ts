@@ -12,6 +12,8 @@ export interface OperationsOptions {
   readonly status: ServerStatus;
   /** The page of /metrics, in Prometheus' text format. */
   metrics(): Promise<Uint8Array<ArrayBuffer>>;
+  /** The same for `--listen-metrics-urls`, with what clients must not see. Default: `metrics`. */
+  readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
   /** Counters of these pages, which the metrics show. */
   readonly figures: OperationsFigures;
   readonly log: Logger;

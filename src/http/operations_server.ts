@@ -49,11 +49,11 @@ export class OperationsServer {
   }
 
   start(options: OperationsOptions): void {
+    const pages = { ...options, metrics: options.operatorMetrics ?? options.metrics };
     const http1 = new Http1Server(
       {
         admits: () => false,
-        fetch: async (request) =>
-          await operationsResponse(new URL(request.url).pathname, request, options) ?? notFound(),
+        fetch: async (request) => await operationsResponse(new URL(request.url).pathname, request, pages) ?? notFound(),
       },
       new Budget(),
       options.clock,

@@ -103,6 +103,7 @@ export {
   NamespaceError,
   type NamespaceProblem,
   NamespaceRefusal,
+  type NamespaceReport,
   type NamespaceUsage,
   newestRevisionTime,
   type Proof,
@@ -115,7 +116,7 @@ export {
   type SpaceUse,
   type StateFacade,
   type StateUsage,
-  type Tenant,
+  type TenantReport,
 } from "./facade/mod.ts";
 // Values of the core that appear in requests and responses.
 export { type AuthError, type Permission, PermissionType } from "../auth/mod.ts";

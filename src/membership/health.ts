@@ -50,6 +50,8 @@ export interface Measurements {
   readonly certificateRemainingMs?: number;
   /** Only with --backup-to. In a cluster, one member stores the backup and the others report nothing restorable. */
   readonly backup?: { readonly lagMs: number; readonly isRestorable: boolean };
+  /** "unsupported": the member is etcd, or a release of Keelson without namespaces. */
+  readonly namespaces?: { readonly count: number; readonly ignoredCount: number } | "unsupported";
   /** Only with --cluster-peers: what its autopilot refuses to do at present, and why. */
   readonly autopilotRefusal?: string;
 }
@@ -131,7 +133,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
     const peerRoundTrips = member.measured?.peerRoundTrips?.filter(({ id }) => members.some((one) => one.id === id));
     findings.push(...measuredFindings(nameOf(member), { ...member.measured, peerRoundTrips }, nameById));
   }
-  findings.push(...backupFindings(members));
+  findings.push(...backupFindings(members), ...namespaceFindings(members));
   for (const { memberId, name } of alarms) {
     find("problem", nameById(memberId), `has raised the alarm ${name}`, ALARM_REMEDIES[name]);
   }
@@ -225,6 +227,28 @@ function backupFindings(members: readonly MemberHealth[]): Finding[] {
   }
   const text = `is ${formatDuration(Math.round(lagMs / 1000) * 1000)} behind`;
   return isLate ? [{ severity: "problem", about: "backup", text, remedy }] : [];
+}
+
+function namespaceFindings(members: readonly MemberHealth[]): Finding[] {
+  const known = members.flatMap(({ measured }) => typeof measured?.namespaces === "object" ? measured.namespaces : []);
+  const unaware = members.filter(({ measured }) => measured?.namespaces === "unsupported").map(nameOf);
+  const ignoredCount = Math.max(0, ...known.map(({ ignoredCount }) => ignoredCount));
+  const findings: Finding[] = [];
+  const warn = (text: string, remedy: string) =>
+    findings.push({ severity: "warning", about: "namespaces", text, remedy });
+  if (unaware.length > 0 && known.some(({ count }) => count > 0)) {
+    warn(
+      `are not enforced by ${unaware.join(", ")}: etcd and older Keelson members enforce no limits`,
+      "send tenants only to the other members, or replace these with the current Keelson",
+    );
+  }
+  if (ignoredCount > 0) {
+    warn(
+      `have ${ignoredCount} ignored definition${ignoredCount === 1 ? "" : "s"}, whose limits are not enforced`,
+      "`namespace list` gives the reason; delete the definition and create it again",
+    );
+  }
+  return findings;
 }
 
 /** About a certificate that expires in `remainingMs`. */

@@ -17,6 +17,7 @@ import {
   type CertificateWatch,
   logMetrics,
   MetricsPage,
+  namespaceMetrics,
   ProcessMetrics,
 } from "../observability/mod.ts";
 import type { BackupProcess } from "./backup/mod.ts";
@@ -48,18 +49,29 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
     featureGates: config.featureGates,
     gateStage,
   };
-  const page = new MetricsPage(
-    systemClock,
-    () => [
-      ...allMetrics(sources),
-      ...certificates.metrics(),
-      ...logMetrics(log),
-      ...auditMetrics(audit),
-      ...backup?.metrics() ?? [],
-      ...fronts?.metrics() ?? [],
-    ],
-  );
-  return { clock: systemClock, log, figures, metrics: () => page.read(), status: serverStatus(parts) };
+  const { facade } = parts.member;
+  const pageFor = (isOperator: boolean) =>
+    new MetricsPage(
+      systemClock,
+      () => [
+        ...allMetrics(sources),
+        ...namespaceMetrics(facade.namespaces.report(), isOperator || !facade.access.isEnabled),
+        ...certificates.metrics(),
+        ...logMetrics(log),
+        ...auditMetrics(audit),
+        ...backup?.metrics() ?? [],
+        ...fronts?.metrics() ?? [],
+      ],
+    );
+  const [page, operatorPage] = [pageFor(false), pageFor(true)];
+  return {
+    clock: systemClock,
+    log,
+    figures,
+    metrics: () => page.read(),
+    operatorMetrics: () => operatorPage.read(),
+    status: serverStatus(parts),
+  };
 }
 
 export function debugOptions({ config, log, member }: OperationsParts): DebugOptions {

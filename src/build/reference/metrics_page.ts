@@ -1,6 +1,13 @@
 import type { Clock } from "../../io/clock.ts";
 import { gateStage } from "../../config/mod.ts";
-import { allMetrics, auditMetrics, CertificateWatch, logMetrics, ProcessMetrics } from "../../observability/mod.ts";
+import {
+  allMetrics,
+  auditMetrics,
+  CertificateWatch,
+  logMetrics,
+  namespaceMetrics,
+  ProcessMetrics,
+} from "../../observability/mod.ts";
 import { frontMetrics } from "../../server/mod.ts";
 import { backupMetrics } from "../../server/backup/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
@@ -38,6 +45,7 @@ function everyMetric(): Metric[] {
       featureGates: new Map([["StopGRPCServiceOnDefrag", true]]),
       gateStage,
     }),
+    ...namespaceMetrics(anything(), true),
     ...certificates.metrics(),
     ...logMetrics({ droppedCount: 0 }),
     ...backupMetrics(anything(), 0),

@@ -25,14 +25,21 @@ export async function measure(endpoint: string, settings: ClientSettings): Promi
   const certificate = endMs === undefined ? {} : { certificateRemainingMs: endMs - afterMs };
   if ("problem" in page) return certificate;
   const clockOffsetMs = page.dateMs && clockOffsetOf(page.dateMs, DATE_PRECISION_MS, beforeMs, afterMs);
-  return { ...certificate, ...latenciesOf(page.text), ...backupOf(page.text), clockOffsetMs };
+  return {
+    ...certificate,
+    ...latenciesOf(page.text),
+    ...backupOf(page.text),
+    ...namespacesOf(page.text),
+    clockOffsetMs,
+  };
 }
 
-/** The survey with the state of the backup, which is all that `status` reads from the metrics. */
+/** The survey with the state of the backup and of namespaces, which is all that `status` reads from the metrics. */
 export async function withBackups(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const members = await Promise.all(seen.members.map(async (one) => {
     const page = one.answer && await readPage(settings, one.answer.endpoint, "/metrics");
-    return page === undefined || "problem" in page ? one : { ...one, measured: backupOf(page.text) };
+    if (page === undefined || "problem" in page) return one;
+    return { ...one, measured: { ...backupOf(page.text), ...namespacesOf(page.text) } };
   }));
   return { ...seen, members };
 }
@@ -42,6 +49,14 @@ export function backupOf(page: string): Measurements {
   const valueOf = (name: string) => Number(new RegExp(`^keelson_backup_${name} (\\S+)$`, "m").exec(page)?.[1]);
   const lagMs = valueOf("lag_seconds") * 1000;
   return Number.isNaN(lagMs) ? {} : { backup: { lagMs, isRestorable: valueOf("restorable_timestamp_seconds") > 0 } };
+}
+
+/** From a page of Prometheus metrics. */
+export function namespacesOf(page: string): Measurements {
+  const valueOf = (name: string) => Number(new RegExp(`^keelson_${name} (\\S+)$`, "m").exec(page)?.[1]);
+  const count = valueOf("namespaces");
+  if (!Number.isNaN(count)) return { namespaces: { count, ignoredCount: valueOf("namespaces_ignored") } };
+  return /^etcd_server_version\b/m.test(page) ? { namespaces: "unsupported" } : {};
 }
 
 /** From a page of Prometheus metrics. */

@@ -28,8 +28,9 @@ export {
   NamespaceError,
   type NamespaceProblem,
   NamespaceRefusal,
+  type NamespaceReport,
   type NamespaceUsage,
-  type Tenant,
+  type TenantReport,
 } from "./namespaces/mod.ts";
 export { newestRevisionTime, type RevisionTime } from "./revision_times.ts";
 export { StateFacade } from "./state_facade.ts";

@@ -7,7 +7,7 @@
  * 2. What labels tell apart is bounded (base/limits): no client can make series without end.
  * 3. What never happened has no sample where etcd has none.
  *
- * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own.
+ * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own, namespaces.
  */
 import type { ApiFigures } from "../../api/mod.ts";
 import type { Budget } from "../../admission/mod.ts";
@@ -24,6 +24,7 @@ import type { ProcessMetrics } from "./process.ts";
 import { storeMetrics } from "./store.ts";
 import { gauge, type Metric } from "../prometheus/mod.ts";
 
+export { namespaceMetrics } from "./namespaces.ts";
 export { MetricsPage } from "./page.ts";
 export { ProcessMetrics } from "./process.ts";
 

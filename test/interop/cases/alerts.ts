@@ -25,6 +25,8 @@ const SITUATIONS: readonly { values: Record<string, number[]>; firing: string[] 
   { values: { [COMMITTED]: [5000, 5000, 5], [APPLIED]: [5000, 5000, 5] }, firing: ["etcdFollowerBehind"] },
   { values: { keelson_backup_restorable_timestamp_seconds: [0, 890, 0] }, firing: [] },
   { values: { keelson_backup_restorable_timestamp_seconds: [0, 0, 0] }, firing: ["KeelsonBackupNotRestorable"] },
+  { values: { keelson_namespace_quota_ratio: [0.95, 0.5, 0] }, firing: ["KeelsonNamespaceQuotaFilling"] },
+  { values: { keelson_namespaces_ignored: [1, 0, 0] }, firing: ["KeelsonNamespaceIgnored"] },
   { values: { etcd_server_has_leader: [1, 1, 0] }, firing: ["etcdNoLeader"] },
   {
     values: { etcd_mvcc_db_total_size_in_use_in_bytes: [90, 10, 10], etcd_server_quota_backend_bytes: [100, 100, 100] },

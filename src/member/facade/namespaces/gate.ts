@@ -12,6 +12,7 @@ import type { WaitingCall } from "../state_reads.ts";
 import { quoted } from "./definition.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
+import { type NamespaceReport, reportOf } from "./report.ts";
 import type { Growth, NamespaceLimit, Tenant } from "./tenant.ts";
 import { type AccessKind, deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
 
@@ -96,6 +97,10 @@ export class NamespaceGate {
   get directory(): Directory {
     const directory = this.#directory;
     return directory?.store === this.#keyspace.store ? directory : this.#open();
+  }
+
+  report(): NamespaceReport {
+    return reportOf(this.directory);
   }
 
   /** An entry was applied completely, or a snapshot was installed. */

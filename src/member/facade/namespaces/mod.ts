@@ -9,10 +9,11 @@
  * 3. Once a namespace's walk is done, its usage equals a recount of the store's rows after every change.
  * 4. A request without permission is neither counted nor refused here.
  *
- * Read: definition, tenant, namespace (children), directory (prefix_table), txn_plan, gate, administration.
+ * Read: definition, tenant, namespace (children), directory (prefix_table), txn_plan, report, gate, administration.
  */
 
 export { NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";
 export { type AdmittedWrite, NamespaceGate, NamespaceRefusal } from "./gate.ts";
 export type { Namespace } from "./namespace.ts";
-export type { NamespaceUsage, Tenant } from "./tenant.ts";
+export type { NamespaceReport, TenantReport } from "./report.ts";
+export type { NamespaceUsage } from "./tenant.ts";
