@@ -16,7 +16,18 @@ const ALERTS = "deploy/alerts.yml";
 const texts = new Map([...ALL, ALERTS].map((page) => [page, readFileSync(page, "utf8")]));
 
 /** Flags of other programs that examples call, and of our tests. */
-const FOREIGN_FLAGS = ["pid", "package", "template", "raw", "long", "write-docs", "etcd-upgrade", "patches"];
+const FOREIGN_FLAGS = [
+  "pid",
+  "package",
+  "template",
+  "raw",
+  "long",
+  "write-docs",
+  "etcd-upgrade",
+  "patches",
+  "set",
+  "from-file",
+];
 /** Said to be missing. */
 const FOREIGN_METRICS = ["etcd_server_go_version"];
 

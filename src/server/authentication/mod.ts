@@ -12,4 +12,3 @@
  */
 
 export { AuthenticationSetup } from "./setup.ts";
-export { parseUsers } from "./users_format.ts";

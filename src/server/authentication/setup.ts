@@ -28,16 +28,18 @@ export class AuthenticationSetup {
   #timer: Timer | undefined;
   #isStopped = false;
 
-  /** Throws if the users file is invalid. */
   constructor(parts: AuthenticationParts) {
     this.#parts = parts;
     this.#file = parts.config.usersFile === "" ? undefined : new UsersFile(parts.config.usersFile);
-    this.#lastRead = this.#file?.read();
   }
 
-  /** Throws if this member must not found a cluster. */
+  /**
+   * Throws if this member must not found a cluster. An existing cluster starts with an invalid users file: a typing error
+   * must not keep it down after a power failure.
+   */
   checkFounding(): void {
     const { environment } = this.#parts;
+    this.#lastRead = this.#file?.read();
     readRootPassword(environment);
     if (this.#hasRootCredential || !requiresAuthentication(environment)) return;
     throw new Error(
@@ -54,6 +56,8 @@ export class AuthenticationSetup {
     if (provisioner.isClusterNew && this.#hasRootCredential) {
       await this.#secure(provisioner);
     } else if (!provisioner.wasEverEnabled && this.#hasAdoptedSecret(member)) {
+      // Clients must not be locked out because their users are in a file that cannot be read.
+      this.#lastRead = this.#file?.read();
       await this.#secure(provisioner);
       log.warn(
         "enabled authentication on an existing cluster, which has adopted --secret-file: every client needs a user",
@@ -134,7 +138,7 @@ export class AuthenticationSetup {
     } catch (error) {
       const { message } = error as Error;
       if (message !== this.#lastError && !this.#isStopped) {
-        log.warn("cannot apply --auth-users-file; will try again", { error });
+        log.error("cannot apply --auth-users-file; will try again", { error });
       }
       this.#lastError = message;
     }

@@ -45,12 +45,12 @@ export interface IdentityFiles {
 }
 
 export class ApiServer implements Running {
-  readonly #url: string;
+  readonly url: string;
   readonly #tls: { readonly ca: string; readonly cert: string; readonly key: string };
   readonly #process: BackgroundProcess;
 
   private constructor(port: number, files: IdentityFiles, process: BackgroundProcess) {
-    this.#url = `https://127.0.0.1:${port}`;
+    this.url = `https://127.0.0.1:${port}`;
     const [ca, cert, key] = [files.authority, files.certificate, files.key].map((path) => readFileSync(path, "utf8"));
     this.#tls = { ca: ca!, cert: cert!, key: key! };
     this.#process = process;
@@ -128,7 +128,7 @@ export class ApiServer implements Running {
   }
 
   #fetch(path: string, init: RequestInit = {}): Promise<Response> {
-    return fetch(this.#url + path, { ...init, tls: this.#tls });
+    return fetch(this.url + path, { ...init, tls: this.#tls });
   }
 }
 

@@ -1,0 +1,66 @@
+import { match, strictEqual } from "node:assert/strict";
+import { join } from "node:path";
+import { fromConda, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
+import type { Case } from "../context.ts";
+import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
+import { eventually } from "../kubernetes/api_server.ts";
+import { executeOrThrow } from "../process.ts";
+
+const COMPOSE = fromConda("docker-compose=5.5.1", "docker-compose");
+
+interface Service {
+  readonly hostname: string;
+  readonly command: readonly string[];
+  readonly environment: Record<string, string>;
+  readonly healthcheck: { readonly test: readonly string[] };
+  readonly volumes: readonly { source: string; target: string }[];
+  readonly secrets: readonly { source: string; target: string }[];
+}
+
+export const compose: Case = {
+  name: "compose",
+  about:
+    "docker-compose accepts deploy/compose.yaml, and its commands, run in network namespaces, form a healthy cluster",
+  nightly: "installs docker-compose",
+  needs: [COMPOSE, ROOT_USER],
+  async run(context) {
+    const [program, ...words] = entryPoint(context) as [string, ...string[]];
+    const secret = (await executeOrThrow(program, [...words, "secret", "new"])).stdout;
+    placeFile(context.directory, "secret", secret, 0o440, IMAGE_USER);
+    const { stdout } = await executeOrThrow(COMPOSE.path, [
+      ...["--file", join(PROJECT_DIRECTORY, "deploy/compose.yaml"), "--project-directory", context.directory],
+      ...["config", "--format", "json"],
+    ]);
+    const project = JSON.parse(stdout) as {
+      services: Record<string, Service>;
+      secrets: Record<string, { file: string }>;
+    };
+    const network = await startNetwork(context);
+    const members = [];
+    for (
+      const [name, { hostname, command, environment, healthcheck, volumes, secrets }] of Object.entries(
+        project.services,
+      )
+    ) {
+      const mounts = [
+        ...volumes.map(({ source, target }) => ({
+          source: makeVolume(join(context.directory, source), IMAGE_USER),
+          target,
+        })),
+        ...secrets.map(({ source, target }) => ({ source: project.secrets[source]!.file, target, isReadOnly: true })),
+      ];
+      const pod = await network.createPod({ name: hostname, mounts });
+      context.adopt({ stop: () => Promise.resolve(), logTail: () => pod.log().slice(-3000) });
+      network.hosts[name] = pod.address;
+      const options = { environment, user: IMAGE_USER };
+      void pod.start([program, ...words, ...command], options);
+      const keelson = (...args: string[]) => pod.exec([program, ...words, ...args], options);
+      members.push({ name, keelson, isHealthy: async () => (await keelson(...healthcheck.test.slice(2))).code === 0 });
+    }
+    strictEqual(members.length, 3);
+    for (const { name, isHealthy } of members) await eventually(`${name} is healthy`, isHealthy);
+    strictEqual((await members[0]!.keelson("put", "greeting", "hello")).code, 0);
+    strictEqual((await members[2]!.keelson("get", "greeting", "--print-value-only")).output, "hello\n");
+    match((await members[1]!.keelson("auth", "status")).output, /Status: true/);
+  },
+};

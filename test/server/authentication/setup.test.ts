@@ -1,0 +1,150 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { utf8 } from "../../../src/base/bytes.ts";
+import type { Environment } from "../../../src/config/mod.ts";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import type { PasswordHasher } from "../../../src/io/passwords.ts";
+import type { Member } from "../../../src/member/mod.ts";
+import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
+import { Cluster } from "../../harness/cluster.ts";
+import { TestMember } from "../../harness/member.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import type { SimulatedClock } from "../../harness/simulated_clock.ts";
+import { logIn, permissionOf } from "../../harness/users.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "users-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const USERS = `
+roles: [{ name: app, permissions: [{ access: readwrite, key: a, range-end: c }, { access: readwrite, key: a }] }]
+users: [{ name: ann, password-file: ann, roles: [app] }]`;
+const SECRET = { secretFile: "secret" };
+const PUT = { key: utf8("a") };
+
+/** With bcrypt's form, and a new salt each time. */
+let saltCount = 0;
+const passwords: PasswordHasher = {
+  hash: (password, cost) => Promise.resolve(`$2a$${cost}$${saltCount++}$${password}`),
+  verify: (password, hash) => Promise.resolve(hash.split("$")[4] === `${password}`),
+};
+const startMember = (options: { disk?: TestMember["disk"] } = {}) =>
+  TestMember.start({ ...options, member: { passwords } });
+
+function declare(text: string = USERS, password: string = "hers"): { usersFile: string } {
+  writeFileSync(join(directory, "ann"), password);
+  writeFileSync(join(directory, "users.yaml"), text);
+  return { usersFile: join(directory, "users.yaml") };
+}
+
+function begin(server: { member: Member; clock: SimulatedClock }, settings: object, environment: Environment = {}) {
+  const log = new RecordingLog();
+  const config = { secretFile: "", isAdoptingSecret: false, usersFile: "", ...settings };
+  const setup = new AuthenticationSetup({ clock: server.clock, log, environment, config });
+  return { log, setup, started: setup.start(server.member) };
+}
+
+async function run(server: TestMember, settings: object, environment: Environment = {}): Promise<RecordingLog> {
+  const { log, started } = begin(server, settings, environment);
+  await server.clock.run(started);
+  return log;
+}
+
+test("a new cluster with a secret is closed, and root can get a password later", async () => {
+  const server = await startMember();
+  await run(server, SECRET);
+  expect(await server.errorOf(KV.method.put, PUT)).toContain("user name is empty");
+  expect(await server.errorOf(Auth.method.authenticate, { name: "root", password: "" })).toContain("failed");
+  await run(server, declare("users: [{ name: root, password-file: ann }]"));
+  await server.clock.advance(1500);
+  await server.call(KV.method.put, PUT, await logIn(server, "root", "hers"));
+});
+
+test("after a power failure at any step, the next start completes the setup", async () => {
+  const settings = declare();
+  const environment = { ETCD_ROOT_PASSWORD: "secret" };
+  for (let revision = 1, isComplete = false; !isComplete; revision++) {
+    const first = await startMember();
+    const { auth } = first.member.keyspace;
+    const { setup, started } = begin(first, settings, environment);
+    started.catch(() => {});
+    while (auth.revision < revision && !auth.isEnabled) await first.clock.turn();
+    isComplete = auth.isEnabled;
+    setup.stop();
+    const second = await startMember({ disk: first.disk.crash({ seed: revision }) });
+    await run(second, settings, environment);
+    expect(await second.errorOf(KV.method.put, PUT)).toContain("user name is empty");
+    await second.call(KV.method.put, PUT, await logIn(second, "ann", "hers"));
+    await second.call(Auth.method.userList, {}, await logIn(second, "root", "secret"));
+  }
+});
+
+test("three members that set up at once each wait until it is enabled", async () => {
+  const cluster = await Cluster.start(3, { passwords });
+  await cluster.ready();
+  const settings = { ...SECRET, ...declare() };
+  await cluster.wait(Promise.all(cluster.machines.map(async ({ running: member }) => {
+    const { setup, started } = begin({ member, clock: cluster.clock }, settings);
+    await started;
+    setup.stop();
+    const { auth } = member.keyspace;
+    expect([auth.isEnabled, auth.userNames(), auth.hasRole("ann", "app")]).toEqual([true, ["ann", "root"], true]);
+  })));
+  await cluster.stopAll();
+});
+
+test.each([
+  ["a root password", {}, { ETCD_ROOT_PASSWORD: "secret" }, "https"],
+  ["ALLOW_NONE_AUTHENTICATION=no", {}, { ALLOW_NONE_AUTHENTICATION: "no" }, "https"],
+  ["a secret that is being adopted", { ...SECRET, isAdoptingSecret: true }, {}, "https"],
+  ["a secret while a member advertises cleartext", SECRET, {}, "http"],
+])("an existing cluster stays open with %s, and warns", async (_, settings, environment, scheme) => {
+  const server = await TestMember.start({ member: { clientUrls: [`${scheme}://localhost:2379`] } });
+  await server.call(KV.method.put, PUT);
+  expect((await run(server, settings, environment)).with("authentication is disabled")).toHaveLength(1);
+  await server.call(KV.method.put, PUT);
+});
+
+test("an existing cluster that has adopted a secret is closed, unless an administrator opens it again", async () => {
+  const server = await TestMember.start({ member: { clientUrls: ["https://localhost:2379"] } });
+  await server.call(KV.method.put, PUT);
+  expect((await run(server, SECRET, { ETCD_ROOT_PASSWORD: "root" })).with("on an existing cluster")).toHaveLength(1);
+  await server.call(Auth.method.authDisable, {}, await logIn(server, "root"));
+  expect((await run(server, SECRET)).with("authentication is disabled")).toHaveLength(1);
+  await server.call(KV.method.put, PUT);
+});
+
+test.each([
+  [{}, { ALLOW_NONE_AUTHENTICATION: "no" }, "forbids a new cluster without authentication"],
+  [{}, { ALLOW_NONE_AUTHENTICATION: "false", ETCD_ROOT_PASSWORD: "" }, "forbids a new cluster"],
+  [{}, { ETCD_ROOT_PASSWORD: "x", ETCD_ROOT_PASSWORD_FILE: "missing" }, "ETCD_ROOT_PASSWORD_FILE=missing: ENOENT"],
+  [{ usersFile: "missing" }, {}, "--auth-users-file missing: ENOENT"],
+])("a new cluster does not start with %j and %j", async (settings, environment, message) => {
+  await expect(run(await startMember(), settings, environment)).rejects.toThrow(message);
+});
+
+test("the file is followed: only differences are written, nothing is deleted, and a broken one changes nothing", async () => {
+  const server = await startMember();
+  const { auth } = server.member.keyspace;
+  const log = await run(server, declare(), { ETCD_ROOT_PASSWORD: "root" });
+  const root = await logIn(server, "root");
+  await server.call(Auth.method.userAdd, { name: "bob", password: "his" }, root);
+  await server.call(Auth.method.roleGrantPermission, { name: "app", perm: permissionOf("r z") }, root);
+  const { revision } = auth;
+  for (const text of [`${USERS} # again`, "users: [", ""]) {
+    declare(text);
+    await server.clock.advance(2500);
+  }
+  expect(auth.revision).toBe(revision);
+  expect(log.with("cannot apply")).toHaveLength(1);
+  expect(log.with("does not declare").at(-1)!.fields).toEqual({ grants: ['role app has access to "z"'] });
+
+  declare(USERS.replaceAll("readwrite", "read"), "new");
+  await server.clock.advance(2500);
+  const ann = await logIn(server, "ann", "new");
+  await server.call(KV.method.range, PUT, ann);
+  expect(await server.errorOf(KV.method.put, PUT, ann)).toContain("permission denied");
+  expect(auth.userNames()).toEqual(["ann", "bob", "root"]);
+});
