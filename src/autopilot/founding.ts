@@ -9,6 +9,7 @@
  */
 
 import { byName, type Decision, namesOf, sizeDisagreement, type View, wait } from "./decision.ts";
+import { isBeyondOrdinals, ordinalOf } from "./ordinals.ts";
 import type { Founder, Plan, Report } from "./report.ts";
 
 type Draft = Omit<Plan, "token">;
@@ -72,7 +73,21 @@ function draftOf(view: View): Draft | string {
     return `--cluster-peers resolves to ${all.length} empty members (${namesOf(all)}), but the size is ${own.size}: ` +
       "correct the size, or give each cluster a DNS name of its own";
   }
-  return draftFor(view, all);
+  return (listed === undefined ? ordinalProblem(all, own.size) : undefined) ?? draftFor(view, all);
+}
+
+/** Pods beyond a StatefulSet's size must not make up the number while DNS omits the pods that hold the data. */
+function ordinalProblem(all: readonly Report[], size: number): string | undefined {
+  const names = all.map(({ name }) => name);
+  const beyond = all.find(({ name, peerUrl }) =>
+    size === 1
+      // A host that --cluster-peers names by itself is no pod.
+      ? (ordinalOf(name)?.ordinal ?? 0) > 0 && !peerUrl.includes(`//${name}:`)
+      : isBeyondOrdinals(name, size, names)
+  );
+  return beyond &&
+    `${beyond.name} is numbered beyond the cluster size of ${size}, so a member with a lower number may ` +
+      "hold the data; waiting for DNS to show it. If there is none, choose a --name without a number";
 }
 
 function draftFor({ own, backupUrl }: View, all: readonly Report[]): Draft | string {

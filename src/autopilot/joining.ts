@@ -1,6 +1,6 @@
 /** The decision of a member whose disk is empty. */
 
-import { type Decision, namesOf, type View, wait } from "./decision.ts";
+import { type Decision, namesOf, RECOVERY_ADVICE, type View, wait } from "./decision.ts";
 import { decideFounding } from "./founding.ts";
 import type { ClusterReport } from "./report.ts";
 
@@ -26,6 +26,8 @@ export function decideEmpty(view: View): Decision {
   }
   const ids = clusterIds(reports);
   const homes = clusterIds(reports.filter(({ members }) => members.some(({ name }) => name === own.name)));
+  // Between the removal of its old identity and its addition as a learner, no cluster knows this member's name.
+  if (homes.length === 0) homes.push(...ids.filter((id) => id === own.joins));
   if (ids.length > 1 && homes.length !== 1) {
     return wait(`--cluster-peers leads to several clusters (${ids.join(", ")}): give each cluster its own peers`);
   }
@@ -41,7 +43,7 @@ function clusterIds(reports: readonly ClusterReport[]): string[] {
 /** Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report. */
 function obstacleOf({ own, peers }: View, home: readonly ClusterReport[]): string {
   if (!home.some(({ hasLeader }) => hasLeader)) {
-    return ", which has no leader. If most of its members have lost their data, run keelson recover on a survivor";
+    return ", which has no leader. If most of its members have lost their data, " + RECOVERY_ADVICE;
   }
   const voters = home[0].members.filter(({ isLearner }) => !isLearner);
   const twin = peers.find(({ name, cluster }) => name === own.name && cluster?.clusterId === home[0].clusterId);

@@ -13,13 +13,13 @@
  * 4. A member that is only away keeps its place until the size shrinks or a replacement has caught up.
  * 5. No action deletes data.
  *
- * Read: report, decision, founding, joining, steering (with roster and resizing), journal.
+ * Read: report, decision, founding, joining, steering (with roster, resizing and ordinals), journal.
  */
 
 export type { Action, Contact, Decision, Silence, View } from "./decision.ts";
 export { decideEmpty } from "./joining.ts";
 export { Journal, type JournalEntry } from "./journal.ts";
 export type { BackupState, ClusterReport, Founder, ListedMember, Plan, Report } from "./report.ts";
-export { AWAY_REMOVAL_MS, AWAY_REPLACEMENT_MS } from "./resizing.ts";
+export { AWAY_REMOVAL_MS, AWAY_REPLACEMENT_MS, UNSTARTED_REMOVAL_MS } from "./resizing.ts";
 export { isParked } from "./roster.ts";
 export { decideMember, LEADER_SETTLING_MS } from "./steering.ts";

@@ -1,6 +1,7 @@
 /** The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say. */
 
 import { type Decision, sizeDisagreement, wait } from "./decision.ts";
+import { isBeyondOrdinals } from "./ordinals.ts";
 import type { Report } from "./report.ts";
 import { hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
 
@@ -8,6 +9,8 @@ import { hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster
 export const AWAY_REMOVAL_MS = 5000;
 /** After this long, a spare under another name starts to catch up in place of a member that is away. */
 export const AWAY_REPLACEMENT_MS = 15_000;
+/** A learner that never started is removed after this long. A person who added it has that much time to start it. */
+export const UNSTARTED_REMOVAL_MS = 300_000;
 
 /** An empty disk under a known name: the old identity goes first, since its votes and acknowledgements are lost. */
 export function replaceWiped(roster: Roster): Decision | undefined {
@@ -26,13 +29,13 @@ export function shrink(roster: Roster): Decision | undefined {
   const reason = `the cluster has ${voters.length} voters, and its size is ${size}`;
   const last = voters.toReversed();
   const departing = last.filter((seat) => isDeparting(roster, seat));
-  const chosen = [
-    ...departing.filter(({ isAway }) => isAway),
-    ...departing,
+  // Removing another member first would leave the data on machines that the operator is about to delete.
+  const candidates = departing.length > 0 ? [...departing.filter(({ isAway }) => isAway), ...departing] : [
     ...last.filter(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS),
     // While a member is down, it may be the one that the operator has retired.
     ...(voters.every(({ isUp }) => isUp) ? last : []),
-  ].find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
+  ];
+  const chosen = candidates.find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
   if (chosen !== undefined) return removal(roster, chosen, reason);
   return wait(`${reason}; waiting to see whether ${labelsOf(voters.filter(({ isUp }) => !isUp))} comes back`);
 }
@@ -46,6 +49,9 @@ export function settleLearners(roster: Roster): Decision | undefined {
       if (awayMs < AWAY_REPLACEMENT_MS) continue;
       if (applicants.length > 0 && hasVacancy(roster)) return removal(roster, learner, "it is away, and another waits");
       if (isDeparting(roster, learner)) return removal(roster, learner, "it is away, and beyond the cluster size");
+      if (learner.name === "" && awayMs >= UNSTARTED_REMOVAL_MS) {
+        return removal(roster, learner, "it has never started");
+      }
     } else if (!hasVacancy(roster)) {
       if (sizeDoubt(roster) === undefined) return removal(roster, learner, "the cluster needs no more voters");
     } else if (isUp && learner.name !== "") {
@@ -57,11 +63,12 @@ export function settleLearners(roster: Roster): Decision | undefined {
 }
 
 export function grow(roster: Roster): Decision | undefined {
-  const { seats, voters, learners, applicants, view: { own: { size }, learnersMax } } = roster;
+  const { seats, voters, learners, applicants, view: { own: { size }, learnersMax, listed } } = roster;
   if (!hasVacancy(roster)) return undefined;
-  const applicant = applicants.find((report) =>
-    !seats.some(({ name }) => name === report.name) && !isBeyondOrdinals(roster, report.name)
-  );
+  const strangers = applicants.filter((report) => !seats.some(({ name }) => name === report.name));
+  // A listed host may advertise another URL than the listed one.
+  const applicant = strangers.find((report) => isWanted(roster, report)) ??
+    (listed !== undefined && !hasSuccessor(roster) ? strangers[0] : undefined);
   if (applicant === undefined) {
     if (voters.length >= size || learners.some(({ report }) => report !== undefined)) return undefined;
     return wait(`the cluster has ${voters.length} of ${size} voters; waiting for an empty member at --cluster-peers`);
@@ -78,6 +85,8 @@ export function grow(roster: Roster): Decision | undefined {
   if (holder !== undefined) return park(holder, name);
   const why = voters.length < size
     ? `the cluster has ${voters.length} of ${size} voters`
+    : hasSuccessor(roster)
+    ? `${labelsOf(voters.filter((seat) => isDeparting(roster, seat)))} is to go`
     : `${labelsOf(voters.filter(({ isAway }) => isAway))} is away`;
   return { kind: "add_learner", id, peerUrl, reason: `adding ${name} as a learner: ${why}` };
 }
@@ -88,8 +97,17 @@ export function park(holder: Seat, successor: string): Decision {
 }
 
 /** A replacement is promoted before the member that is away is removed, so there is at most one voter too many. */
-function hasVacancy({ voters, view: { own: { size } } }: Roster): boolean {
-  return voters.length < size || (voters.length === size && voters.some(({ awayMs }) => awayMs >= AWAY_REPLACEMENT_MS));
+function hasVacancy(roster: Roster): boolean {
+  const { voters, view: { own: { size } } } = roster;
+  if (voters.length !== size) return voters.length < size;
+  return voters.some(({ awayMs }) => awayMs >= AWAY_REPLACEMENT_MS) || hasSuccessor(roster);
+}
+
+/** A voter is to go, and a member that is to stay has no vote: its disk was wiped while the cluster shrank. */
+function hasSuccessor(roster: Roster): boolean {
+  const { voters, learners, applicants } = roster;
+  return voters.some((seat) => isDeparting(roster, seat)) &&
+    [...applicants, ...reportsOf(learners)].some((report) => isWanted(roster, report));
 }
 
 function removal({ voters }: Roster, seat: Seat, why: string): Decision {
@@ -113,14 +131,12 @@ function reportsOf(seats: readonly Seat[]): Report[] {
 }
 
 /** The configuration itself says that this member is to go. */
-export function isDeparting(roster: Roster, { name, peerUrls }: Seat): boolean {
-  const { listed } = roster.view;
-  return listed === undefined ? isBeyondOrdinals(roster, name) : !peerUrls.some((url) => listed.includes(url));
+export function isDeparting(roster: Roster, { name, peerUrls }: Pick<Seat, "name" | "peerUrls">): boolean {
+  const { seats, view: { own, peers, listed } } = roster;
+  if (listed !== undefined) return !peerUrls.some((url) => listed.includes(url));
+  return isBeyondOrdinals(name, own.size, [...seats, ...peers].map(({ name }) => name));
 }
 
-/** A StatefulSet names its pods NAME-0, NAME-1, ..., and deletes those whose ordinal is not below its size. */
-function isBeyondOrdinals({ seats, view: { own, listed } }: Roster, name: string): boolean {
-  const [, stem, ordinal] = /^([^.]*-)(\d+)(?:\.|$)/.exec(name) ?? [];
-  if (listed !== undefined || stem === undefined || Number(ordinal) < own.size) return false;
-  return seats.some((seat) => seat.name.split(".")[0] === `${stem}0`);
+function isWanted(roster: Roster, { name, peerUrl }: Report): boolean {
+  return !isDeparting(roster, { name, peerUrls: [peerUrl] });
 }

@@ -1,7 +1,7 @@
 /** The decision of a member that belongs to a cluster. Only the leader changes it. */
 
 import { quorumOf } from "../membership/mod.ts";
-import { type Decision, namesOf, NOTHING, sizeDisagreement, type View, wait } from "./decision.ts";
+import { type Decision, namesOf, NOTHING, RECOVERY_ADVICE, sizeDisagreement, type View, wait } from "./decision.ts";
 import { grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
 import { hasQuorum, labelsOf, type Roster, rosterOf } from "./roster.ts";
 
@@ -73,13 +73,11 @@ function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Dec
   const start = `no quorum, so nothing is changed: ${needed} of ${voters.length} voters are needed`;
   if (voters.length - wiped.length < needed) {
     return wait(
-      `${start}, and ${
-        labelsOf(wiped)
-      } came back empty. Put their data back, or stop this member and run keelson recover`,
+      `${start}, and ${labelsOf(wiped)} came back empty. Put their data back, or ${RECOVERY_ADVICE}`,
     );
   }
   const stages = size < needed
     ? `. Shrink to ${size} in stages: start them again, wait until the cluster has removed them, and only then stop them`
     : "";
-  return wait(`${start}; waiting for ${labelsOf(away)}${stages}. If their data is lost, run keelson recover`);
+  return wait(`${start}; waiting for ${labelsOf(away)}${stages}. If their data is lost, ${RECOVERY_ADVICE}`);
 }

@@ -1,0 +1,13 @@
+/** A StatefulSet names its pods STEM-0, STEM-1, ..., and deletes those whose ordinal is not below its size. */
+
+/** Other machines are numbered too, so only a member with the ordinal 0 among `names` shows a StatefulSet. */
+export function isBeyondOrdinals(name: string, size: number, names: readonly string[]): boolean {
+  const { stem, ordinal } = ordinalOf(name) ?? { stem: "", ordinal: -1 };
+  return ordinal >= size && names.some((other) => other.split(".")[0] === `${stem}-0`);
+}
+
+/** Undefined if the name does not end in a number, or ends in an address, as ip-10-0-0-7 does. */
+export function ordinalOf(name: string): { readonly stem: string; readonly ordinal: number } | undefined {
+  const [, stem, ordinal] = /^([^.]*)-(\d+)(?:\.|$)/.exec(name) ?? [];
+  return stem === undefined || /\d+-\d+-\d+$/.test(stem) ? undefined : { stem, ordinal: Number(ordinal) };
+}
