@@ -1,0 +1,226 @@
+/** Breaks and resizes the world in episodes. After each, the cluster must recover without help, or say why it cannot. */
+
+import { type Decision, UNSTARTED_REMOVAL_MS } from "../../../src/autopilot/mod.ts";
+import { Violation } from "./checkers.ts";
+import { idOf } from "./consensus.ts";
+import { type Group, isQuorum } from "./group.ts";
+import type { Disk, Machine } from "./machine.ts";
+import type { World } from "./world.ts";
+
+const FAULT_WEIGHTS = { wipe: 4, kill: 3, move: 4, resize: 4, partition: 2, dns: 4, oldDisk: 1, repair: 3, wipeAll: 1 };
+export const FAULTS = Object.keys(FAULT_WEIGHTS) as (keyof typeof FAULT_WEIGHTS)[];
+
+const FAULTS_AT_ONCE_MAX = 5;
+const RECOVERY_MS_MAX = UNSTARTED_REMOVAL_MS + 60_000;
+/** How long a cluster that cannot recover is watched for something that it must not do. */
+const REFUSAL_MS = 30_000;
+/** Few, so that machines often get an address that another had. */
+const ADDRESS_COUNT = 8;
+
+export class Operator {
+  readonly #world: World;
+  readonly #oldDisks = new Map<Machine, Disk>();
+  /** The chance of a kill right after an action. */
+  #killChance = 0;
+  lastFaultMs = 0;
+  /** The sizes that a member may still have read. */
+  sizesLately: number[] = [];
+  /** A disk has come back in this episode, so a view may have shown its machine as empty. */
+  hasRevivedDisk = false;
+  /** No fault but a resize has happened in this episode. */
+  isCalm = true;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The first episode begins with empty disks, so its faults hit the founding. */
+  playEpisode(): void {
+    const world = this.#world, { random } = world;
+    this.sizesLately = [world.size];
+    this.hasRevivedDisk = false;
+    this.#killChance = random.pick([0, 0, 0.3]);
+    this.isCalm = this.#killChance === 0;
+    this.#startAll();
+    for (let count = random.within(1, FAULTS_AT_ONCE_MAX); count > 0; count--) {
+      this.#inject(random.weighted(FAULT_WEIGHTS));
+      this.#runUntil(random.exponential(random.pick([500, 3000, 12_000])), () => false);
+    }
+    this.#killChance = 0;
+    this.#inject("repair");
+    this.#expectRecovery();
+  }
+
+  afterAction(machine: Machine, { kind }: Decision): void {
+    if (kind === "none" || kind === "wait" || !this.#world.random.chance(this.#killChance)) return;
+    this.#fault("kill after an action", machine.name);
+    machine.start();
+  }
+
+  #fault(name: string, text = ""): void {
+    this.lastFaultMs = this.#world.nowMs;
+    this.#world.count(name);
+    this.#world.tell(`FAULT ${name} ${text}`);
+  }
+
+  #inject(fault: keyof typeof FAULT_WEIGHTS): void {
+    const world = this.#world, { random, machines } = world;
+    const machine = random.pick(world.listed(world.replicas));
+    if (fault === "resize") {
+      return this.#resize(world.size === 3 ? random.pick(world.sizes.filter((size) => size !== 3)) : 3);
+    }
+    this.#fault(fault, fault === "repair" || fault === "wipeAll" ? "" : machine.name);
+    if (fault !== "repair") this.isCalm = false;
+    switch (fault) {
+      case "wipe":
+        this.#oldDisks.set(machine, machine.disk);
+        machine.disk = machine.newDisk(false);
+        return random.chance(0.5) ? this.#move(machine) : machine.start();
+      case "kill":
+        machine.process = undefined;
+        return;
+      case "move":
+        return this.#move(machine);
+      case "partition":
+        for (const other of machines) other.side = other === machine ? 1 : random.below(2);
+        return world.tell(`sides ${machines.map(({ side }) => side)}`);
+      case "dns":
+        for (const asker of machines.filter((other) => other === machine || random.chance(0.5))) {
+          const share = random.pick([0.3, 0.7, 1]);
+          const records = new Map(
+            [...world.records()].filter(([index]) => index === asker.index || random.chance(share)),
+          );
+          world.wrongDns.set(asker, records);
+          world.tell(`${asker.name} resolves only ${[...records.keys()]}, to their addresses of now`);
+        }
+        return;
+      case "oldDisk":
+        return this.#revive(machine);
+      case "repair":
+        world.wrongDns.clear();
+        for (const other of machines) other.side = 0;
+        return this.#startAll();
+      case "wipeAll":
+        return this.#wipeAll();
+    }
+  }
+
+  #startAll(): void {
+    for (const machine of this.#world.listed(this.#world.replicas)) if (machine.process === undefined) machine.start();
+  }
+
+  #move(machine: Machine): void {
+    const { random, machines } = this.#world;
+    const addresses = Array.from({ length: ADDRESS_COUNT }, (_, address) => address);
+    machine.address = random.pick(addresses.filter((address) => machines.every((other) => other.address !== address)));
+    machine.start();
+  }
+
+  #revive(machine: Machine): void {
+    const disk = this.#oldDisks.get(machine);
+    if (disk === undefined) return;
+    this.#oldDisks.delete(machine);
+    this.hasRevivedDisk = true;
+    machine.disk = disk;
+    machine.start();
+  }
+
+  #wipeAll(): void {
+    for (const machine of this.#world.machines) {
+      machine.disk = machine.newDisk(false);
+      machine.process = undefined;
+    }
+    this.#oldDisks.clear();
+    this.#startAll();
+  }
+
+  /** A StatefulSet deletes pods at once. Only 3 to 1 is staged: the pods stay until the cluster has removed them. */
+  #resize(size: number): void {
+    const world = this.#world;
+    this.#fault("resize", `to ${size}`);
+    this.sizesLately.push(size);
+    world.size = size;
+    if (size > 1) this.#scale(size);
+  }
+
+  #scale(replicas: number): void {
+    const world = this.#world, before = world.replicas;
+    world.replicas = replicas;
+    for (const machine of world.machines.slice(before, replicas)) this.#move(machine);
+    for (const machine of world.machines.slice(replicas, before)) {
+      machine.process = undefined;
+      if (world.random.chance(0.5)) machine.disk = machine.newDisk(false);
+    }
+  }
+
+  #runUntil(ms: number, isDone: () => boolean): boolean {
+    const world = this.#world;
+    for (const endMs = world.nowMs + ms; world.nowMs < endMs; world.tick()) if (isDone()) return true;
+    return false;
+  }
+
+  #expectRecovery(): void {
+    const world = this.#world;
+    if (
+      this.#runUntil(RECOVERY_MS_MAX, () => this.#isSettled() || this.#obstacle() !== undefined) && this.#isSettled()
+    ) {
+      world.count("recovered");
+      return this.#scale(world.size);
+    }
+    const obstacle = this.#obstacle();
+    if (obstacle === undefined) throw new Violation("liveness", `not recovered after ${RECOVERY_MS_MAX} ms`);
+    this.#runUntil(REFUSAL_MS, () => false);
+    if (this.#obstacle() === undefined) return this.#expectRecovery();
+    if (!world.machines.some(({ process, latest }) => process !== undefined && isRefusal(latest))) {
+      throw new Violation("liveness", `${obstacle}, and no member says so`);
+    }
+    // The operator gives up the cluster, and a backup that is not restored automatically.
+    world.count("refused");
+    this.#fault("new start", obstacle);
+    if (world.setup.backup === "keep") world.hasBackup = false;
+    this.#scale(world.size);
+    this.#wipeAll();
+    this.#expectRecovery();
+  }
+
+  /** Why only a person can help, by the true state of the disks. */
+  #obstacle(): string | undefined {
+    const world = this.#world, machines = world.listed(world.replicas);
+    const groups = [...new Set(machines.flatMap(({ disk }) => disk.seat?.group ?? []))];
+    if (groups.length > 1) return "disks of two clusters";
+    if (groups.length === 1) return this.#canCommit(groups[0]) ? undefined : "the quorum is lost";
+    if (world.hasBackup && world.setup.backup === "keep") return "all disks are empty, and there is a backup";
+    if (!world.hasBackup && machines.some(({ disk }) => disk.wasMember)) return "only data that was set aside is left";
+    return world.replicas > world.size && world.setup.peers === "one name"
+      ? "more empty disks than the size"
+      : undefined;
+  }
+
+  #canCommit(group: Group): boolean {
+    const machines = this.#world.listed(this.#world.replicas);
+    const founders = machines.flatMap(({ disk: { plan } }) => plan?.token === group.id ? plan.founders : []);
+    const holders = machines.filter(({ disk: { id, seat }, name }) =>
+      seat === undefined
+        ? founders.some(({ disk }) => disk === id) && group.member(`${group.id}-${name}`) !== undefined
+        : group.member(seat.memberId)?.isLearner === false
+    );
+    return isQuorum(holders.length, group.voters.length) &&
+      holders.some(({ disk }) => (disk.seat?.logSize ?? 1) === group.log.length);
+  }
+
+  /** The first `size` machines are the voters, at their addresses, and one with the highest priority leads. */
+  #isSettled(): boolean {
+    const world = this.#world, machines = world.listed(world.size);
+    const group = machines[0].disk.seat?.group;
+    if (group === undefined || group.current.members.length !== world.size) return false;
+    return machines.every((machine) => {
+      const member = machine.disk.seat?.group === group ? group.member(idOf(machine)) : undefined;
+      return member?.isLearner === false && member.peerUrls.includes(machine.peerUrl) && machine.process!.hasCaughtUp &&
+        machine.process!.size === world.size;
+    }) && world.consensus.leaderOf(group)?.priority === Math.max(...machines.map(({ priority }) => priority));
+  }
+}
+
+function isRefusal(decision: Decision | undefined): boolean {
+  return decision?.kind === "wait" || (decision?.kind === "apply" && decision.reason.includes("keelson recover"));
+}
