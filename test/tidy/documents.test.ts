@@ -102,7 +102,7 @@ test("every script and every test case exists", () => {
   const { scripts } = JSON.parse(readFileSync("package.json", "utf8")) as { scripts: Record<string, string> };
   expect(missing(ALL, /npm run (?:--silent )?([\w:]+)/g, (name) => name in scripts)).toEqual([]);
   const cases = ["test/interop/cases", "test/robustness/cases"].flatMap((folder) =>
-    readdirSync(folder).flatMap((file) =>
+    readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".ts")).flatMap((file) =>
       [...readFileSync(join(folder, file), "utf8").matchAll(/^ {2}name: "(\w+)"/gm)].map(([, name]) => name!)
     )
   );

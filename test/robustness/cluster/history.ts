@@ -28,9 +28,9 @@ export class History {
   readonly #child: ChildProcess;
   readonly #end: Promise<string>;
 
-  /** `endpoints`: of all members, host:port, in their order. */
-  constructor(context: Context, endpoints: readonly string[]) {
-    const args = ["--endpoints", endpoints.join(","), "--directory", context.directory];
+  /** `endpoints`: of all members, host:port, in their order. `flags` are the program's. */
+  constructor(context: Context, endpoints: readonly string[], flags: readonly string[] = []) {
+    const args = ["--endpoints", endpoints.join(","), "--directory", context.directory, ...flags];
     const child = spawn(programPath("history"), [...args, "--seed", String(context.settings.seed)], {
       stdio: ["pipe", "pipe", "inherit"],
     });
