@@ -8,6 +8,7 @@ import type { ClusterGroup, Group, Row } from "./definitions.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
 import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
+import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
 import { STORAGE_GROUPS, STORAGE_ROWS } from "./storage_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
 
@@ -19,6 +20,7 @@ export const ROWS: Row[] = [
   ...TLS_ROWS,
   ...FRONT_ROWS,
   ...ACCESS_ROWS,
+  ...NAMESPACE_ROWS,
   ...STORAGE_ROWS,
   ...BACKUP_ROWS,
   ...CLUSTER_ROWS,
@@ -31,6 +33,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...TLS_GROUPS,
   ...FRONT_GROUPS,
   ...ACCESS_GROUPS,
+  ...NAMESPACE_GROUPS,
   ...STORAGE_GROUPS,
   ...BACKUP_GROUPS,
   ...CLUSTER_GROUPS,

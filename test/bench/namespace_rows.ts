@@ -1,0 +1,125 @@
+/** The rows of namespaces: what a flooding tenant costs its neighbor, and what many namespaces cost. etcd has none. */
+import { utf8 } from "../../src/base/bytes.ts";
+import { Namespaces } from "../../src/client/messages/mod.ts";
+import { type Client, connect } from "../../src/client/mod.ts";
+import { until } from "../interop/cluster/cluster.ts";
+import type { Server } from "../interop/process.ts";
+import { bound, type FigureDefinition, type Group, latency, type Row, type Scale, throughput } from "./definitions.ts";
+import { type Figures, load, withCpu } from "./measure.ts";
+
+const relative = (title: string, bar?: FigureDefinition["bar"]): FigureDefinition => ({
+  title,
+  unit: "x",
+  digits: 3,
+  ...bar && { bar },
+});
+
+export const NAMESPACE_ROWS: Row[] = [{
+  name: "namespace-flood",
+  title: "500 puts/s in one namespace while another has 100 clients putting and one listing 100 MB",
+  figures: {
+    quiet: latency("p99 without them"),
+    p99: latency("p99 with them"),
+    times: { title: "times as long", unit: "", digits: 1, bar: bound(3) },
+    puts: { ...throughput(), title: "puts of the flood" },
+    lists: { title: "lists of the flood", unit: "/s", digits: 1 },
+  },
+}, {
+  name: "namespace-many",
+  title: "100 clients in 1,000 namespaces, relative to the same keys without namespaces",
+  figures: {
+    put: relative("put throughput", { kind: "value", least: 0.97 }),
+    get: relative("get throughput", { kind: "value", least: 0.97 }),
+    putMain: relative("main thread per put"),
+    getMain: relative("main thread per get"),
+  },
+}];
+
+export const NAMESPACE_GROUPS: Group[] = [
+  { rows: ["namespace-flood"], once: false, isOursAlone: true, run: flood },
+  { rows: ["namespace-many"], once: false, isOursAlone: true, run: many },
+];
+
+const CLIENTS = ["--clients", "100", "--conns", "10"];
+const LARGE_VALUE_SIZE = 100_000;
+/** The flood begins this long before the measurement, and ends this long after it. */
+const MARGIN_SECONDS = 1;
+
+/** Both tenants call from one address and without a user, so only their namespaces tell them apart. */
+async function flood(server: Server, scale: Scale): Promise<Record<string, Figures>> {
+  using etcd = connect(server.url);
+  await define(etcd, ["/noisy/", "/quiet/"]);
+  const count = String(scale.largeRangeMegabytes * 1e6 / LARGE_VALUE_SIZE);
+  const large = ["--prefix", "/noisy/large/", "--key-space-size", count, "--clients", "1", "--conns", "1"];
+  await load(server, "put", [...large, "--keys", "sequential", "--total", count, "--val-size", `${LARGE_VALUE_SIZE}`]);
+  const noisy = ["--prefix", "/noisy/small/", ...CLIENTS];
+  await load(server, "put", [...noisy, "--total", String(scale.warmUpTotal)]);
+  const steady = async () => {
+    const args = ["--prefix", "/quiet/", "--rate", "500", "--duration", `${scale.largeRangeSeconds}s`];
+    return (await load(server, "put", [...args, "--clients", "20", "--conns", "1"])).p99Ms;
+  };
+  const quiet = await steady();
+  const duration = ["--duration", `${scale.largeRangeSeconds + 2 * MARGIN_SECONDS}s`];
+  const [puts, lists, p99] = await Promise.all([
+    load(server, "put", [...noisy, ...duration]),
+    load(server, "list", [...large, ...duration]),
+    new Promise((resolve) => setTimeout(resolve, MARGIN_SECONDS * 1000)).then(steady),
+  ]);
+  return { "namespace-flood": { quiet, p99, times: p99 / quiet, puts: puts.perSecond, lists: lists.perSecond } };
+}
+
+const NAMESPACE_COUNT = 1000;
+const KEYS_PER_NAMESPACE = 10;
+/** Whether each measurement has namespaces. The order is symmetric, so that the growing history slows both alike. */
+const ORDER = [false, true, true, false, true, false, false, true];
+
+async function many(server: Server, scale: Scale): Promise<Record<string, Figures>> {
+  using etcd = connect(server.url);
+  const prefixes = Array.from({ length: NAMESPACE_COUNT }, (_, at) => `/tenants/${String(at).padStart(4, "0")}/`);
+  const shape = ["--prefix", "/tenants/", "--tenants", `${NAMESPACE_COUNT}`, "--key-space-size", `${KEYS_PER_NAMESPACE}`];
+  const total = scale.putTotal / 2;
+  const measure = (command: string) =>
+    withCpu(server, total, async () => {
+      const { seconds } = await load(server, command, [...CLIENTS, ...shape, "--total", String(total)]);
+      return { seconds };
+    });
+  // The warm-up has namespaces, so that their code is compiled too.
+  let isDefined = true;
+  await define(etcd, prefixes);
+  await measure("put");
+  await measure("get");
+  const sums = { with: { put: 0, get: 0, putMain: 0, getMain: 0 }, without: { put: 0, get: 0, putMain: 0, getMain: 0 } };
+  for (const hasNamespaces of ORDER) {
+    if (hasNamespaces && !isDefined) await define(etcd, prefixes);
+    if (!hasNamespaces && isDefined) {
+      for (const prefix of prefixes) await etcd.call(Namespaces.delete, { name: utf8(prefix) });
+    }
+    isDefined = hasNamespaces;
+    const sum = hasNamespaces ? sums.with : sums.without;
+    for (const command of ["put", "get"] as const) {
+      const { seconds, main } = await measure(command);
+      sum[command] += seconds!;
+      sum[`${command}Main`] += main!;
+    }
+  }
+  return {
+    "namespace-many": {
+      put: sums.without.put / sums.with.put,
+      get: sums.without.get / sums.with.get,
+      putMain: sums.with.putMain / sums.without.putMain,
+      getMain: sums.with.getMain / sums.without.getMain,
+    },
+  };
+}
+
+/** Every limit is checked, and none is reached. */
+async function define(etcd: Client, prefixes: readonly string[]): Promise<void> {
+  const limits = { bytes: 1n << 30n, keys: 1_000_000n, requests_per_second: 10_000_000n };
+  for (const prefix of prefixes) {
+    await etcd.call(Namespaces.create, { name: utf8(prefix), prefix: utf8(prefix), limits });
+  }
+  await until(
+    "the namespaces are counted",
+    async () => (await etcd.call(Namespaces.list, {})).namespaces.every(({ is_counting }) => !is_counting),
+  );
+}

@@ -1,0 +1,118 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/client/messages/mod.ts";
+import { type Client, connect } from "../../../src/client/mod.ts";
+import { startServer, type TestServer } from "../../http/support.ts";
+import { runTool, type ToolOptions } from "../tool.ts";
+
+let server: TestServer, etcd: Client;
+beforeAll(async () => {
+  server = await startServer();
+  etcd = connect(`http://127.0.0.1:${server.port}`);
+});
+afterAll(async () => {
+  etcd.close();
+  await server.stop();
+});
+
+function run(line: string, options: ToolOptions = {}) {
+  const environment = { ETCDCTL_ENDPOINTS: `127.0.0.1:${server.port}` };
+  return runTool(line.split(" "), { program: "keelson", environment, ...options });
+}
+
+async function json(line: string) {
+  return JSON.parse((await run(`${line} -w json`)).out);
+}
+
+test("usage and history are shown beside the limits, and an update keeps the limits that it does not name", async () => {
+  expect((await run("namespace list")).out).toBe("No namespaces\n");
+  await run("namespace create acme --prefix /acme/ --bytes 2GiB --keys 4 --requests-per-second 500");
+  for (const [key, value] of [["a", "old"], ["a", "new"], ["b", "two"]]) await etcd.put(`/acme/${key}`, value);
+  expect((await run("namespace list")).out).toMatch(/acme │ +\/acme\/ │ +│ 20 B of 2.1 GB \(0%\) │ 2 of 4 \(50%\) │ +10 B │ +500/);
+  expect(await run("namespace update acme --keys 1 --requests-per-second 0")).toMatchObject({
+    out: "Namespace acme updated\n",
+    error: expect.stringContaining("exceeds its quota"),
+  });
+  expect(await json("namespace get acme")).toEqual({
+    name: "acme",
+    prefix: "/acme/",
+    each: false,
+    limits: { bytes: 2 ** 31, keys: 1, requestsPerSecond: 0 },
+    usage: { bytes: 20, keys: 2, historyBytes: 10 },
+    isCounting: false,
+  });
+  expect((await run("__complete -- zsh .a namespace get")).out).toContain("acme");
+  expect((await run("namespace delete acme")).out).toBe("Namespace acme deleted; its keys were kept\n");
+  expect((await etcd.list("/acme/")).length).toBe(2);
+});
+
+test("names and prefixes take any bytes, and are printed as they are typed", async () => {
+  const name = String.raw`\xff\x00\x1b\\` + "ü", prefix = String.raw`\xfe\xff`;
+  await run(`namespace create ${name} --prefix ${prefix}`);
+  await etcd.put(Uint8Array.of(0xfe, 0xff, 1), "in");
+  await etcd.put(Uint8Array.of(0xff), "out");
+  expect(await json(`namespace get ${name}`)).toMatchObject({ name, prefix, usage: { keys: 1 } });
+  expect(await json(`namespace delete ${name} --delete-keys --yes`)).toEqual({ name, prefix, deletedKeys: 1 });
+  expect((await etcd.get(Uint8Array.of(0xff)))?.text()).toBe("out");
+});
+
+test("keys are deleted only after a confirmation", async () => {
+  await run("namespace create doomed --prefix /doomed/");
+  await etcd.put("/doomed/a", "1");
+  const line = "namespace delete doomed --delete-keys";
+  expect(await run(line, { input: "y\n" })).toMatchObject({ code: 128, error: expect.stringContaining("1 key") });
+  for (const input of ["\n", "no\n", ""]) expect((await run(line, { input, isInputTerminal: true })).code).toBe(1);
+  expect((await json("namespace get doomed")).usage.keys).toBe(1);
+  expect((await run(line, { input: "y\n", isInputTerminal: true })).out).toBe("Namespace doomed deleted with 1 key\n");
+  expect(await etcd.list("/doomed/")).toEqual([]);
+});
+
+test("get lists the children of --each beyond one page", async () => {
+  await run("namespace create many --prefix /many/ --each --keys 2");
+  for (let batch = 0; batch < 11; batch++) {
+    const puts = Array.from({ length: 100 }, (_, at) => ({ request_put: { key: utf8(`/many/${batch}-${at}/key`) } }));
+    await etcd.call(KV.txn, { success: puts });
+  }
+  const { children, childCount } = await json("namespace get many");
+  expect([childCount, new Set(children.map((child: { prefix: string }) => child.prefix)).size]).toEqual([1100, 1100]);
+  expect((await run("namespace get many")).out).toMatch(/Keys: +1100 \(2 each\)[^]*\/many\/9-99\/ │.*│ 1 of 2 \(50%\)/);
+});
+
+test("--role creates the role for the prefix, and never extends another", async () => {
+  const create = "namespace create team --prefix /team/ --role";
+  expect((await run(create)).out).toBe("Namespace team created\nRole team can read and write /team/\n");
+  const granted = (await run("role get team")).out;
+  expect(granted).toMatch(/KV Read:\n\t\[\/team\/, \/team0\).*\nKV Write:\n\t\[\/team\/, \/team0\)/);
+  await run("namespace delete team");
+  expect((await run("namespace create team --prefix /other/ --role")).error).toContain("already exists");
+  expect((await run("role get team")).out).toBe(granted);
+  expect((await run(create)).code).toBe(0);
+});
+
+test("bad input gets a clear error and changes nothing", async () => {
+  await run("namespace create taken --prefix /taken/");
+  const before = await json("namespace list");
+  const errors = {
+    "create": "requires the namespace's name",
+    "create a": "requires --prefix",
+    "create a --prefix /a/ --bytes 2XB": "such as 1048576, 500MB or 2GiB",
+    "create a --prefix /a/ --keys -1": "invalid argument",
+    "create a --prefix /a/ --keys 18446744073709551615": "too large",
+    "create a --prefix /a/ --each --role": "cannot be used with --each",
+    "create a --prefix /a/ -w fields": "not supported as output format",
+    "create a --prefix /\ufffd/": "not valid UTF-8",
+    "create root --prefix /a/ --role": "full access",
+    "create \\xff --prefix /a/ --role": "valid UTF-8",
+    "create taken --prefix /a/": "exists",
+    "create a --prefix /taken/below/": "overlaps",
+    "update taken": "requires --bytes",
+    "update absent --keys 1": "does not exist",
+    "get absent": 'Error: namespace "absent" does not exist',
+    "delete absent": "does not exist",
+  };
+  for (const [line, text] of Object.entries(errors)) {
+    const { code, out, error } = await run(`namespace ${line}`);
+    expect([line, code > 0, out, error]).toEqual([line, true, "", expect.stringContaining(text)]);
+  }
+  expect(await json("namespace list")).toEqual(before);
+});
