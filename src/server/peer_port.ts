@@ -4,6 +4,7 @@ import { ETCD_VERSION } from "../base/version.ts";
 import { ConnectionLimit, Listener } from "../http/mod.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { descriptorLimit, systemClock, systemNetwork } from "../io/system/mod.ts";
+import type { MemberUrl } from "../membership/mod.ts";
 import { PeerTransport } from "../peer/mod.ts";
 import type { Security } from "../tls/mod.ts";
 import type { Config } from "../config/mod.ts";
@@ -40,9 +41,15 @@ export class PeerPort {
     const network = config.sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork;
     const opened: Listener[] = [];
     try {
+      // While a running cluster adopts a secret, one address serves both schemes, so that its members keep their ports.
+      const hasTwin = ({ host, port }: MemberUrl, scheme: string): boolean =>
+        config.secretFile !== "" &&
+        config.listenPeerUrls.some((url) => url.scheme === scheme && url.host === host && url.port === port);
       for (const url of config.listenPeerUrls) {
+        if (url.scheme === "http" && hasTwin(url, "https")) continue;
         const options = { traffic: "http", limit, network } as const;
-        opened.push(await Listener.open(url, isSecureScheme(url.scheme) ? { ...options, security } : options));
+        const secure = { security, allowsCleartext: url.scheme === "https" && hasTwin(url, "http") };
+        opened.push(await Listener.open(url, isSecureScheme(url.scheme) ? { ...options, ...secure } : options));
       }
     } catch (error) {
       for (const listener of opened) listener.close();
