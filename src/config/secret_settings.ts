@@ -1,7 +1,9 @@
 /** What `--secret-file` changes about the other settings: the default URLs, and which TLS flags may accompany it. */
 
+import { isIP } from "node:net";
 import { isSecureScheme } from "../io/net.ts";
 import { type MemberUrl, parseUrls } from "../membership/mod.ts";
+import { secretPathProblem } from "../tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 
 /** Each gives the member a certificate, as the secret does, or makes a certificate mean something else. */
@@ -14,8 +16,8 @@ const CONTRADICTIONS: readonly string[] = [
 
 const LISTENERS = { peer: ["listen-peer-urls"], client: ["listen-client-urls", "listen-client-http-urls"] } as const;
 
-/** A host name, optionally under a wildcard label, or an IP address. */
-const HOST = /^(?:(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?|[\da-f:.]*:[\da-f:.]*)$/i;
+/** Optionally under a wildcard label. */
+const HOST_NAME = /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?$/;
 
 /** The URLs of a flag. With a secret, the defaults are https. */
 export function urlsOf(settings: Settings, name: string): MemberUrl[] {
@@ -44,6 +46,8 @@ export function secretProblem(settings: Settings): string | undefined {
     }
     return extraHosts(settings).length > 0 ? "--tls-san requires --secret-file" : undefined;
   }
+  const misplaced = secretPathProblem(settings.string("secret-file"));
+  if (misplaced !== undefined) return misplaced;
   const other = CONTRADICTIONS.find((name) => settings.value(name));
   if (other !== undefined) {
     return `--secret-file and --${other} cannot be used together: the member's certificates come from the secret`;
@@ -52,7 +56,7 @@ export function secretProblem(settings: Settings): string | undefined {
     return "--secret-file and --auth-cert-username cannot be used together: " +
       "certificates from the secret name their user in the common name";
   }
-  const invalid = extraHosts(settings).find((host) => !HOST.test(host));
+  const invalid = extraHosts(settings).find((host) => !HOST_NAME.test(host) && isIP(host) === 0);
   if (invalid !== undefined) return `--tls-san: ${JSON.stringify(invalid)} is not a host name or an IP address`;
   for (const [port, names] of Object.entries(LISTENERS)) {
     const urls = names.flatMap((name) => urlsOf(settings, name));

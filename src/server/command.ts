@@ -112,7 +112,12 @@ function readSettings(flagSettings: Settings, environment: Environment): ReadSet
   const path = flagSettings.string("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path === "") return { settings: flagSettings, notes: readEnvironment(environment, flagSettings) };
   const settings = new Settings();
-  return { notes: readConfigFile(path, settings), settings };
+  const notes = readConfigFile(path, settings);
+  // Ignored like the other flags, it would leave the member without TLS and authentication.
+  if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
+    throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
+  }
+  return { notes, settings };
 }
 
 async function configure({ settings, notes }: ReadSettings, environment: Environment): Promise<Configured> {

@@ -17,7 +17,7 @@ export { type Certificate, readCertificate } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { type Expiry, type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
-export { exposureOf, newSecret, type Secrets, watchSecrets } from "./secret.ts";
+export { exposureOf, newSecret, secretPathProblem, type Secrets, watchSecrets } from "./secret.ts";
 export { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 export { systemAuthorities } from "./system_authorities.ts";
 export { type Authorities, commonNamesIn, watchAuthorities } from "./pem_files.ts";

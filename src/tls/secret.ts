@@ -50,11 +50,17 @@ export function readSecrets(file: Uint8Array): Secrets {
   return Array.from(secrets, (digits) => Uint8Array.fromHex(digits));
 }
 
+/** A secret that was given in the place of its path must be refused before anything logs the path. */
+export function secretPathProblem(path: string): string | undefined {
+  return /keelson1-[0-9a-f]{32}/.test(path)
+    ? "--secret-file takes the path of a file, not the secret itself"
+    : undefined;
+}
+
 /** Throws an Error that names the flag and the file. */
 export function watchSecrets(path: string, onBroken: OnBroken): WatchedFiles<Secrets> {
-  if (path.trim().startsWith(PREFIX) && /[0-9a-f]{32}/.test(path)) {
-    throw new Error("--secret-file takes the path of a file, not the secret itself");
-  }
+  const problem = secretPathProblem(path);
+  if (problem !== undefined) throw new Error(problem);
   try {
     return new WatchedFiles([path], ([file]) => readSecrets(file), onBroken);
   } catch (error) {

@@ -1,5 +1,6 @@
 /** A short-lived certificate and the CAs to trust, made in memory from a secret file and kept current. */
 
+import { statSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
@@ -9,7 +10,6 @@ import { normalAddress, readCertificate } from "./certificate.ts";
 import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";
 import { certificatesIn, commonNamesIn, type KeyPair } from "./pem_files.ts";
 import { type Secrets, watchSecrets } from "./secret.ts";
-import type { WatchedFiles } from "./watched_files.ts";
 
 const LIFETIME_MS = 24 * 3_600_000;
 const RENEWAL_AGE_MS = LIFETIME_MS / 3;
@@ -50,7 +50,7 @@ export class SecretCredentials {
   readonly #identity: SecretIdentity;
   readonly #role: SecretRole;
   readonly #log: Log;
-  readonly #secrets: WatchedFiles<Secrets>;
+  readonly #secrets: { readonly current: Secrets };
   #issued!: Issued;
   #renewal: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -59,9 +59,15 @@ export class SecretCredentials {
     this.#identity = identity;
     this.#role = role;
     this.#log = log;
-    this.#secrets = watchSecrets(identity.file, ([path], error) => {
+    // A pipe, as in `--secret-file <(command)`, can be read only once.
+    const isPipe = isSpecialFile(identity.file);
+    if (isPipe && role !== "caller") {
+      throw new Error(`--secret-file ${identity.file}: must be a regular file, because a member reads it again`);
+    }
+    const watched = watchSecrets(identity.file, ([path], error) => {
       log.warn("cannot load the changed secret file; its previous secrets stay in use", { path, error });
     });
+    this.#secrets = isPipe ? { current: watched.loaded } : watched;
   }
 
   /** Throws an Error that names the file if it cannot be used. Does not keep the process alive. */
@@ -117,6 +123,15 @@ export class SecretCredentials {
       secrets,
       issuedMs: nowMs,
     };
+  }
+}
+
+function isSpecialFile(path: string): boolean {
+  try {
+    return !statSync(path).isFile();
+  } catch {
+    // Reading the file reports why it cannot be used.
+    return false;
   }
 }
 

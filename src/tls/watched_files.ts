@@ -41,6 +41,11 @@ export class WatchedFiles<T> {
     return this.#current;
   }
 
+  /** As `current`, without looking at the files again. */
+  get loaded(): T {
+    return this.#current;
+  }
+
   /** Stands for the state of the files that was read last, good or not. Reads them if they have changed. */
   get stamp(): string {
     void this.current;

@@ -95,6 +95,12 @@ test("the settings are printed as a file, and nothing is started", () => {
   expect([fileCode, JSON.parse(line!).msg]).toEqual([0, "unrecognized keys in the configuration file"]);
 });
 
+test("a configuration file does not silently override --secret-file", () => {
+  const { code, lines } = command(["config", "--config-file=/dev/null", "--secret-file=secret"]);
+  expect(code).not.toBe(0);
+  expect(lines.join()).toContain("set secret-file in /dev/null");
+});
+
 test("flags of clients may stand before the command, and those that a member has are a member's", () => {
   expect(command(["--endpoints=127.0.0.1:1", "get"]).lines[0]).toContain("get command needs");
   expect(findTool("keelson", ["-w", "json", "get"])?.name).toBe("keelson");

@@ -19,6 +19,13 @@ test("only the image's own arguments yield to variables", () => {
   expect(withoutOverriddenDefaults([DEFAULTS[0]], { ...IMAGE, ...LISTEN })).toEqual([DEFAULTS[0]]);
 });
 
+test("with a secret the image's default URLs are https", () => {
+  expect(withoutOverriddenDefaults(DEFAULTS, { ...IMAGE, KEELSON_SECRET_FILE: "s" })).toEqual([
+    "--listen-client-urls=https://0.0.0.0:2379",
+    "--advertise-client-urls=https://localhost:2379",
+  ]);
+});
+
 test.each([
   ["/proc", ["--name=m1"], "/proc/m1.etcd"],
   ["/proc", ["--data-dir=own"], "own"],

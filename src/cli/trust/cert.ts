@@ -62,7 +62,7 @@ async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
   const file = await readSecretFile(flags, console);
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
   try {
-    return watchSecrets(file, () => {}).current;
+    return watchSecrets(file, () => {}).loaded;
   } catch (error) {
     throw badArguments((error as Error).message);
   }

@@ -13,8 +13,9 @@ resulting settings and the source of each.
 
 The flags are etcd's: -name and --name are the same, and a value follows as
 --name=value or --name value. Every flag has an environment variable (--data-dir
-is ETCD_DATA_DIR); setting both is an error. On SIGHUP a member reopens its log
-files and reloads the flags marked ~ from its configuration file.
+is ETCD_DATA_DIR; newer flags use KEELSON_, as in KEELSON_SECRET_FILE); setting
+both is an error. On SIGHUP a member reopens its log files and reloads the flags
+marked ~ from its configuration file.
 `;
 
 export function helpText(): string {

@@ -52,14 +52,17 @@ async function checkClients(cluster: SecretCluster): Promise<void> {
     const login = await curl(`https://${client}/v3/auth/authenticate`, "-d", '{"name":"client","password":"word"}');
     const token = ["-H", `authorization: ${JSON.parse(login).token}`];
     expectMatch("the gateway", await curl(`https://${client}/v3/kv/range`, ...token, ...json), /"MQ=="/);
-    expectMatch("Connect", await curl(`https://${client}/etcdserverpb.KV/Range`, ...own, ...json), /"MQ=="/);
+    expectMatch("Connect", await curl(`https://${client}/etcdserverpb.KV/Range`, ...token, ...json), /"MQ=="/);
     expectMatch("Connect alone", await curl(`https://${client}/etcdserverpb.KV/Range`, ...json), /user name is empty/);
   }
 
   for (const shown of [own, []]) {
     expectMatch("the peer port", await curl("--insecure", ...shown, `https://${m1.peer}/members`), /^curl: /);
   }
-  await until("the refusal is logged", () => /peer endpoint.*unknown authority.*different secret/.test(cluster.log(m1)));
+  await until(
+    "the refusal is logged",
+    () => /peer endpoint.*unknown authority.*different secret/.test(cluster.log(m1)),
+  );
   expectMatch("status", await cluster.asRoot("status"), /Healthy/);
 }
 
@@ -91,7 +94,10 @@ async function rotate(cluster: SecretCluster, first: string): Promise<string> {
     // Each port of a member reports it, and each front thread.
     const isLoaded = (log: string, reportCount: number) =>
       log.split("loaded the changed secret file").length > changeCount * reportCount;
-    await until("all have loaded it", () => cluster.seats.every((seat, i) => isLoaded(cluster.log(seat), i < 2 ? 2 : 4)));
+    await until(
+      "all have loaded it",
+      () => cluster.seats.every((seat, i) => isLoaded(cluster.log(seat), i < 2 ? 2 : 4)),
+    );
   };
   await change(first, second);
   await cluster.issue("client", "client");
@@ -104,7 +110,15 @@ async function rotate(cluster: SecretCluster, first: string): Promise<string> {
   const oldFile = cluster.path("old-secret");
   writeFileSync(oldFile, first, { mode: 0o600 });
   const [m1, , m3] = cluster.seats;
-  const refused = await cluster.attempt("get", "a", "--endpoints", m1.client, "--secret-file", oldFile, "--command-timeout=300ms");
+  const refused = await cluster.attempt(
+    "get",
+    "a",
+    "--endpoints",
+    m1.client,
+    "--secret-file",
+    oldFile,
+    "--command-timeout=300ms",
+  );
   expectMatch("the old secret", refused.stderr, /^Error: /);
   for (const { client } of [m1, m3]) {
     const { stderr } = await execute("curl", [

@@ -59,12 +59,13 @@ export const secretFromCertificates: Case = {
   },
 };
 
-/** Restarts the members with the secret alone, which also enables authentication. */
+/** Enables authentication, and restarts the members with the secret alone. */
 async function finish(cluster: SecretCluster): Promise<string> {
-  await cluster.asRoot("role", "add", "all");
-  await cluster.asRoot("role", "grant-permission", "all", "readwrite", "", "--from-key");
-  await cluster.asRoot("user", "add", "client", "--no-password");
-  await cluster.asRoot("user", "grant-role", "client", "all");
+  for (const user of ["root", "client"]) {
+    await cluster.asRoot("user", "add", user, "--no-password");
+    await cluster.asRoot("user", "grant-role", user, "root");
+  }
+  await cluster.asRoot("auth", "enable");
   const traffic = await cluster.traffic("client");
   await cluster.roll(["https"], ["--secret-file", cluster.secretFile]);
   const verdict = await traffic.judge();

@@ -62,7 +62,9 @@ export class SecretCluster {
 
   /** etcd's own client, with the files that `cert issue` has put into `folder`. */
   etcdctl(folder: string, user: string | undefined, ...args: string[]): Promise<Execution> {
-    const files = user === undefined ? [] : [`--cert=${this.path(folder, user)}.crt`, `--key=${this.path(folder, user)}.key`];
+    const files = user === undefined
+      ? []
+      : [`--cert=${this.path(folder, user)}.crt`, `--key=${this.path(folder, user)}.key`];
     const ca = `--cacert=${this.path(folder, "ca.crt")}`;
     return execute(programPath("etcdctl"), ["--endpoints", this.endpoints, ca, ...files, ...PATIENT, ...args]);
   }
@@ -77,12 +79,16 @@ export class SecretCluster {
   }
 
   setSecrets(...secrets: string[]): Promise<void> {
-    return this.replaceFolder("mounted", (path) => writeFileSync(join(path, "secret"), secrets.join(""), { mode: 0o600 }));
+    return this.replaceFolder(
+      "mounted",
+      (path) => writeFileSync(join(path, "secret"), secrets.join(""), { mode: 0o600 }),
+    );
   }
 
   /** Replaces `folder` with a certificate for `user` from the secrets as they are now. */
   issue(user: string, folder: string): Promise<void> {
-    const issue = (path: string) => this.keelson("cert", "issue", user, "--secret-file", this.secretFile, "--out", path);
+    const issue = (path: string) =>
+      this.keelson("cert", "issue", user, "--secret-file", this.secretFile, "--out", path);
     return this.replaceFolder(folder, issue);
   }
 

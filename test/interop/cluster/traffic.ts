@@ -43,7 +43,11 @@ export class Traffic {
   }
 
   /** Begins to send requests to all members and to watch everything on each. */
-  static async start(context: Context, cluster: Pick<Cluster, "endpoints" | "clientEnvironment">, flags: string[] = []): Promise<Traffic> {
+  static async start(
+    context: Context,
+    cluster: Pick<Cluster, "endpoints" | "clientEnvironment">,
+    flags: string[] = [],
+  ): Promise<Traffic> {
     const endpoints = cluster.endpoints.join(",");
     const child = spawn(programPath("traffic"), ["run", "--endpoints", endpoints, "--watch", endpoints, ...flags], {
       env: { ...process.env, ...cluster.clientEnvironment },

@@ -1,0 +1,59 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { newSecret, readCertificate } from "../../src/tls/mod.ts";
+import { certificatesIn } from "../../src/tls/pem_files.ts";
+import { runTool } from "./tool.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "keelson-cert-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+const path = (...names: string[]) => join(directory, ...names);
+for (const name of ["secret", "other"]) writeFileSync(path(name), newSecret(), { mode: 0o600 });
+
+function keelson(...args: string[]) {
+  return runTool(args, { program: "keelson", environment: { KEELSON_SECRET_FILE: path("secret") } });
+}
+
+function certificateAt(...names: string[]) {
+  return readCertificate(certificatesIn(readFileSync(path(...names), "utf8"))[0]);
+}
+
+test("cert issue writes a private key for its owner only, and replaces nothing without --force", async () => {
+  const issue = (...args: string[]) => keelson("cert", "issue", "--out", path("a", "b"), ...args);
+  expect((await issue("billing", "--lifetime=48h")).code).toBe(0);
+  expect(statSync(path("a", "b", "billing.key")).mode & 0o777).toBe(0o600);
+  const first = certificateAt("a", "b", "billing.crt");
+  expect(Math.round((first.notAfterMs - Date.now()) / 3_600_000)).toBe(48);
+
+  expect((await issue("billing")).error).toContain("pass --force");
+  expect((await issue("shop", "--secret-file", path("other"))).error).toContain("ca.crt: pass --force");
+  expect(certificateAt("a", "b", "billing.crt")).toEqual(first);
+  expect((await issue("shop")).code).toBe(0);
+  expect((await issue("billing", "--force")).code).toBe(0);
+  expect(certificateAt("a", "b", "billing.crt").serialNumber).not.toBe(first.serialNumber);
+  expect(readdirSync(path("a", "b")).sort()).toEqual(["billing.crt", "billing.key", "ca.crt", "shop.crt", "shop.key"]);
+});
+
+test.each([
+  ["../up", "_._up"],
+  ["ca", "ca-user"],
+  ['"root"', "_root_"],
+  ["#0c04726f6f74", "#0c04726f6f74"],
+  ["zoë,CN=root", "zoë,CN=root"],
+])("the certificate for %s names exactly that user", async (user, file) => {
+  expect((await keelson("cert", "issue", user, "--out", path("names"))).code).toBe(0);
+  expect(certificateAt("names", `${file}.crt`).commonName).toBe(user);
+});
+
+test.each([
+  [["cert", "issue", "x".repeat(65)], "1 to 64 characters"],
+  [["cert", "issue", "a", "--lifetime=0s"], "at least 1s"],
+  [["cert", "ca", "--secret-file", "missing"], "--secret-file missing: no such file or directory"],
+  [["get", "a", "--secret-file="], "empty string is passed to --secret-file"],
+  [["get", "a", "--secret-file", path("secret"), "--cert=c", "--key=k"], "--secret-file and --cert cannot"],
+])("%j is refused", async (args, message) => {
+  const { code, error } = await keelson(...args);
+  expect(code).not.toBe(0);
+  expect(error).toContain(message);
+});

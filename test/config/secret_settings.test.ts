@@ -1,0 +1,44 @@
+import { expect, test } from "bun:test";
+import { type Config, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
+
+function configOf(args: string[], environment: Record<string, string> = { KEELSON_SECRET_FILE: "s" }): Config {
+  const settings = new Settings();
+  parseArguments(args, settings);
+  readEnvironment(environment, settings);
+  return makeConfig(settings, "10.0.0.7");
+}
+
+test("with a secret the default URLs are https", () => {
+  const config = configOf([]);
+  const { listenClientUrls, advertiseClientUrls, listenPeerUrls, initialAdvertisePeerUrls } = config;
+  const urls = [...listenClientUrls, ...advertiseClientUrls, ...listenPeerUrls, ...initialAdvertisePeerUrls];
+  expect(urls.map(({ scheme }) => scheme)).toEqual(["https", "https", "https", "https"]);
+  expect(config.initialCluster).toBe("default=https://localhost:2380");
+  expect(config.isAdoptingSecret).toBe(false);
+  expect(configOf([], { ETCD_SECRET_FILE: "s" }).secretFile).toBe("");
+});
+
+test("certificates name the advertised hosts, those of --tls-san, and loopback", () => {
+  const { clientSecurity } = configOf(["--listen-peer-urls=https://0.0.0.0:1", "--tls-san=etcd.svc, *.etcd.svc"]);
+  expect(clientSecurity.secret!.hosts).toContainValues(["10.0.0.7", "etcd.svc", "*.etcd.svc", "localhost", "::1"]);
+});
+
+test.each([
+  ["--cert-file=a", "--secret-file and --cert-file cannot"],
+  ["--peer-key-file=a", "--secret-file and --peer-key-file cannot"],
+  ["--peer-auto-tls", "--secret-file and --peer-auto-tls cannot"],
+  ["--auth-cert-username=uri", "--secret-file and --auth-cert-username cannot"],
+  ["--listen-peer-urls=http://0.0.0.0:2380", "--secret-file and --listen-peer-urls=http://0.0.0.0:2380 cannot"],
+  ["--tls-san=https://etcd", "is not a host name or an IP address"],
+  ["--tls-san=db:2379", "is not a host name or an IP address"],
+  [`--secret-file=keelson1-${"0".repeat(64)}-00000000`, "not the secret itself"],
+  ["--secret-file=", "--secret-file is empty"],
+])("%s beside a secret is refused", (flag, message) => {
+  expect(() => configOf([flag])).toThrow(message);
+});
+
+test("a member that still serves its earlier clients is adopting the secret", () => {
+  const both = "http://127.0.0.1:1,https://127.0.0.1:1";
+  expect(configOf([`--listen-client-urls=${both}`, `--advertise-client-urls=${both}`]).isAdoptingSecret).toBe(true);
+  expect(configOf(["--trusted-ca-file=ca.crt"]).isAdoptingSecret).toBe(true);
+});
