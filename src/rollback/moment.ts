@@ -4,7 +4,7 @@ import { timeText } from "../base/time_text.ts";
 import { EtcdError } from "../client/mod.ts";
 import { Inspect } from "../client/messages/mod.ts";
 import { RollbackError } from "./error.ts";
-import { callOnce, type Cluster } from "./requests.ts";
+import { callFirst, type Cluster } from "./requests.ts";
 
 /** How far ahead of the member's clock a time may be. */
 const CLOCK_SKEW_MS = 2000;
@@ -18,7 +18,7 @@ export interface Moment {
 
 /** `ms`: since 1970. Rejects with RollbackError and EtcdError. */
 export async function momentAt(cluster: Cluster, ms: number): Promise<Moment> {
-  const found = await callOnce(cluster, Inspect.revisionAt, { time_ms: BigInt(Math.floor(ms)) }).catch((error) => {
+  const found = await callFirst(cluster, Inspect.revisionAt, { time_ms: BigInt(Math.floor(ms)) }).catch((error) => {
     if (!(error instanceof EtcdError) || error.status !== "UNIMPLEMENTED") throw error;
     throw new RollbackError("no_times", "this server cannot tell the revision of a time: etcd records no times");
   });

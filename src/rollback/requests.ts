@@ -33,23 +33,36 @@ export function callPatiently<Request, Response>(
   return withRetries(() => callOnce(cluster, method, request), signal);
 }
 
-export async function withRetries<Result>(attempt: () => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+/** For a first request: it waits out a rate limit, but fails at once if the cluster cannot be reached. */
+export function callFirst<Request, Response>(
+  cluster: Cluster,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+): Promise<Response> {
+  return withRetries(() => callOnce(cluster, method, request), undefined, 0);
+}
+
+export async function withRetries<Result>(
+  attempt: () => Promise<Result>,
+  signal?: AbortSignal,
+  unavailableMsMax: number = UNAVAILABLE_MS_MAX,
+): Promise<Result> {
   const beganMs = performance.now();
   for (let waitMs = RETRY_MS_MIN;; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
     if (signal?.aborted) throw abortError(signal);
     try {
       return await attempt();
     } catch (error) {
-      if (performance.now() - beganMs >= patienceMs(error)) throw error;
+      if (performance.now() - beganMs >= patienceMs(error, unavailableMsMax)) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, waitMs));
   }
 }
 
-function patienceMs(error: unknown): number {
+function patienceMs(error: unknown, unavailableMsMax: number): number {
   if (!(error instanceof EtcdError)) return 0;
   if (isThrottled(error)) return THROTTLED_MS_MAX;
-  return error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED" ? UNAVAILABLE_MS_MAX : 0;
+  return error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED" ? unavailableMsMax : 0;
 }
 
 export function hasCode(error: unknown, code: ErrorCode): boolean {
@@ -65,4 +78,9 @@ export function isThrottled(error: EtcdError): boolean {
 export function isTooLarge(error: unknown): boolean {
   return hasCode(error, "etcdserver: request is too large") ||
     (error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED" && error.message.includes("larger than max"));
+}
+
+/** The server has too little memory for this client at the moment. Unlike a rate limit, a smaller response helps. */
+export function isOutOfBuffers(error: unknown): boolean {
+  return error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED" && error.message.includes("buffer limit");
 }

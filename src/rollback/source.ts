@@ -1,10 +1,10 @@
 /** The state to go back to, and the cluster's own history as one such source. */
 
 import { successor } from "../base/bytes.ts";
-import { EtcdError, prefixRange } from "../client/mod.ts";
+import { prefixRange } from "../client/mod.ts";
 import { KV, type RangeResponse } from "../client/messages/mod.ts";
 import { RollbackError } from "./error.ts";
-import { callOnce, type Cluster, hasCode, isTooLarge, withRetries } from "./requests.ts";
+import { callFirst, callOnce, type Cluster, hasCode, isOutOfBuffers, isTooLarge, withRetries } from "./requests.ts";
 
 export interface Stored {
   readonly key: Uint8Array;
@@ -30,7 +30,7 @@ const PAGE_GROWTH_MAX = 8;
 export async function currentRevision(cluster: Cluster, prefix: Uint8Array): Promise<number> {
   const request = { ...prefixRange(prefix), limit: 1n, keys_only: true };
   try {
-    return Number((await callOnce(cluster, KV.range, request)).header!.revision);
+    return Number((await callFirst(cluster, KV.range, request)).header!.revision);
   } catch (error) {
     throw readError(error, 0);
   }
@@ -52,7 +52,7 @@ export function historySource(cluster: Cluster, prefix: Uint8Array, revision: nu
           });
         } catch (error) {
           // Values may be much larger than on the page before, and exceed a limit on responses or buffers.
-          if (limit === 1 || !(error instanceof EtcdError) || error.status !== "RESOURCE_EXHAUSTED") throw error;
+          if (limit === 1 || !(isTooLarge(error) || isOutOfBuffers(error))) throw error;
           limit = Math.ceil(limit / PAGE_GROWTH_MAX);
           if (!isTooLarge(error)) throw error;
         }

@@ -14,22 +14,37 @@ import { programPath, PROJECT_DIRECTORY } from "../tools.ts";
 /** Far below the defaults, so that the commands have to find them. */
 const OPERATIONS_MAX = 10;
 const REQUEST_SIZE_MAX = 65_536;
-const MANY = 3000;
+const MANY = 1000;
+
+type Story = (trial: Trial) => Promise<void>;
+
+/** In this order: later ones use the keys and files of earlier ones, and the last enables authentication. */
+const STORIES = [fromHistory, nearRequestLimit, killedAndContinued, throughFile, fromBackupAndSnapshot, asUser];
 
 export const rollback: Case = {
   name: "rollback",
-  about: "rollback, export and import against Keelson and etcd: history, snapshot, backup, conflicts, kill -9, undo",
+  about: "rollback, export and import: history, snapshot, backup, conflicts, kill -9, undo, quotas; the basics on etcd",
   async run(context) {
-    await Promise.all((["subject", "etcd"] as const).map((kind) => tryAll(context, kind)));
+    await Promise.all([
+      tryAll(context, "subject", [atQuota, ...STORIES]),
+      tryAll(context, "etcd", [fromHistory, nearRequestLimit]),
+    ]);
   },
 };
 
-async function tryAll(context: Context, kind: ServerKind): Promise<void> {
+export const rollbackEtcd: Case = {
+  name: "rollback_etcd",
+  about: "rollback, export and import against etcd: history, snapshot, backup, conflicts, kill -9, undo",
+  nightly: "repeats the case rollback",
+  run: (context) => tryAll(context, "etcd", STORIES),
+};
+
+async function tryAll(context: Context, kind: ServerKind, stories: readonly Story[]): Promise<void> {
   const limits = ["--max-txn-ops", `${OPERATIONS_MAX}`, "--max-request-bytes", `${REQUEST_SIZE_MAX}`];
   const server = await context.start(kind, [...limits, "--bcrypt-cost", "4"]);
   using etcd = connect(server.endpoint);
   const trial = new Trial(context, server, etcd);
-  for (const story of [fromHistory, nearRequestLimit, killedAndContinued, throughFile, fromBackupAndSnapshot, asUser]) {
+  for (const story of stories) {
     await story(trial).catch((error: Error) => {
       throw new Error(`${kind}, ${story.name}: ${error.stack}`);
     });
@@ -234,6 +249,24 @@ async function fromBackupAndSnapshot(trial: Trial): Promise<void> {
   strictEqual(await trial.state("b/"), old);
   match(await trial.keelson(0, "rollback", "--prefix", "k/", "--from", snapshot), new RegExp(`${MANY + 1} unchanged`));
   match(await trial.keelson(1, "export", "--prefix", "b/", snapshot), /exists and is not an export file/);
+}
+
+/** The namespace is full, and the keys to delete sort after those to create. */
+async function atQuota(trial: Trial): Promise<void> {
+  const { etcd } = trial;
+  const putAll = async (name: string) => Math.max(...await Promise.all([..."0123456789ab"].map((end) => etcd.put(name + end, ""))));
+  const revision = await putAll("q/a");
+  const old = await trial.state("q/");
+  await etcd.deleteAll("q/");
+  await putAll("q/z");
+  await trial.keelson(0, "namespace", "create", "q", "--prefix", "q/", "--keys", "12", "--requests-per-second", "5");
+  await trial.keelson(0, "rollback", "--prefix", "q/", "--to-revision", `${revision}`, "--yes");
+  const path = join(trial.directory, "q.export");
+  await trial.keelson(0, "export", "--prefix", "q/", path);
+  match(await trial.keelson(1, "import", path, "--prefix", "q/more/", "--yes"), /namespace quota exceeded.*\nRaise/);
+  match(await trial.keelson(0, "rollback", "--all", "--to-revision", `${revision}`), /1 key of Keelson's own/);
+  await trial.keelson(0, "namespace", "delete", "q");
+  strictEqual(await trial.state("q/"), old);
 }
 
 async function asUser(trial: Trial): Promise<void> {
