@@ -79,6 +79,13 @@ test("a message that was written reads back, whatever its numbers", () => {
   expect(decoded.failure).toEqual([]);
 });
 
+test("nested messages read back at every size of their length", () => {
+  for (const size of [0, 120, 16_376].flatMap((first) => Array.from({ length: 10 }, (_, more) => first + more))) {
+    const success = [1, 2].map((byte) => ({ request_put: { value: new Uint8Array(size).fill(byte) } }));
+    expect(messages.TxnRequest.decode(messages.TxnRequest.encode({ success }))).toMatchObject({ success });
+  }
+});
+
 test("fractions read back, alone and packed", () => {
   const { response } = Inspect.series;
   const lines = [{ name: "puts", values: [0.5, NaN, -3] }];

@@ -4,6 +4,7 @@
  */
 
 import {
+  varintSize,
   WIRE_BYTES,
   WIRE_FIXED32,
   WIRE_FIXED64,
@@ -11,6 +12,7 @@ import {
   type WireReader,
   WireReader as Reader,
   WireWriter,
+  writeVarint,
 } from "../../base/varint.ts";
 import { utf8Text } from "../../base/bytes.ts";
 
@@ -182,6 +184,20 @@ export class Schema<Message> {
     return writer.finish() as Uint8Array<ArrayBuffer>;
   }
 
+  /** Writes the length and the message in place: a buffer for each nested message dominated large transactions. */
+  writeNested(writer: WireWriter, message: Init<Message>): void {
+    const start = writer.position;
+    writer.varint(0);
+    this.#write(writer, message as Values);
+    const size = writer.position - start - 1, extra = varintSize(size) - 1;
+    if (extra > 0) {
+      writer.reserve(extra);
+      writer.bytes.copyWithin(start + 1 + extra, start + 1, writer.position);
+      writer.position += extra;
+    }
+    writeVarint(writer.bytes, start, size);
+  }
+
   #write(writer: WireWriter, values: Values): void {
     for (const [name, field] of this.fields) {
       const value = values[name];
@@ -257,6 +273,6 @@ function writeField(writer: WireWriter, field: AnyField, value: unknown): void {
       writer.lengthDelimited(value as Uint8Array);
       return;
     case "message":
-      writer.lengthDelimited(field.schema!().encode(value as Init<unknown>));
+      field.schema!().writeNested(writer, value as Init<unknown>);
   }
 }
