@@ -69,9 +69,16 @@ export function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof EtcdError && error.code === code;
 }
 
-export function isThrottled(error: EtcdError): boolean {
+/** Keelson's rate, call and buffer limits, and etcd's limit on unapplied entries. */
+function isThrottled(error: EtcdError): boolean {
   return error.code === "etcdserver: too many requests" ||
-    (error.status === "RESOURCE_EXHAUSTED" && error.message.includes("retry later"));
+    (error.status === "RESOURCE_EXHAUSTED" && !isOverQuota(error) && !isTooLarge(error));
+}
+
+/** The cluster's quota, or a namespace's. */
+export function isOverQuota(error: unknown): error is EtcdError {
+  return hasCode(error, "etcdserver: mvcc: database space exceeded") ||
+    (error instanceof EtcdError && error.message.startsWith("keelson: namespace quota exceeded"));
 }
 
 /** The request or its response exceeds a size limit of the server or the client. */
@@ -82,5 +89,5 @@ export function isTooLarge(error: unknown): boolean {
 
 /** The server has too little memory for this client at the moment. Unlike a rate limit, a smaller response helps. */
 export function isOutOfBuffers(error: unknown): boolean {
-  return error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED" && error.message.includes("buffer limit");
+  return error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED" && /buffer|response data/.test(error.message);
 }

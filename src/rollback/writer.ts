@@ -1,11 +1,10 @@
 /** Writes batches of changes as transactions that compare each key's mod revision. */
 
-import { EtcdError } from "../client/mod.ts";
 import { type Compare, type Init, KV, type RequestOp } from "../client/messages/mod.ts";
 import { type Change, isSame, kindOf } from "./difference.ts";
 import { RollbackError } from "./error.ts";
 import { type ExpiredLeases, Leases } from "./leases.ts";
-import { callOnce, callPatiently, type Cluster, hasCode, isThrottled, isTooLarge, withRetries } from "./requests.ts";
+import { callOnce, callPatiently, type Cluster, hasCode, isOverQuota, isTooLarge, withRetries } from "./requests.ts";
 import { sizeOf, type Versioned } from "./source.ts";
 
 /** etcd's default --max-txn-ops, and a third of its --max-request-bytes. A server with lower limits lowers them. */
@@ -190,13 +189,10 @@ function operationOf({ key, after }: Change): Init<RequestOp> {
 }
 
 function writeError(error: unknown): unknown {
-  if (!(error instanceof EtcdError)) return error;
-  if (error.code === "etcdserver: permission denied") {
-    return new RollbackError(
-      "permission",
-      "permission denied: the user cannot write the whole prefix, or another key on one of its leases",
-    );
-  }
-  const isFull = error.status === "RESOURCE_EXHAUSTED" && !isThrottled(error) && !isTooLarge(error);
-  return isFull ? new RollbackError("quota", error.message) : error;
+  if (isOverQuota(error)) return new RollbackError("quota", error.message);
+  if (!hasCode(error, "etcdserver: permission denied")) return error;
+  return new RollbackError(
+    "permission",
+    "permission denied: the user cannot write the whole prefix, or another key on one of its leases",
+  );
 }

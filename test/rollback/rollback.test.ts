@@ -3,6 +3,7 @@ import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { KV, Lease } from "../../src/client/messages/mod.ts";
 import { EtcdError } from "../../src/client/mod.ts";
 import { applyPlan, type Cluster, type Conflict, historySource, momentAt, planNotes } from "../../src/rollback/mod.ts";
+import { DEFINITIONS_PREFIX } from "../../src/member/facade/namespaces/definition.ts";
 import { World } from "./support.ts";
 
 const world = new World();
@@ -107,7 +108,7 @@ test("a page that exceeds the response limit is requested again with fewer keys"
 
 test("Keelson's own keys are changed only under their own prefix", async () => {
   const revision = await world.revision();
-  await putAll({ "__keelson/test": "1", "__other": "1" });
+  await putAll({ [`${utf8Text(DEFINITIONS_PREFIX)}test`]: "1", "__other": "1" });
   for (const prefix of ["", "__"]) {
     expect((await world.plan(prefix, revision)).summary).toMatchObject({ delete: 1, reserved: 1 });
   }

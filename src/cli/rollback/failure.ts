@@ -8,7 +8,7 @@ import { type ClientSettings, explain } from "../../session/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 const BY_REVISION =
-  "Use --to-revision (`keelson get KEY -w json` shows when a key was last written, as mod_revision), " +
+  "Use --to-revision (`keelson watch --prefix PREFIX --rev R -w json` lists the changes since R), " +
   "or --to-time with --from and a backup URL.";
 
 const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {

@@ -11,6 +11,7 @@ const PAGES: Readonly<Record<string, Partial<PageOptions>>> = {
   "docs/from-etcd.md": {},
   "docs/clustering.md": {},
   "docs/backup.md": {},
+  "docs/rollback.md": {},
   "docs/tls.md": {},
   // The rest needs certificates.
   "docs/access-control.md": { before: "keelson --data-dir data 2> log &", blockCount: 2 },
