@@ -1,0 +1,65 @@
+import { utf8 } from "../../../src/base/bytes.ts";
+import { KV, Namespaces } from "../../../src/client/messages/mod.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { check, sees, type Trial } from "./trial.ts";
+
+/** The rollback of a namespace: preview, a conflict, undo, errors, and a read-only console. */
+export async function rollback(trial: Trial): Promise<void> {
+  const [{ url }] = await trial.startMembers([{ name: "rollback" }]);
+  const [readOnly] = await trial.startMembers([{ name: "rollback-read-only", flags: ["--console", "read-only"] }]);
+  const page = await trial.newPage();
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const preview = async (by: string, text: string | number) => {
+    await page.getByLabel("Select the state by").selectOption({ label: by });
+    await page.getByRole("spinbutton", { name: by }).fill(String(text));
+    await press("Preview");
+  };
+  const confirm = async (action: string) => {
+    await press("Roll back");
+    await page.getByRole("dialog").getByRole("textbox").fill("/acme/");
+    await press(action);
+  };
+  /** Returns the revision before the mistake. */
+  const open = async (url: string) => {
+    using etcd = connect(url);
+    await etcd.call(Namespaces.create, { name: utf8("acme"), prefix: utf8("/acme/") });
+    for (const name of ["a", "b"]) await etcd.put(`/acme/${name}`, "old");
+    const revision = await etcd.put("/acme/c", '{"replicas": 3}');
+    await etcd.deleteAll("/acme/");
+    for (const name of ["c", "d"]) await etcd.put(`/acme/${name}`, '{"replicas": 0}');
+    await page.goto(`${url}/console/#/namespaces?name=acme`);
+    return revision;
+  };
+  using etcd = connect(url);
+  const state = async () => (await etcd.list("/acme/")).map((entry) => `${entry.key.at(-1)}=${entry.text()}`).join();
+
+  await trial.run("a rollback shows its difference, reports a conflict, and can be undone", async () => {
+    await preview("Revision", await open(url));
+    await page.getByText("/acme/c", { exact: true }).click();
+    await page.getByRole("group", { name: "Difference" }).getByText('"replicas": 3').waitFor();
+    await trial.look(page, "rollback");
+    await etcd.put("/acme/b", "meanwhile");
+    await confirm("Change 4 keys");
+    await sees(page, /Rolled back to revision \d+: 1 created, 1 updated, 1 deleted, 1 changed by other clients/);
+    await trial.look(page, "rollback-done");
+    check(await state() === 'a=old,b=meanwhile,c={"replicas": 3}', await state());
+    await press("Preview the undo");
+    await confirm("Change 4 keys");
+    await sees(page, /Rolled back to revision \d+: 1 created, 1 updated, 2 deleted\./);
+    check(await state() === 'c={"replicas": 0},d={"replicas": 0}', await state());
+  });
+
+  await trial.run("a rollback explains a time without a record, and a compacted revision", async () => {
+    await preview("Minutes ago", 1000);
+    await sees(page, /the member has no record of .* Select a revision instead/);
+    await etcd.call(KV.compact, { revision: 5n });
+    await preview("Revision", 2);
+    await sees(page, /revision 2 has been compacted/);
+  });
+
+  await trial.run("a read-only console previews a rollback, and does not offer it", async () => {
+    await preview("Revision", await open(readOnly.url));
+    await sees(page, "This console is read-only. The command");
+    check(await page.getByRole("button", { name: "Roll back" }).count() === 0, "the rollback is offered");
+  });
+}
