@@ -82,7 +82,8 @@ test("a message that was written reads back, whatever its numbers", () => {
 test("nested messages read back at every size of their length", () => {
   for (const size of [0, 120, 16_376].flatMap((first) => Array.from({ length: 10 }, (_, more) => first + more))) {
     const success = [1, 2].map((byte) => ({ request_put: { value: new Uint8Array(size).fill(byte) } }));
-    expect(messages.TxnRequest.decode(messages.TxnRequest.encode({ success }))).toMatchObject({ success });
+    const decoded = messages.TxnRequest.decode(messages.TxnRequest.encode({ success })).success;
+    expect(decoded.map((op) => op.request_put!.value)).toEqual(success.map((op) => op.request_put.value));
   }
 });
 
