@@ -89,5 +89,6 @@ export function isTooLarge(error: unknown): boolean {
 
 /** The server has too little memory for this client at the moment. Unlike a rate limit, a smaller response helps. */
 export function isOutOfBuffers(error: unknown): boolean {
-  return error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED" && /buffer|response data/.test(error.message);
+  return error instanceof EtcdError && error.status === "RESOURCE_EXHAUSTED" &&
+    /buffer|response data/.test(error.message);
 }

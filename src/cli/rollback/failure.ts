@@ -7,8 +7,7 @@ import { RollbackError, type RollbackErrorKind } from "../../rollback/mod.ts";
 import { type ClientSettings, explain } from "../../session/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
-const BY_REVISION =
-  "Use --to-revision (`keelson watch --prefix PREFIX --rev R -w json` lists the changes since R), " +
+const BY_REVISION = "Use --to-revision (`keelson watch --prefix PREFIX --rev R -w json` lists the changes since R), " +
   "or --to-time with --from and a backup URL.";
 
 const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {

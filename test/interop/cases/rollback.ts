@@ -254,7 +254,8 @@ async function fromBackupAndSnapshot(trial: Trial): Promise<void> {
 /** The namespace is full, and the keys to delete sort after those to create. */
 async function atQuota(trial: Trial): Promise<void> {
   const { etcd } = trial;
-  const putAll = async (name: string) => Math.max(...await Promise.all([..."0123456789ab"].map((end) => etcd.put(name + end, ""))));
+  const putAll = async (name: string) =>
+    Math.max(...await Promise.all([..."0123456789ab"].map((end) => etcd.put(name + end, ""))));
   const revision = await putAll("q/a");
   const old = await trial.state("q/");
   await etcd.deleteAll("q/");
