@@ -86,6 +86,10 @@ function startingState(endpoint: string, page: Page | Unread | undefined): Endpo
   const body = page !== undefined && "problem" in page ? page.body ?? "" : "";
   const reason = /^\[-\]startup failed: (.*)$/m.exec(body)?.[1];
   if (reason === undefined) return undefined;
+  // Any other reason is the autopilot's, and says itself what to do.
+  if (!/^waiting for a (?:quorum|leader)/.test(reason)) {
+    return { state: "leaderless", text: `${endpoint} has started, and is in no cluster yet: ${reason}.` };
+  }
   return {
     state: "leaderless",
     text: `${endpoint} has started and is ${reason}.`,

@@ -1,10 +1,10 @@
 /**
  * The autopilot's decisions under random faults. Raft, disks and the network are models; the decisions are src/autopilot.
  *
- * bun test/simulation/autopilot/main.ts --seeds N [--seed-start S]   that many seeds, with about 25 faults each
- * bun test/simulation/autopilot/main.ts --seed N [--bug NAME]        the story of one seed
- * bun test/simulation/autopilot/main.ts --bugs                       show that every seeded bug is found
- * bun test/simulation/autopilot/main.ts --bug NAME                   the same for one
+ * npm run sim:autopilot -- --seeds N [--seed-start S]   that many seeds, with about 25 faults each
+ * npm run sim:autopilot -- --seed N [--bug NAME]        the story of one seed
+ * npm run sim:autopilot -- --bugs                       show that every seeded bug is found
+ * npm run sim:autopilot -- --bug NAME                   the same for one
  *
  * Read in this order: world, machine, group, consensus, operator, checkers, run, bugs.
  */

@@ -167,6 +167,11 @@ export const autopilotPartition: Case = {
     for (const index of [0, 1, 2]) deployment.publish(index);
     await deployment.untilSaid(0, /waiting for [^,"]*db-2[^,"]*"/);
     await checkNoneServes(deployment, [0, 1, 2]);
+    const { output, errors } = await deployment.command(0, "status");
+    check(
+      /in no cluster yet: .*waiting for .*db-2/.test(output),
+      `status does not give the reason:\n${output}${errors}`,
+    );
     // The coordinator now reaches all, but the other two do not reach each other.
     await deployment.pod(0).reconnect();
     await deployment.pod(2).reconnect();
