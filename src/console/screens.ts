@@ -8,6 +8,7 @@ import { History } from "./screens/history.tsx";
 import { Keys } from "./screens/keys/mod.tsx";
 import { Leases } from "./screens/leases.tsx";
 import { Metrics } from "./screens/metrics.tsx";
+import { Namespaces } from "./screens/namespaces/mod.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { Requests } from "./screens/requests.tsx";
 import { Space } from "./screens/space.tsx";
@@ -31,6 +32,7 @@ export const SCREENS: readonly ScreenEntry[] = [
   { name: "watch", title: "Watch", key: "w", Screen: Watch },
   { name: "leases", title: "Leases", key: "l", Screen: Leases },
   { name: "access", title: "Access", key: "a", Screen: Access, isApart: true },
+  { name: "namespaces", title: "Namespaces", key: "n", Screen: Namespaces },
   { name: "space", title: "Space", key: "s", Screen: Space },
   { name: "requests", title: "Slow requests", key: "r", Screen: Requests },
   { name: "metrics", title: "Metrics", key: "m", Screen: Metrics },

@@ -71,6 +71,7 @@ const EMPTY: Readonly<Record<string, string>> = {
   watch: "No events yet",
   leases: "There are no leases",
   access: "There are no users yet",
+  namespaces: "There are no namespaces",
   space: "No keys here",
   requests: "No slow requests",
   metrics: "Requests per second",

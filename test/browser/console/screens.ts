@@ -3,6 +3,7 @@
 import type { Page } from "playwright-core";
 import { Auth, Lease } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
+import { NAMESPACES_SCREEN } from "./namespaces.ts";
 
 export interface Visit {
   readonly page: Page;
@@ -252,6 +253,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await sees("Restore a moment");
     },
   },
+  NAMESPACES_SCREEN,
   {
     // The last one: from then on whoever asks must say who it is.
     name: "access",

@@ -1,0 +1,100 @@
+import { useState } from "preact/hooks";
+import { keyText } from "../../../base/key_text.ts";
+import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
+import { count, counted } from "../../parts/format.ts";
+import { Icon } from "../../parts/icons.tsx";
+import { Empty, Problem } from "../../parts/screen.tsx";
+import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
+import { href } from "../../route.ts";
+import { etcd } from "../../session.ts";
+import { FullTag, REFRESH_MS, UsageCells, UsageHeads } from "./usage.tsx";
+
+/** The filter reaches the others. */
+const ROWS_MAX = 200;
+
+export function NamespaceList() {
+  const { value, problem, isLoading, reload } = useLoaded((signal) => etcd.call(Namespaces.list, {}, { signal }), []);
+  useEvery(REFRESH_MS, () => isLoading || reload());
+  if (value === undefined) return problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />;
+  return (
+    <>
+      {value.ignored.length > 0 && <Ignored ignored={value.ignored} />}
+      {value.namespaces.length > 0 ? <Table namespaces={value.namespaces} /> : (
+        <Empty title="There are no namespaces">
+          <p>A namespace gives a key prefix its own quota, rate limit and share of the member:</p>
+          <pre class="code" tabIndex={0}>keelson namespace create acme --prefix /acme/ --bytes 2GiB</pre>
+        </Empty>
+      )}
+    </>
+  );
+}
+
+function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] }) {
+  return (
+    <ul class="findings">
+      {ignored.map(({ name, reason }) => (
+        <li key={keyText(name)}>
+          <Icon name="warn" />
+          <strong class="wrap">The definition of {keyText(name)} is ignored</strong>
+          <p class="wrap">
+            Reason: {reason}. Remove it with <code>keelson namespace delete</code>.
+          </p>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Table({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
+  const [filter, setFilter] = useState("");
+  const found = namespaces.filter(({ name, prefix }) => [name, prefix].some((one) => keyText(one).includes(filter)));
+  const shown = found.slice(0, ROWS_MAX), total = counted(namespaces.length, "namespace");
+  return (
+    <section class="section">
+      <div class="tools">
+        <input
+          type="search"
+          aria-label="Filter by name or prefix"
+          placeholder="Filter"
+          value={filter}
+          onInput={(event) => setFilter(event.currentTarget.value)}
+        />
+        <span class="quiet push" role="status">
+          {shown.length < namespaces.length ? `${count(shown.length)} of ${total}` : total}
+        </span>
+      </div>
+      <div class="scroll" tabIndex={0} role="group" aria-label="Namespaces">
+        <table>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>Prefix</th>
+              <UsageHeads />
+              <th class="number">Requests/s</th>
+            </tr>
+          </thead>
+          <tbody>{shown.map((namespace) => <Row key={keyText(namespace.name)} namespace={namespace} />)}</tbody>
+        </table>
+      </div>
+    </section>
+  );
+}
+
+function Row({ namespace }: { readonly namespace: Namespace }) {
+  const { limits, usage, each } = namespace;
+  const name = keyText(namespace.name), rate = limits?.requests_per_second ?? 0n;
+  return (
+    <tr>
+      <td class="wrap">
+        <a href={href("namespaces", { name })}>{name}</a> <FullTag usage={usage} limits={limits} isSum={each} />
+        {namespace.is_counting && <span class="tag">Counting</span>}
+      </td>
+      <td class="wrap">
+        <span class="mono">{keyText(namespace.prefix)}</span>{" "}
+        {each && <span class="tag">{counted(namespace.child_count, "child", "children")}</span>}
+      </td>
+      <UsageCells usage={usage} limits={limits} isSum={each} />
+      <td class="number">{rate === 0n ? <span class="quiet small">no limit</span> : count(rate)}</td>
+    </tr>
+  );
+}

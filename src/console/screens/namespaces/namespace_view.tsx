@@ -1,0 +1,117 @@
+import { keyBytes, keyText } from "../../../base/key_text.ts";
+import { type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
+import { counted } from "../../parts/format.ts";
+import { Rollback } from "../../parts/rollback.tsx";
+import { Problem } from "../../parts/screen.tsx";
+import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
+import { href } from "../../route.ts";
+import { etcd } from "../../session.ts";
+import { FullTag, REFRESH_MS, UsageCells, UsageFigures, UsageHeads } from "./usage.tsx";
+
+const CHILDREN_PER_PAGE = 100;
+
+/** Parameters of the URL, in the form of `keyText`. */
+interface Place {
+  readonly name: string;
+  /** The prefix of the child that is open; empty for the namespace itself. */
+  readonly child: string;
+  /** The page of children begins after this prefix. */
+  readonly after: string;
+}
+
+export function NamespaceView(place: Place) {
+  const { name, child, after } = place;
+  const request = { name: keyBytes(name), children_after: keyBytes(after), children_limit: CHILDREN_PER_PAGE };
+  const { value, problem, isLoading, reload } = useLoaded(
+    (signal) => etcd.call(Namespaces.get, request, { signal }),
+    [],
+  );
+  useEvery(REFRESH_MS, () => isLoading || reload());
+  return (
+    <>
+      <h2 class="wrap">
+        <a href={href("namespaces")}>All namespaces</a>
+        {" / "}
+        {child === "" ? name : (
+          <>
+            <a href={href("namespaces", { name, after })}>{name}</a>
+            {" / "}
+            <span class="mono">{child}</span>
+          </>
+        )}
+      </h2>
+      <Problem text={problem} />
+      {value !== undefined && <Details place={place} response={value} />}
+    </>
+  );
+}
+
+interface DetailsProps {
+  readonly place: Place;
+  readonly response: NamespaceResponse;
+}
+
+function Details({ place, response }: DetailsProps) {
+  const namespace = response.namespace!;
+  const isSum = namespace.each && place.child === "";
+  const prefix = place.child || keyText(namespace.prefix);
+  const shown = place.child === "" ? namespace : response.children.find((one) => keyText(one.prefix) === prefix);
+  if (shown === undefined) return <Problem text={`This page of the namespace has no child ${prefix}.`} />;
+  const usage = { usage: shown.usage, limits: namespace.limits, isSum };
+  return (
+    <>
+      <p class="wrap">
+        Keys that begin with <a class="mono" href={href("space", { prefix })}>{prefix}</a> <FullTag {...usage} />
+        {namespace.is_counting && <span class="tag">Counting</span>}
+      </p>
+      <UsageFigures {...usage} />
+      {isSum ? <Children place={place} response={response} /> : <Rollback key={prefix} prefix={shown.prefix} />}
+    </>
+  );
+}
+
+function Children({ place: { name, after }, response }: DetailsProps) {
+  const { children, has_more_children: hasMore } = response;
+  const { limits, prefix, child_count: childCount } = response.namespace!;
+  return (
+    <section class="section" aria-labelledby="children">
+      <div class="tools">
+        <h2 id="children">{counted(childCount, "child", "children")}</h2>
+        <span class="quiet">Each has the limits for itself, and can be rolled back alone.</span>
+      </div>
+      {children.length > 0 && (
+        <div class="scroll" tabIndex={0} role="group" aria-label="Children">
+          <table>
+            <thead>
+              <tr>
+                <th>Prefix</th>
+                <UsageHeads />
+              </tr>
+            </thead>
+            <tbody>
+              {children.map((one) => {
+                const child = keyText(one.prefix);
+                return (
+                  <tr key={child}>
+                    <td class="wrap">
+                      {/* No link for the keys outside any child: a rollback of their prefix would include every child. */}
+                      {child === keyText(prefix)
+                        ? "All other keys"
+                        : <a class="mono" href={href("namespaces", { name, after, child })}>{child}</a>}{" "}
+                      <FullTag usage={one.usage} limits={limits} isSum={false} />
+                    </td>
+                    <UsageCells usage={one.usage} limits={limits} isSum={false} />
+                  </tr>
+                );
+              })}
+            </tbody>
+          </table>
+        </div>
+      )}
+      <div class="tools">
+        {after !== "" && <a href={href("namespaces", { name })}>First page</a>}
+        {hasMore && <a href={href("namespaces", { name, after: keyText(children.at(-1)!.prefix) })}>Next page</a>}
+      </div>
+    </section>
+  );
+}

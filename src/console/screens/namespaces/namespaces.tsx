@@ -1,0 +1,39 @@
+import { keyBytes } from "../../../base/key_text.ts";
+import { base64, type Commands, origin, word } from "../../parts/command.tsx";
+import { Empty, Head } from "../../parts/screen.tsx";
+import { route } from "../../route.ts";
+import { who } from "../../session.ts";
+import { NamespaceList } from "./namespace_list.tsx";
+import { NamespaceView } from "./namespace_view.tsx";
+
+export function Namespaces() {
+  const { get } = route.value;
+  const [name, child, after] = [get("name"), get("child"), get("after")];
+  return (
+    <>
+      <Head title="Namespaces" commands={commandsOf(name)} />
+      <div class="body">
+        {!who.value!.is_admin
+          ? (
+            <Empty title="Namespaces need the root role">
+              <p>Space shows the size of the keys that you may read.</p>
+            </Empty>
+          )
+          : name === ""
+          ? <NamespaceList />
+          : <NamespaceView key={JSON.stringify([name, after])} name={name} child={child} after={after} />}
+      </div>
+    </>
+  );
+}
+
+function commandsOf(name: string): Commands {
+  const [method, body] = name === "" ? ["List", {}] : ["Get", { name: base64(keyBytes(name)) }];
+  // The command reads the escapes itself, so the shell must pass them on unchanged.
+  const argument = name.includes("\\") ? `'${name.replaceAll("'", "'\\''")}'` : word(name);
+  const url = `${origin}/keelson.v1.Namespaces/${method}`;
+  return {
+    keelson: name === "" ? "keelson namespace list" : `keelson namespace get ${argument}`,
+    curl: `curl ${url} -H 'content-type: application/json' -d ${word(JSON.stringify(body))}`,
+  };
+}
