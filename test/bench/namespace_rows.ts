@@ -76,7 +76,14 @@ const ORDER = [false, true, true, false, true, false, false, true];
 async function many(server: Server, scale: Scale): Promise<Record<string, Figures>> {
   using etcd = connect(server.url);
   const prefixes = Array.from({ length: NAMESPACE_COUNT }, (_, at) => `/tenants/${String(at).padStart(4, "0")}/`);
-  const shape = ["--prefix", "/tenants/", "--tenants", `${NAMESPACE_COUNT}`, "--key-space-size", `${KEYS_PER_NAMESPACE}`];
+  const shape = [
+    "--prefix",
+    "/tenants/",
+    "--tenants",
+    `${NAMESPACE_COUNT}`,
+    "--key-space-size",
+    `${KEYS_PER_NAMESPACE}`,
+  ];
   const total = scale.putTotal / 2;
   const measure = (command: string) =>
     withCpu(server, total, async () => {
@@ -88,7 +95,10 @@ async function many(server: Server, scale: Scale): Promise<Record<string, Figure
   await define(etcd, prefixes);
   await measure("put");
   await measure("get");
-  const sums = { with: { put: 0, get: 0, putMain: 0, getMain: 0 }, without: { put: 0, get: 0, putMain: 0, getMain: 0 } };
+  const sums = {
+    with: { put: 0, get: 0, putMain: 0, getMain: 0 },
+    without: { put: 0, get: 0, putMain: 0, getMain: 0 },
+  };
   for (const hasNamespaces of ORDER) {
     if (hasNamespaces && !isDefined) await define(etcd, prefixes);
     if (!hasNamespaces && isDefined) {

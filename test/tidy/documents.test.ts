@@ -27,6 +27,8 @@ const FOREIGN_FLAGS = [
   "patches",
   "set",
   "from-file",
+  "etcd-prefix",
+  "etcd-compaction-interval",
 ];
 /** Said to be missing. */
 const FOREIGN_METRICS = ["etcd_server_go_version"];

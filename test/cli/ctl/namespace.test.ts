@@ -28,7 +28,9 @@ test("usage and history are shown beside the limits, and an update keeps the lim
   expect((await run("namespace list")).out).toBe("No namespaces\n");
   await run("namespace create acme --prefix /acme/ --bytes 2GiB --keys 4 --requests-per-second 500");
   for (const [key, value] of [["a", "old"], ["a", "new"], ["b", "two"]]) await etcd.put(`/acme/${key}`, value);
-  expect((await run("namespace list")).out).toMatch(/acme │ +\/acme\/ │ +│ 20 B of 2.1 GB \(0%\) │ 2 of 4 \(50%\) │ +10 B │ +500/);
+  expect((await run("namespace list")).out).toMatch(
+    /acme │ +\/acme\/ │ +│ 20 B of 2.1 GB \(0%\) │ 2 of 4 \(50%\) │ +10 B │ +500/,
+  );
   expect(await run("namespace update acme --keys 1 --requests-per-second 0")).toMatchObject({
     out: "Namespace acme updated\n",
     error: expect.stringContaining("exceeds its quota"),

@@ -13,6 +13,7 @@ const PAGES: Readonly<Record<string, Partial<PageOptions>>> = {
   "docs/backup.md": {},
   "docs/rollback.md": {},
   "docs/tls.md": {},
+  "docs/multi-tenancy.md": {},
   // The rest needs certificates.
   "docs/access-control.md": { before: "keelson --data-dir data 2> log &", blockCount: 2 },
 };
