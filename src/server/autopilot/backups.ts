@@ -13,19 +13,23 @@ const LOOK_INTERVAL_MS = 10_000;
 
 export class BackupLookout {
   readonly #settings: BackupSettings | undefined;
-  readonly #onProblem: (problem: string) => void;
+  #problem: string | undefined;
   #state: BackupState;
   #look: AbortController | undefined;
   #dueMs = 0;
 
-  constructor(settings: BackupSettings | undefined, onProblem: (problem: string) => void) {
+  constructor(settings: BackupSettings | undefined) {
     this.#settings = settings;
-    this.#onProblem = onProblem;
     this.#state = settings === undefined ? "none" : "unknown";
   }
 
   get state(): BackupState {
     return this.#state;
+  }
+
+  /** Why the last look has failed. */
+  get problem(): string | undefined {
+    return this.#state === "unknown" ? this.#problem : undefined;
   }
 
   /** Starts a look in the background, if one is due. */
@@ -38,7 +42,7 @@ export class BackupLookout {
       this.#dueMs = performance.now() + LOOK_INTERVAL_MS;
       if (problem === undefined) this.#state = /^cluster /m.test(output) ? "present" : "empty";
       else this.#state = problem.includes("there is no backup in ") ? "empty" : "unknown";
-      if (this.#state === "unknown") this.#onProblem(`cannot read the backup: ${problem}`);
+      this.#problem = problem?.replace(/^Error: /, "");
     });
   }
 
@@ -46,7 +50,7 @@ export class BackupLookout {
   forget(): void {
     if (this.#settings === undefined) return;
     this.#look?.abort();
-    this.#look = undefined;
+    this.#look = this.#problem = undefined;
     this.#dueMs = 0;
     this.#state = "unknown";
   }

@@ -57,7 +57,7 @@ export class Pilot {
     this.#size = size;
     this.#survey = new Survey({ settings, network: systemNetwork, clock, tls, hasSecret: config.secretFile !== "" });
     this.#narrator = new Narrator(clock, log);
-    this.#backup = new BackupLookout(config.backup, (problem) => this.#narrator.warn(problem));
+    this.#backup = new BackupLookout(config.backup);
     transport.serveReports((askerId) => JSON.stringify(this.#report(askerId)));
   }
 
@@ -81,7 +81,9 @@ export class Pilot {
       const decision = decideEmpty(this.#view(findings));
       await this.#record(decision);
       this.#narrator.tell(decision);
-      onWait(decision.reason);
+      const problem = this.#backup.problem && `cannot read the backup: ${this.#backup.problem}`;
+      if (problem) this.#narrator.warn(problem);
+      onWait(problem ? `${decision.reason}; ${problem}` : decision.reason);
       if (this.#stage === "empty") await this.#pause(decision);
     }
     this.#backup.forget();
