@@ -15,6 +15,7 @@ import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
 import { much } from "./much.ts";
+import { rollback } from "./rollback.ts";
 import { Trial } from "./trial.ts";
 
 /** Ten times what a quiet machine needs. */
@@ -31,7 +32,7 @@ setTimeout(() => {
 
 try {
   await useEveryScreen(trial, isWanted);
-  for (const story of [everyday, cluster, hostile, much]) if (isWanted(story.name)) await story(trial);
+  for (const story of [everyday, rollback, cluster, hostile, much]) if (isWanted(story.name)) await story(trial);
 } catch (error) {
   trial.failures.push((error as Error).stack ?? String(error));
 }
