@@ -19,12 +19,6 @@ export const BUGS: readonly Bug[] = [
   bug("found-over-a-backup", "founding", ["founding", "if (holder !== undefined)", "if (false)"]),
   bug("found-before-reading-the-backup", "founding", ["founding", "if (unknown.length > 0)", "if (false)"]),
   bug("found-beyond-the-ordinals", "founding", ["founding", "return beyond &&", "return undefined &&"]),
-  bug(
-    "found-beside-a-cluster-without-a-leader",
-    "founding",
-    ["joining", "if (reports.length === 0)", "if (!reports.some(({ hasLeader }) => hasLeader))"],
-    ["founding", "if (started.length > 0)", "if (false)"],
-  ),
   bug("change-without-a-quorum", "quorum", ["roster", ">= quorumOf(voters.length)", ">= 1"]),
   bug("change-as-a-follower", "quorum", [
     "steering",

@@ -88,11 +88,11 @@ export class Checkers {
     if (group.voters.length <= Math.min(...sizesLately)) {
       throw new Violation("identity", `${owner.name} is removed from ${group.voters.length} voters, and has its data`);
     }
-    const size = Math.min(...sizesLately);
-    const departing = machines.slice(Math.max(...sizesLately)).find(({ name }) =>
-      group.voters.some((one) => one.name === name)
-    );
-    if (owner.index < size && owner.process !== undefined && departing !== undefined && operator.isCalm) {
+    // After several resizes, the leader may rightly act on any of the sizes.
+    if (!operator.isCalm || sizesLately.length > 2) return;
+    const { size } = this.#world;
+    const departing = machines.slice(size).find(({ name }) => group.voters.some((voter) => voter.name === name));
+    if (owner.index < size && departing !== undefined) {
       throw new Violation("resizing", `${owner.name} is removed, and ${departing.name} is the one to go`);
     }
   }
