@@ -280,6 +280,10 @@ export class BudgetShare implements MemoryBudget {
     return this.#used;
   }
 
+  get tenantId(): string | undefined {
+    return this.#tenant?.name;
+  }
+
   /** Whether the work that calls make has to be counted with `countRequests`. */
   get countsRequests(): boolean {
     return this.#budget.limitsRequests;

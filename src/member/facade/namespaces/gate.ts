@@ -1,5 +1,4 @@
 import { BudgetShare } from "../../../admission/mod.ts";
-import { checkAccess, isPermittedSoFar } from "../../../apply/mod.ts";
 import type { Requester } from "../../../auth/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -67,6 +66,9 @@ export class AdmittedWrite {
 /** Undefined: namespaces have nothing to do with the write. */
 export type WriteVerdict = AdmittedWrite | NamespaceRefusal | undefined;
 
+/** Puts are overestimated only while the free quota is this many times what is in flight. */
+const FAR_FACTOR = 64;
+
 const RESERVED = new NamespaceRefusal("reserved", "", 0);
 const UNITS: Readonly<Record<NamespaceLimit, string>> = {
   bytes: "bytes",
@@ -114,8 +116,10 @@ export class NamespaceGate {
     if (!this.#isUsed) return undefined;
     const namespace = directory.find(key);
     if (namespace === undefined) return assign(call, undefined);
-    if (!this.#may(caller, "read", key, rangeEnd)) return undefined;
     const tenant = namespace.find(key);
+    // Most reads come from the tenant's own connections. Without a rate limit they can observe and use up nothing.
+    const isHarmless = namespace.definition.limits.requestsPerSecond === 0 && tenantOf(call) === tenant.id;
+    if (!isHarmless && !this.#may(caller, "read", key, rangeEnd)) return undefined;
     assign(call, tenant);
     const refusal = this.#checkRate(call, namespace, tenant);
     if (refusal === undefined) tenant.countRequest();
@@ -171,14 +175,9 @@ export class NamespaceGate {
   /** Holds nothing, so the steps may be abandoned. */
   *planTxn(caller: Caller, txn: TxnRequest, hasPuts: boolean): Steps<TxnPlan> {
     const keyspace = this.#keyspace;
-    // As the user on whose behalf it will be proposed.
-    const requester = caller.identify((user) => isPermittedSoFar(checkAccess(keyspace, { kind: "txn", txn }, user)));
     const accessRevision = keyspace.auth.revision;
-    const plan = new TxnPlan(
-      this.directory,
-      (kind, key, rangeEnd) => typeof requester !== "string" && this.#permits(requester, kind, key, rangeEnd),
-    );
-    yield* plan.read(txn, hasPuts);
+    const plan = new TxnPlan(this.directory, (kind, key, rangeEnd) => this.#may(caller, kind, key, rangeEnd), hasPuts);
+    yield* plan.read(txn);
     // A permission that was granted between two steps would let the transaction pass without being counted.
     return plan.isPermitted || accessRevision === keyspace.auth.revision
       ? plan
@@ -265,7 +264,6 @@ export class NamespaceGate {
 
   #permits(requester: Requester, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
     const { auth } = this.#keyspace;
-    if (!auth.isEnabled) return true;
     const denied = kind === "read"
       ? auth.checkRead(requester, key, rangeEnd)
       : auth.checkWrite(requester, key, rangeEnd);
@@ -273,13 +271,14 @@ export class NamespaceGate {
   }
 }
 
-/** Overestimated writes in flight take at most the inverse of this of a tenant's free quota. */
-const FAR_FACTOR = 64;
-
 /** What this process asks of itself has no share. */
 function assign({ budget }: WaitingCall, tenant: Tenant | undefined): undefined {
   if (budget instanceof BudgetShare) budget.noteTenant(tenant?.id);
   return undefined;
+}
+
+function tenantOf({ budget }: WaitingCall): string | undefined {
+  return budget instanceof BudgetShare ? budget.tenantId : undefined;
 }
 
 function refuse(namespace: Namespace, tenant: Tenant, limit: NamespaceLimit, waitMs: number): NamespaceRefusal {

@@ -8,8 +8,9 @@ import { DEFINITIONS_END, DEFINITIONS_PREFIX } from "./definition.ts";
 import { type Directory, sizeOf } from "./directory.ts";
 import type { Growth } from "./tenant.ts";
 
-/** Index entries that the range deletes of one transaction are searched for credit in. Further keys give none. */
+/** Keys of a transaction's range deletes that are credited against its puts, and ranges that are searched for them. */
 const CREDIT_ENTRIES_MAX = 4096;
+const CREDIT_RANGES_MAX = 16;
 
 export type AccessKind = "read" | "write";
 
@@ -64,8 +65,12 @@ export class TxnPlan {
   /** Rows whose removal has been credited in the top-level branch at hand. */
   readonly #credited = new Set<number>();
   #creditEntriesLeft = CREDIT_ENTRIES_MAX;
+  #creditRangesLeft = CREDIT_RANGES_MAX;
+  /** There is growth that deletes could make up for. */
+  readonly #hasPuts: boolean;
 
-  constructor(directory: Directory, may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean) {
+  constructor(directory: Directory, may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean, hasPuts: boolean) {
+    this.#hasPuts = hasPuts;
     this.#directory = directory;
     this.#may = may;
   }
@@ -75,9 +80,7 @@ export class TxnPlan {
     return this.#frees && !this.#doesMore;
   }
 
-  /** `hasPuts`: there is growth that deletes could make up for. */
-  *read(request: TxnRequest, hasPuts: boolean): Steps<void> {
-    if (!hasPuts) this.#creditEntriesLeft = 0;
+  *read(request: TxnRequest): Steps<void> {
     this.touches = [...(yield* this.#txn(request, true)).values()];
   }
 
@@ -145,7 +148,7 @@ export class TxnPlan {
     this.changesDefinitions ||= deletesDefinitions(this.#directory, request);
     if (request.prevKv) this.isPermitted &&= this.#may("read", key, rangeEnd);
     const touch = this.#touch(touches, "write", key, rangeEnd);
-    if (touch === undefined || this.#creditEntriesLeft <= 0) return;
+    if (touch === undefined || !this.#hasPuts) return;
     const rows = rangeEnd.length === 0 ? [store.getRow(key, 0)] : this.#rowsOf(request);
     const prefix = this.#directory.find(key)!.tenantPrefix(key);
     for (const row of rows) {
@@ -161,6 +164,7 @@ export class TxnPlan {
   }
 
   #rowsOf({ key, rangeEnd }: DeleteRangeRequest): number[] {
+    if (this.#creditRangesLeft-- <= 0) return [];
     const left = this.#creditEntriesLeft;
     const rows = this.#directory.store.liveRows(key, rangeEnd, left, left);
     this.#creditEntriesLeft -= rows.length;

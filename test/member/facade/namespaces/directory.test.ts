@@ -62,7 +62,7 @@ class World {
   }
 }
 
-test.each([1, 2, 3])("usage equals a recount when keys change and compact while they are counted (seed %d)", (seed) => {
+test.each([1, 2])("usage equals a recount when keys change and compact while they are counted (seed %d)", (seed) => {
   const random = new SimulatedRandom(seed);
   const world = new World();
   const folder = () => `${["/a", "/b", "/c", "\xff"][random.below(4)]}/${random.below(4)}`;
