@@ -25,7 +25,7 @@
 import { ClientAccount, ClientAccounts, clientAddress } from "./client_account.ts";
 import { TALLY_UNIT_SIZE } from "./limits.ts";
 import { msUntil, RateMeter } from "./rate_meter.ts";
-import { TenantVote, timeWithin } from "./tenancy.ts";
+import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
 import { Amount, type Tally } from "../base/tally.ts";
 
@@ -280,8 +280,8 @@ export class BudgetShare implements MemoryBudget {
     return this.#used;
   }
 
-  get tenantId(): string | undefined {
-    return this.#tenant?.name;
+  get tenant(): NamedTenant | undefined {
+    return this.#vote?.tenant;
   }
 
   /** Whether the work that calls make has to be counted with `countRequests`. */
@@ -349,8 +349,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /** Notes that a permitted request was for this tenant; undefined: for none. */
-  noteTenant(id: string | undefined): void {
-    if ((this.#vote ??= new TenantVote()).add(id)) this.setTenant(id);
+  noteTenant(tenant: NamedTenant | undefined): void {
+    if ((this.#vote ??= new TenantVote()).add(tenant)) this.setTenant(tenant?.id);
   }
 
   /** From now on the connection's memory and time count for this tenant; undefined: for none. */

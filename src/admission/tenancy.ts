@@ -5,24 +5,29 @@ import { TimeAccount } from "./time_account.ts";
 /** Requests for other tenants after which a connection leaves its own, at the latest. */
 const LOYALTY_MAX = 256;
 
+/** Compared by identity, which is cheaper than comparing IDs. */
+export interface NamedTenant {
+  readonly id: string;
+}
+
 /**
  * Follows the tenant that most of a connection's recent requests name. Requests are read before their keys are known,
  * so a whole connection is charged to one tenant. One that serves many would otherwise move with every request.
  */
 export class TenantVote {
-  #tenant: string | undefined = undefined;
+  tenant: NamedTenant | undefined = undefined;
   #lead = 0;
   /** The lead of a new tenant. It doubles with every move. */
   #firstLead = 1;
 
   /** Counts a request, and returns whether the connection has to move to `tenant`. */
-  add(tenant: string | undefined): boolean {
-    if (tenant === this.#tenant) {
+  add(tenant: NamedTenant | undefined): boolean {
+    if (tenant === this.tenant) {
       if (this.#lead < LOYALTY_MAX && tenant !== undefined) this.#lead++;
       return false;
     }
     if (--this.#lead > 0) return false;
-    this.#tenant = tenant;
+    this.tenant = tenant;
     this.#lead = this.#firstLead;
     this.#firstLead = Math.min(2 * this.#firstLead, LOYALTY_MAX);
     return true;

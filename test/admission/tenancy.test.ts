@@ -6,7 +6,7 @@ const MIB = 1024 * 1024;
 function connect(budget: Budget, tenant: string, user = "root"): BudgetShare {
   const share = budget.share("10.0.0.1:1");
   share.setUser(user);
-  share.noteTenant(tenant);
+  share.noteTenant({ id: tenant });
   return share;
 }
 
@@ -36,10 +36,11 @@ test("a connection follows the tenant of most of its requests, and rarely moves 
   const share = new Budget().share("10.0.0.1:1");
   const moves: (string | undefined)[] = [];
   share.onTenant = (id) => moves.push(id);
-  for (let i = 0; i < 100; i++) share.noteTenant(i % 10 === 9 ? undefined : "/a/");
+  const a = { id: "/a/" };
+  for (let i = 0; i < 100; i++) share.noteTenant(i % 10 === 9 ? undefined : a);
   for (let i = 0; i < 300; i++) share.noteTenant(undefined);
   expect(moves).toEqual(["/a/", undefined]);
-  for (let i = 0; i < 10_000; i++) share.noteTenant(`/${i % 1000}/`);
+  for (let i = 0; i < 10_000; i++) share.noteTenant({ id: `/${i}/` });
   expect(moves.length).toBeLessThan(60);
 });
 

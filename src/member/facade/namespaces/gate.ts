@@ -118,7 +118,7 @@ export class NamespaceGate {
     if (namespace === undefined) return assign(call, undefined);
     const tenant = namespace.find(key);
     // Most reads come from the tenant's own connections. Without a rate limit they can observe and use up nothing.
-    const isHarmless = namespace.definition.limits.requestsPerSecond === 0 && tenantOf(call) === tenant.id;
+    const isHarmless = namespace.rate === 0 && isAssigned(call, tenant);
     if (!isHarmless && !this.#may(caller, "read", key, rangeEnd)) return undefined;
     assign(call, tenant);
     const refusal = this.#checkRate(call, namespace, tenant);
@@ -245,7 +245,7 @@ export class NamespaceGate {
   }
 
   #waitMs(call: WaitingCall, namespace: Namespace, tenant: Tenant): number {
-    const rate = namespace.definition.limits.requestsPerSecond;
+    const { rate } = namespace;
     return rate === 0 ? 0 : tenant.waitMs(rate, call.startMs ?? this.#parts.clock.monotonicMs());
   }
 
@@ -273,12 +273,12 @@ export class NamespaceGate {
 
 /** What this process asks of itself has no share. */
 function assign({ budget }: WaitingCall, tenant: Tenant | undefined): undefined {
-  if (budget instanceof BudgetShare) budget.noteTenant(tenant?.id);
+  if (budget instanceof BudgetShare) budget.noteTenant(tenant);
   return undefined;
 }
 
-function tenantOf({ budget }: WaitingCall): string | undefined {
-  return budget instanceof BudgetShare ? budget.tenantId : undefined;
+function isAssigned({ budget }: WaitingCall, tenant: Tenant): boolean {
+  return budget instanceof BudgetShare && budget.tenant === tenant;
 }
 
 function refuse(namespace: Namespace, tenant: Tenant, limit: NamespaceLimit, waitMs: number): NamespaceRefusal {

@@ -19,6 +19,8 @@ export class Namespace {
   readonly rest: Tenant;
   /** Counts the rows that existed before this object. */
   readonly walk: RowWalk;
+  /** The limit on requests per second, where a get finds it without following references. */
+  rate: number;
   #definition: NamespaceDefinition;
   readonly #children: Children | undefined;
   /**
@@ -29,6 +31,7 @@ export class Namespace {
 
   constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number) {
     this.#definition = definition;
+    this.rate = definition.limits.requestsPerSecond;
     this.prefix = definition.prefix;
     this.rest = new Tenant(this.prefix);
     this.walk = walk;
@@ -42,6 +45,7 @@ export class Namespace {
   /** Only the limits may differ. */
   redefine(definition: NamespaceDefinition): void {
     this.#definition = definition;
+    this.rate = definition.limits.requestsPerSecond;
     this.resetCeilings();
   }
 
