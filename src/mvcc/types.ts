@@ -61,8 +61,10 @@ export type RecordForm = 0 | 1 | 2 | 3;
 
 /** Hears of every row that comes or goes. It may read rows, but must not use the index, which its caller is walking. */
 export interface RowObserver {
-  /** `row` is the newest row of the key `bytes[start, end)` now. `replacedRow` was live until then, or is NO_ROW. */
-  onWritten(bytes: Uint8Array, start: number, end: number, row: number, replacedRow: number): void;
+  /** `replacedRow` was live until `row` was written, or is NO_ROW. The sizes are those of their values. */
+  onPut(key: Uint8Array, row: number, size: number, replacedRow: number, replacedSize: number): void;
+  /** `row` is the tombstone of `deletedRow`, whose key is `bytes[start, end)`. */
+  onDeleted(bytes: Uint8Array, start: number, end: number, row: number, deletedRow: number): void;
   /** Compaction is about to remove `row`. */
   onCompacting(row: number): void;
 }

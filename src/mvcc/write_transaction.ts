@@ -77,11 +77,13 @@ export class WriteTransaction {
     const entry = index.find(key, 0, key.length);
     let create = main;
     let version = 1;
+    let replacedSize = 0;
     if (entry > 0) {
       const view = state.view;
       history.readRecord(entry, view);
       create = view.createRevision;
       version = view.version + 1;
+      replacedSize = view.valueSize;
     }
     const size = putSize(key.length, create, main, version, value.length, lease);
     slabs.reserve(framedSize(size), FRESH);
@@ -96,7 +98,7 @@ export class WriteTransaction {
       index.replaceFound(row);
     }
     this.previousRow = entry > 0 ? entry : NO_ROW;
-    state.observer?.onWritten(key, 0, key.length, row, this.previousRow);
+    state.observer?.onPut(key, row, value.length, this.previousRow, replacedSize);
     return row;
   }
 
@@ -251,7 +253,7 @@ export class DeleteJob {
     this.deleted++;
     const sub = history.nextRow - this.#transactionRow;
     const row = history.append(this.#main, sub, TOMBSTONE, entry, slabs.slab, slabs.offset);
-    this.#state.observer?.onWritten(bytes, start, start + keySize, row, entry);
+    this.#state.observer?.onDeleted(bytes, start, start + keySize, row, entry);
     return row;
   }
 }

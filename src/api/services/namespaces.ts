@@ -109,7 +109,7 @@ function rethrow(error: unknown): never {
   throw "apply" in problem ? fromApply(problem.apply) : fromMember(problem.member);
 }
 
-function messageOf({ definition, usage, walk, childCount }: Namespace): MessageInitShape<typeof NamespaceSchema> {
+function messageOf({ definition, usage, isCounting, childCount }: Namespace): MessageInitShape<typeof NamespaceSchema> {
   const { name, prefix, isEach, limits: { bytes, keys, requestsPerSecond } } = definition;
   return {
     name,
@@ -117,7 +117,7 @@ function messageOf({ definition, usage, walk, childCount }: Namespace): MessageI
     each: isEach,
     limits: { bytes: BigInt(bytes), keys: BigInt(keys), requestsPerSecond: BigInt(requestsPerSecond) },
     usage: usageOf(usage),
-    isCounting: !walk.isDone,
+    isCounting,
     childCount: BigInt(childCount),
   };
 }
@@ -136,7 +136,7 @@ function pageOfChildren(
   const found = [...namespace.tenants()].filter(({ id, isEmpty }) => !isEmpty && id > after)
     .sort((a, b) => a.id < b.id ? -1 : 1);
   return {
-    children: found.slice(0, limit).map(({ prefix, usage }) => ({ prefix, usage: usageOf(usage) })),
+    children: found.slice(0, limit).map((child) => ({ prefix: child.prefix, usage: usageOf(child) })),
     hasMoreChildren: found.length > limit,
   };
 }

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import type { BudgetShare } from "../../../src/admission/mod.ts";
 import { Ring, ringMemory } from "../../../src/rpc/relay/ring.ts";
 import { nextId } from "../../../src/rpc/relay/records.ts";
 import { message, serveThroughRing } from "../grpc/peer.ts";
@@ -31,6 +32,21 @@ test("while a client's answers fill the ring its further requests wait, and thos
   await clock.settle();
   expect([sizes.length, sizes.indexOf(1)]).toEqual([41, 2]);
   expect(coreBudget.peak).toBeLessThan(300_000);
+});
+
+test("a connection counts for its tenant on both threads, until it is lost", async () => {
+  const tenant = { id: "/\0\xff/" };
+  const { peer, clock, server, coreBudget } = serveThroughRing([unary((call) => {
+    (call.budget as BudgetShare).noteTenant(tenant);
+    call.reply(pattern(1));
+  })]);
+  peer.call(PATH, "x");
+  await clock.settle();
+  const budgets = [server.budget, coreBudget];
+  expect(budgets.map((budget) => budget.tenant(tenant.id).shareCount)).toEqual([1, 1]);
+  peer.stream.destroy();
+  await clock.settle();
+  expect(budgets.map(({ accountCount }) => accountCount)).toEqual([0, 0]);
 });
 
 test("at whichever moment a connection is lost, neither thread keeps anything of it", async () => {

@@ -98,7 +98,7 @@ export class Directory implements RowObserver {
     }
     this.#namespaces = namespaces;
     this.#table = new PrefixTable(namespaces);
-    this.#uncounted = namespaces.filter(({ walk }) => !walk.isDone);
+    this.#uncounted = namespaces.filter(({ isCounting }) => isCounting);
     // Most new namespaces are small, and are counted before their creator gets the response.
     if (this.#countStep() === "done" || this.#hasJob) return;
     this.#hasJob = true;
@@ -176,35 +176,34 @@ export class Directory implements RowObserver {
     const record = this.#record;
     for (let left = JOB_STEP_BUDGET; left > 0 && this.#uncounted.length > 0;) {
       const namespace = this.#uncounted.at(-1)!;
-      left = namespace.walk.step(left, (row) => {
+      left = namespace.stepWalk(left, (row) => {
         store.readHead(row, record);
-        if (store.isLive(row)) namespace.count(record, sizeOf(record), 1, 0);
-        else namespace.count(record, 0, 0, sizeOf(record));
+        const { bytes, keyStart, keyEnd } = record;
+        if (store.isLive(row)) namespace.count(bytes, keyStart, keyEnd, sizeOf(record), 1, 0);
+        else namespace.count(bytes, keyStart, keyEnd, 0, 0, sizeOf(record));
       });
-      if (namespace.walk.isDone) this.#uncounted.pop()!.resetCeilings();
+      if (!namespace.isCounting) this.#uncounted.pop();
     }
     return this.#uncounted.length > 0 ? "running" : "done";
   }
 
-  onWritten(bytes: Uint8Array, start: number, end: number, row: number, replacedRow: number): void {
-    const namespace = this.#table.find(bytes, start, end);
-    if (namespace === undefined) {
-      if (hasPrefix(bytes, start, end, DEFINITIONS_PREFIX)) this.isStale = true;
-      return;
-    }
-    const { store } = this;
-    const record = this.#record;
-    // If the walk has yet to reach the new row, the same is true of the older one.
-    if (namespace.walk.isAhead(bytes, start, end, row)) return;
-    let replacedSize = 0;
-    if (replacedRow !== NO_ROW && !namespace.walk.isAhead(bytes, start, end, replacedRow)) {
-      store.readHead(replacedRow, record);
-      replacedSize = sizeOf(record);
-    }
-    const replacedCount = replacedSize > 0 ? 1 : 0;
-    store.readHead(row, record);
-    if (store.isTombstone(row)) namespace.count(record, -replacedSize, -replacedCount, replacedSize + sizeOf(record));
-    else namespace.count(record, sizeOf(record) - replacedSize, 1 - replacedCount, replacedSize);
+  onPut(key: Uint8Array, row: number, size: number, replacedRow: number, replacedSize: number): void {
+    const end = key.length;
+    const namespace = this.#written(key, 0, end, row);
+    if (namespace === undefined) return;
+    if (replacedRow === NO_ROW || !namespace.hasCounted(key, 0, end, replacedRow)) {
+      namespace.count(key, 0, end, end + size, 1, 0);
+    } else namespace.count(key, 0, end, size - replacedSize, 0, end + replacedSize);
+  }
+
+  onDeleted(bytes: Uint8Array, start: number, end: number, row: number, deletedRow: number): void {
+    const namespace = this.#written(bytes, start, end, row);
+    if (namespace === undefined) return;
+    namespace.count(bytes, start, end, 0, 0, end - start);
+    if (!namespace.hasCounted(bytes, start, end, deletedRow)) return;
+    this.store.readHead(deletedRow, this.#record);
+    const size = sizeOf(this.#record);
+    namespace.count(bytes, start, end, -size, -1, size);
   }
 
   onCompacting(row: number): void {
@@ -213,7 +212,16 @@ export class Directory implements RowObserver {
     this.store.readHead(row, record);
     const { bytes, keyStart, keyEnd } = record;
     const namespace = this.#table.find(bytes, keyStart, keyEnd);
-    if (namespace?.walk.isAhead(bytes, keyStart, keyEnd, row) === false) namespace.count(record, 0, 0, -sizeOf(record));
+    if (!namespace?.hasCounted(bytes, keyStart, keyEnd, row)) return;
+    namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record));
+  }
+
+  /** The namespace that has to count a new row now. If its walk has yet to reach that, it will count all of the key. */
+  #written(bytes: Uint8Array, start: number, end: number, row: number): Namespace | undefined {
+    const namespace = this.#table.find(bytes, start, end);
+    if (namespace !== undefined) return namespace.hasCounted(bytes, start, end, row) ? namespace : undefined;
+    if (hasPrefix(bytes, start, end, DEFINITIONS_PREFIX)) this.isStale = true;
+    return undefined;
   }
 }
 

@@ -118,7 +118,7 @@ export class NamespaceGate {
     if (namespace === undefined) return assign(call, undefined);
     const tenant = namespace.find(key);
     // Most reads come from the tenant's own connections. Without a rate limit they can observe and use up nothing.
-    const isHarmless = namespace.rate === 0 && isAssigned(call, tenant);
+    const isHarmless = namespace.requestsPerSecond === 0 && isAssigned(call, tenant);
     if (!isHarmless && !this.#may(caller, "read", key, rangeEnd)) return undefined;
     assign(call, tenant);
     const refusal = this.#checkRate(call, namespace, tenant);
@@ -224,18 +224,18 @@ export class NamespaceGate {
 
   /** Far from every limit a put counts as a new key, which saves looking up the old one. */
   #growthOf(put: PutRequest, namespace: Namespace, tenant: Tenant, call: WaitingCall): Growth {
-    const { bytes, keys } = namespace.definition.limits;
-    const { usage, pendingSize, pendingKeyCount } = tenant;
+    const { bytes, keys } = namespace;
+    const { liveSize, keyCount, pendingSize, pendingKeyCount } = tenant;
     const size = put.key.length + put.value.length;
-    const isFar = (bytes === 0 || (pendingSize + size) * FAR_FACTOR <= bytes - usage.liveSize) &&
-      (keys === 0 || (pendingKeyCount + 1) * FAR_FACTOR <= keys - usage.keyCount);
+    const isFar = (bytes === 0 || (pendingSize + size) * FAR_FACTOR <= bytes - liveSize) &&
+      (keys === 0 || (pendingKeyCount + 1) * FAR_FACTOR <= keys - keyCount);
     return isFar && this.#waitMs(call, namespace, tenant) === 0
       ? { size, keyCount: 1, grossSize: size, grossKeyCount: 1 }
       : growthOfPut(this.#keyspace.store, put);
   }
 
   #checkQuota(namespace: Namespace, tenant: Tenant, growth: Growth): NamespaceRefusal | undefined {
-    const limit = tenant.exceededBy(growth, namespace.definition.limits);
+    const limit = tenant.exceededBy(growth, namespace);
     return limit === undefined ? undefined : refuse(namespace, tenant, limit, 0);
   }
 
@@ -245,7 +245,7 @@ export class NamespaceGate {
   }
 
   #waitMs(call: WaitingCall, namespace: Namespace, tenant: Tenant): number {
-    const { rate } = namespace;
+    const rate = namespace.requestsPerSecond;
     return rate === 0 ? 0 : tenant.waitMs(rate, call.startMs ?? this.#parts.clock.monotonicMs());
   }
 

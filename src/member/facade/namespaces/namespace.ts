@@ -1,6 +1,6 @@
-import type { RecordView, RowWalk } from "../../../mvcc/mod.ts";
+import type { RowWalk } from "../../../mvcc/mod.ts";
 import { Children } from "./children.ts";
-import type { NamespaceDefinition } from "./definition.ts";
+import type { NamespaceDefinition, NamespaceLimits } from "./definition.ts";
 import { NamespaceUsage, Tenant } from "./tenant.ts";
 
 /** Children of one namespace that have limits of their own. Further ones share those of `rest`. */
@@ -11,16 +11,18 @@ const SLASH = 0x2f;
 const NO_CHILD = -1;
 
 /** A namespace in effect: its definition, and the usage of its tenants. Keys passed to it have its prefix. */
-export class Namespace {
+export class Namespace implements NamespaceLimits {
   readonly prefix: Uint8Array;
   /** The sum over its tenants. */
-  readonly usage: NamespaceUsage = new NamespaceUsage();
+  readonly usage: NamespaceUsage;
   /** The only tenant; with `each`, the tenant of the keys that belong to no child. */
   readonly rest: Tenant;
-  /** Counts the rows that existed before this object. */
-  readonly walk: RowWalk;
-  /** The limit on requests per second, where a get finds it without following references. */
-  rate: number;
+  /** The limits of the definition, where a request finds them without two more cache misses. */
+  bytes = 0;
+  keys = 0;
+  requestsPerSecond = 0;
+  /** Counts the rows that existed before this object. Undefined once it has. */
+  #walk: RowWalk | undefined;
   #definition: NamespaceDefinition;
   readonly #children: Children | undefined;
   /**
@@ -31,10 +33,11 @@ export class Namespace {
 
   constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number) {
     this.#definition = definition;
-    this.rate = definition.limits.requestsPerSecond;
+    Object.assign(this, definition.limits);
     this.prefix = definition.prefix;
     this.rest = new Tenant(this.prefix);
-    this.walk = walk;
+    this.usage = definition.isEach ? new NamespaceUsage() : this.rest;
+    this.#walk = walk;
     this.#children = definition.isEach ? new Children(this.prefix.length, hashSeed) : undefined;
   }
 
@@ -45,11 +48,29 @@ export class Namespace {
   /** Only the limits may differ. */
   redefine(definition: NamespaceDefinition): void {
     this.#definition = definition;
-    this.rate = definition.limits.requestsPerSecond;
-    this.resetCeilings();
+    Object.assign(this, definition.limits);
+    this.#resetCeilings();
   }
 
-  resetCeilings(): void {
+  get isCounting(): boolean {
+    return this.#walk !== undefined;
+  }
+
+  /** See RowWalk.step. Only while `isCounting`. */
+  stepWalk(budget: number, visit: (row: number) => void): number {
+    const left = this.#walk!.step(budget, visit);
+    if (!this.#walk!.isDone) return left;
+    this.#walk = undefined;
+    this.#resetCeilings();
+    return left;
+  }
+
+  /** Whether a row of the key `bytes[start, end)` is not left for the walk to count. */
+  hasCounted(bytes: Uint8Array, start: number, end: number, row: number): boolean {
+    return this.#walk === undefined || !this.#walk.isAhead(bytes, start, end, row);
+  }
+
+  #resetCeilings(): void {
     for (const tenant of this.tenants()) tenant.resetCeilings();
   }
 
@@ -83,13 +104,21 @@ export class Namespace {
     if (tenant !== this.rest && tenant.pendingCount === 0 && tenant.isEmpty) this.#children!.delete(tenant);
   }
 
-  /** Changes the usage of the tenant of a record's key. */
-  count({ bytes, keyStart, keyEnd }: RecordView, liveSize: number, keyCount: number, historySize: number): void {
+  /** Changes the usage of the tenant of the key `bytes[keyStart, keyEnd)`. */
+  count(
+    bytes: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    liveSize: number,
+    keyCount: number,
+    historySize: number,
+  ): void {
+    this.usage.add(liveSize, keyCount, historySize);
+    if (this.#children === undefined) return;
     const childEnd = this.#childEnd(bytes, keyStart, keyEnd);
     const tenant = this.#obtain(bytes, keyStart, childEnd);
     if (childEnd !== NO_CHILD && tenant === this.rest) this.#overflowSize += liveSize + historySize;
-    this.usage.add(liveSize, keyCount, historySize);
-    tenant.usage.add(liveSize, keyCount, historySize);
+    tenant.add(liveSize, keyCount, historySize);
     this.forgetIfUnused(tenant);
   }
 

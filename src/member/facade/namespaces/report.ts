@@ -2,15 +2,16 @@ import { keyText } from "../../../base/key_text.ts";
 import type { NamespaceLimits } from "./definition.ts";
 import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
-import type { Tenant } from "./tenant.ts";
+import type { NamespaceUsage, Tenant } from "./tenant.ts";
 
 /** Tenants that a report names. */
 export const REPORTED_TENANTS_MAX = 100;
 
-export interface TenantReport extends Pick<Tenant, "usage" | "requestCount" | "refusals"> {
+export interface TenantReport extends Pick<Tenant, "requestCount" | "refusals"> {
   /** The namespace's name and the tenant's prefix, as text. */
   readonly name: string;
   readonly prefix: string;
+  readonly usage: NamespaceUsage;
   readonly limits: NamespaceLimits;
   /** The part of its byte or key limit that is used, whichever is larger; 0 without such limits. */
   readonly quotaRatio: number;
@@ -31,14 +32,14 @@ interface Candidate {
 
 export function reportOf({ namespaces, stored }: Directory): NamespaceReport {
   const order = (a: Candidate, b: Candidate): number =>
-    b.quotaRatio - a.quotaRatio || b.tenant.usage.liveSize - a.tenant.usage.liveSize;
+    b.quotaRatio - a.quotaRatio || b.tenant.liveSize - a.tenant.liveSize;
   let candidates: Candidate[] = [];
   let least: Candidate | undefined;
   for (const namespace of namespaces) {
     const { isEach, limits: { bytes, keys } } = namespace.definition;
     for (const tenant of namespace.tenants()) {
       if (isEach && tenant.isEmpty && tenant.requestCount === 0) continue;
-      const { liveSize, keyCount } = tenant.usage;
+      const { liveSize, keyCount } = tenant;
       const candidate = { namespace, tenant, quotaRatio: Math.max(bytes && liveSize / bytes, keys && keyCount / keys) };
       if (least !== undefined && order(candidate, least) >= 0) continue;
       if (candidates.push(candidate) < 2 * REPORTED_TENANTS_MAX) continue;
@@ -51,6 +52,6 @@ export function reportOf({ namespaces, stored }: Directory): NamespaceReport {
 }
 
 function tenantReportOf({ namespace: { definition: { name, limits } }, tenant, quotaRatio }: Candidate): TenantReport {
-  const { prefix, usage, requestCount, refusals } = tenant;
-  return { name: keyText(name), prefix: keyText(prefix), limits, usage, requestCount, refusals, quotaRatio };
+  const { prefix, requestCount, refusals } = tenant;
+  return { name: keyText(name), prefix: keyText(prefix), limits, usage: tenant, requestCount, refusals, quotaRatio };
 }

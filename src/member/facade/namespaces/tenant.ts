@@ -26,11 +26,10 @@ export interface Growth {
 }
 
 /** What one set of limits applies to: a namespace, or one child of a namespace with `each`. */
-export class Tenant {
+export class Tenant extends NamespaceUsage {
   readonly prefix: Uint8Array;
   /** Names its account in the scheduler and the memory budget, on every thread. */
   readonly id: string;
-  readonly usage: NamespaceUsage = new NamespaceUsage();
   /** Writes that this member has admitted and not answered, and the most that they add. */
   pendingCount = 0;
   pendingSize = 0;
@@ -48,13 +47,14 @@ export class Tenant {
   #keyCeiling = Infinity;
 
   constructor(prefix: Uint8Array) {
+    super();
     this.prefix = prefix;
     this.id = latin1(prefix);
   }
 
   /** Every row has a key, so no bytes means no rows. */
   get isEmpty(): boolean {
-    return this.usage.liveSize + this.usage.historySize === 0;
+    return this.liveSize + this.historySize === 0;
   }
 
   /** Milliseconds until the next request is within `rate`; 0: it is now. */
@@ -77,7 +77,7 @@ export class Tenant {
    * is held to the ceiling: two of them may race to delete the same key, and without it could grow a tenant forever.
    */
   exceededBy(growth: Growth, { bytes, keys }: NamespaceLimits): NamespaceLimit | undefined {
-    const { liveSize, keyCount } = this.usage;
+    const { liveSize, keyCount } = this;
     if (bytes > 0 && growth.grossSize > 0) {
       this.#sizeCeiling = Math.min(this.#sizeCeiling, Math.max(bytes, liveSize));
       if (liveSize + this.pendingSize + growth.size > (growth.size > 0 ? bytes : this.#sizeCeiling)) return "bytes";

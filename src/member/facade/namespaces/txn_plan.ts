@@ -69,7 +69,11 @@ export class TxnPlan {
   /** There is growth that deletes could make up for. */
   readonly #hasPuts: boolean;
 
-  constructor(directory: Directory, may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean, hasPuts: boolean) {
+  constructor(
+    directory: Directory,
+    may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean,
+    hasPuts: boolean,
+  ) {
     this.#hasPuts = hasPuts;
     this.#directory = directory;
     this.#may = may;

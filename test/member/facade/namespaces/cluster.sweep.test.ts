@@ -14,7 +14,9 @@ async function expectRecount(cluster: Cluster, namespaceCount: number): Promise<
   await untilEqual(cluster);
   const directories = () => cluster.machines.map(({ running }) => running.facade.namespaces.directory);
   await cluster.until(() =>
-    directories().every(({ store, namespaces }) => !store.isCompacting && namespaces.every(({ walk }) => walk.isDone))
+    directories().every(({ store, namespaces }) =>
+      !store.isCompacting && namespaces.every(({ isCounting }) => !isCounting)
+    )
   );
   for (const { store, namespaces } of directories()) {
     expect(namespaces).toHaveLength(namespaceCount);

@@ -78,7 +78,7 @@ test.each([1, 2])("usage equals a recount when keys change and compact while the
   for (let round = 0; round < 2; round++) {
     for (let i = 0; i < 7000; i++) change();
     world.define("a", "/a/", round === 0);
-    expect(world.directory.namespaces[0].walk.isDone).toBe(false);
+    expect(world.directory.namespaces[0].isCounting).toBe(true);
     world.define("b", "/b/", round === 1);
     world.define("last", "\xff", true);
     const compaction = world.store.compact(world.store.revision - random.below(5000)) as CompactionJob;
@@ -92,7 +92,11 @@ test.each([1, 2])("usage equals a recount when keys change and compact while the
   world.delete(bytes("/"), bytes("0"));
   world.put(bytes("other"), EMPTY_BYTES);
   world.compact();
-  expect(world.directory.namespaces.slice(0, 2).map(({ usage, childCount }) => [...Object.values(usage), childCount]))
+  expect(
+    world.directory.namespaces.slice(0, 2).map((
+      { usage, childCount },
+    ) => [usage.liveSize, usage.keyCount, usage.historySize, childCount]),
+  )
     .toEqual([[0, 0, 0, 0], [0, 0, 0, 0]]);
 });
 
@@ -101,12 +105,12 @@ test("children beyond the limit share one tenant, until they are gone", () => {
   world.define("all", "/", true);
   for (let i = 0; i < CHILDREN_MAX + 2; i++) world.put(bytes(`/${i}/k`), EMPTY_BYTES);
   const [all] = world.directory.namespaces;
-  expect([all.childCount, all.rest.usage.keyCount]).toEqual([CHILDREN_MAX + 1, 2]);
+  expect([all.childCount, all.rest.keyCount]).toEqual([CHILDREN_MAX + 1, 2]);
   world.delete(bytes("/0/k"));
   world.put(bytes("other"), EMPTY_BYTES);
   world.compact();
   world.put(bytes(`/${CHILDREN_MAX}/more`), EMPTY_BYTES);
-  expect([all.rest.usage.keyCount, all.usage.keyCount]).toEqual([3, CHILDREN_MAX + 2]);
+  expect([all.rest.keyCount, all.usage.keyCount]).toEqual([3, CHILDREN_MAX + 2]);
   world.delete(bytes("/"), bytes("0"));
   world.put(bytes("/new/k"), EMPTY_BYTES);
   world.delete(bytes("/new/k"));

@@ -7,7 +7,7 @@ export type Usages = Record<string, [number, number, number]>;
 
 export function usagesOf(namespaces: readonly Namespace[]): Usages {
   const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()]).filter(({ isEmpty }) => !isEmpty);
-  return Object.fromEntries(tenants.map(({ id, usage }) => [id, [usage.liveSize, usage.keyCount, usage.historySize]]));
+  return Object.fromEntries(tenants.map((one) => [one.id, [one.liveSize, one.keyCount, one.historySize]]));
 }
 
 /** The same from a pass over the history, which no compaction may be working on. */
