@@ -440,8 +440,8 @@ export class Machine {
   #readLatencyOf(path: string): Promise<void> | undefined {
     const { process } = this;
     if (process?.member === undefined || !path.endsWith(".wal")) return undefined;
-    if (this.#random.chance(0.01)) return Promise.reject(new DiskError("EIO", "read", path));
-    const isLate = this.#random.chance(0.02);
+    if (this.#random.chance(0.03)) return Promise.reject(new DiskError("EIO", "read", path));
+    const isLate = this.#random.chance(0.05);
     if (isLate) this.#world.coverage.count("late reads of the WAL");
     const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
     return new Promise((resolve) => void process.time.run(delayMs, resolve));
