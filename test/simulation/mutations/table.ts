@@ -36,11 +36,11 @@ export const MUTATIONS: readonly Mutation[] = [
     }],
   },
   {
-    name: "send-overwritten-entry-from-wal",
+    name: "send-wal-from-segment-start",
     replacements: [{
       file: "src/storage/wal/cursor.ts",
-      before: "    if (entry.term !== this.#options.termAt(entry.index)) return;\n",
-      after: "",
+      before: "entry.index < this.#nextIndex || entry.index > this.#lastIndex",
+      after: "entry.index > this.#lastIndex",
     }],
   },
   {
