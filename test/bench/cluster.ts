@@ -15,6 +15,8 @@ export interface ClusterOptions {
   readonly firstPort: number;
   /** Peers use mTLS, and so do clients at `secureEndpoint`. */
   readonly isSecure?: boolean;
+  /** More flags for every member. */
+  readonly memberFlags?: readonly string[];
 }
 
 export class Cluster {
@@ -77,7 +79,7 @@ export class Cluster {
   }
 
   #member(at: number, state: "new" | "existing"): Server {
-    const { firstPort, isSecure, ...options } = this.#options;
+    const { firstPort, isSecure, memberFlags = [], ...options } = this.#options;
     const initialCluster = this.#peerUrls.map((url, at) => `${memberName(at)}=${url}`).join(",");
     return new Server({
       ...options,
@@ -92,6 +94,7 @@ export class Cluster {
         "--initial-cluster-state",
         state,
         ...isSecure ? this.#tlsFlags(at) : [],
+        ...memberFlags,
       ],
     });
   }

@@ -1,5 +1,6 @@
 /** What a row of the table is, how much of everything is measured, and the bars that several rows share. */
 import type { Server } from "../interop/process.ts";
+import type { Program } from "../interop/tools.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Figures } from "./measure.ts";
 
@@ -30,6 +31,11 @@ export interface Scale {
   /** How often a leader is killed: rounds, and kills in each. */
   readonly killRounds: number;
   readonly killsPerRound: number;
+  /** Seconds of a Kubernetes profile, and the share of its objects and rates. */
+  readonly kubernetesSeconds: number;
+  readonly kubernetesShare: number;
+  /** How long a follower is down. */
+  readonly awaySeconds: number;
 }
 
 export const FULL: Scale = {
@@ -51,6 +57,9 @@ export const FULL: Scale = {
   snapshotSaves: 3,
   killRounds: 5,
   killsPerRound: 4,
+  kubernetesSeconds: 660,
+  kubernetesShare: 1,
+  awaySeconds: 60,
 };
 
 /** Ratios in about a minute, for continuous integration: too short to be quoted. */
@@ -73,6 +82,9 @@ export const SMOKE: Scale = {
   snapshotSaves: 1,
   killRounds: 1,
   killsPerRound: 3,
+  kubernetesSeconds: 4,
+  kubernetesShare: 0.02,
+  awaySeconds: 3,
 };
 
 /** A figure is compared as subject / etcd ("ratio"), or held to a bound of its own ("value"). */
@@ -95,6 +107,8 @@ export interface Row {
   readonly name: string;
   readonly title: string;
   readonly figures: Record<string, FigureDefinition>;
+  /** It needs so much memory or disk space that it runs only when --only names it. */
+  readonly isOptIn?: true;
 }
 
 export const atLeast = (least: number): Bar => ({ kind: "ratio", least });
@@ -130,6 +144,8 @@ export interface Group {
   readonly once: boolean;
   /** etcd has nothing to compare with. */
   readonly isOursAlone?: true;
+  /** Go programs besides those that all groups have. */
+  readonly needs?: readonly Program[];
   /** More flags for the server, whose client port is `port`; files for it go into `directory`. */
   flags?(directory: string, port: number): Promise<string[]>;
   run(server: Server, scale: Scale, wanted: (row: string) => boolean): Promise<Record<string, Figures>>;
@@ -140,6 +156,9 @@ export interface ClusterGroup {
   readonly rows: string[];
   /** See ClusterOptions. */
   readonly isSecure?: boolean;
+  readonly memberFlags?: readonly string[];
+  /** As in Group. */
+  readonly needs?: readonly Program[];
   rounds(scale: Scale): number;
   /** A row that measures several times within a round gives the figures of each time. */
   runOnCluster(

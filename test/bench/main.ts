@@ -6,6 +6,7 @@
  *
  *   --smoke                a run that is too short to be quoted
  *   --rounds N             rounds of each group
+ *   --kubernetes-seconds N length of a Kubernetes profile; below 660, compactions are more frequent than in Kubernetes
  *   --reference "command"  takes etcd's place, for example the executable of the previous commit
  *
  * fsync is on for both. Needs Go, and Linux for the statistics of processes.
@@ -15,16 +16,18 @@ import { cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { etcdCommand, Server, type ServerKind } from "../interop/process.ts";
-import { ETCD_TOOLS } from "../interop/tools.ts";
+import { ETCD_TOOLS, goProgram } from "../interop/tools.ts";
 import { type Assignment, CACHE_ROOT, COMMON_OPTIONS, runSuite } from "../runner/mod.ts";
 import type { Figures } from "./measure.ts";
 import { Cluster } from "./cluster.ts";
 import { type ClusterGroup, FULL, type Group, type Scale, SMOKE } from "./definitions.ts";
-import { GROUPS } from "./rows.ts";
+import { GROUPS, ROWS } from "./rows.ts";
 import { type Measured, printTable } from "./table.ts";
 
 const OUTPUT_DIRECTORY = join(CACHE_ROOT, "bench");
-const GROUP_TIMEOUT_MS = 7_200_000;
+const GROUP_TIMEOUT_MS = 4 * 3_600_000;
+/** A restart with gigabytes of data takes minutes. */
+const READY_TIMEOUT_MS = 600_000;
 
 /** What one round measured on one server. */
 interface Round {
@@ -37,18 +40,24 @@ const { values: flags } = parseArgs({
     ...COMMON_OPTIONS,
     smoke: { type: "boolean", default: false },
     rounds: { type: "string" },
+    "kubernetes-seconds": { type: "string" },
     reference: { type: "string" },
   },
 });
-const scale: Scale = { ...(flags.smoke ? SMOKE : FULL), ...(flags.rounds && { rounds: Number(flags.rounds) }) };
-const wanted = (row: string) => flags.only?.split(",").includes(row) ?? true;
+const scale: Scale = {
+  ...(flags.smoke ? SMOKE : FULL),
+  ...(flags.rounds && { rounds: positive("rounds") }),
+  ...(flags["kubernetes-seconds"] && { kubernetesSeconds: positive("kubernetes-seconds") }),
+};
+const wanted = (row: string) => flags.only?.split(",").includes(row) ?? !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
 
 process.exitCode = await runSuite({
-  cases: GROUPS.map((group) => ({
+  cases: GROUPS.filter(({ rows }) => flags.list || flags.only !== undefined || rows.some(wanted)).map((group) => ({
     name: group.rows[0],
     aliases: group.rows,
     about: `rows: ${group.rows.join(", ")}`,
     nightly: "needs a quiet machine",
+    needs: group.needs?.map(goProgram) ?? [],
     isTimed: true,
     timeoutMs: GROUP_TIMEOUT_MS,
     group,
@@ -59,6 +68,12 @@ process.exitCode = await runSuite({
   run: ({ group }, assignment) => runGroup(group, assignment),
   finish,
 });
+
+function positive(option: "rounds" | "kubernetes-seconds"): number {
+  const number = Number(flags[option]);
+  if (!Number.isInteger(number) || number < 1) throw new Error(`--${option} ${flags[option]} is not a positive integer`);
+  return number;
+}
 
 /** Each group runs in its own process, and appends its rounds to this file of the runner's process. */
 function roundsPath(runnerId: number): string {
@@ -124,11 +139,12 @@ async function runAfresh(
   mkdirSync(directory, { recursive: true });
   const options = { kind, command: kind === "etcd" ? flags.reference ?? etcdCommand() : subject, directory };
   const servers = "runOnCluster" in group
-    ? new Cluster({ ...options, firstPort: port, isSecure: group.isSecure })
+    ? new Cluster({ ...options, firstPort: port, isSecure: group.isSecure, memberFlags: group.memberFlags })
     : new Server({
       ...options,
       clientPort: port,
       peerPort: port + 1,
+      readyTimeoutMs: READY_TIMEOUT_MS,
       flags: await group.flags?.(directory, port) ?? [],
     });
   try {

@@ -1,0 +1,165 @@
+/** Drives test/interop/apiserver, which sends what kube-apiserver sends, and measures the servers meanwhile. */
+import { statfsSync } from "node:fs";
+import { totalmem } from "node:os";
+import { type ExecuteOptions, executeOrThrow, type Server } from "../interop/process.ts";
+import { programPath } from "../interop/tools.ts";
+import type { Scale } from "./definitions.ts";
+import { cpuMicroseconds, memory } from "./measure.ts";
+
+/** A Kubernetes cluster. Each node renews a lease object of 500 B every 10 s, and an event has 2 KB. */
+export interface Profile {
+  readonly nodes: number;
+  readonly pods: number;
+  /** Average bytes. */
+  readonly podSize: number;
+  /** Pod updates and events per second. */
+  readonly podRate: number;
+  readonly eventRate: number;
+  /** How often each pod is written before the run. Default: once. */
+  readonly versions?: number;
+}
+
+/** Where the load goes, and the servers that are measured. */
+export interface Store {
+  readonly servers: readonly Server[];
+  /** --endpoints, and the flags for mTLS. */
+  readonly flags: readonly string[];
+}
+
+export interface RunOptions {
+  /** Default: until `during` has ended. */
+  readonly seconds?: number;
+  /** Between compactions, and between full lists. Default: there are none. */
+  readonly compactionSeconds?: number;
+  readonly listSeconds?: number;
+  /** Updates pods in a closed loop with so many writers, instead of at the profile's rate. */
+  readonly writers?: number;
+  /** Runs beside the load, from its start. */
+  readonly during?: () => Promise<void>;
+}
+
+/** Milliseconds; absent without a sample. */
+interface Latencies {
+  readonly count: number;
+  readonly p50?: number;
+  readonly p99?: number;
+  readonly max?: number;
+}
+
+/** See runResult in run.go. */
+export interface RunResult {
+  readonly seconds: number;
+  readonly podWrites: number;
+  readonly writes: Latencies;
+  readonly delivery: Latencies;
+  readonly consistentLists: Latencies;
+  readonly lists: Latencies;
+  readonly compactions: Latencies;
+  readonly relists: number;
+  readonly retries: number;
+  /** Of all servers together, while the load ran. */
+  readonly cpuSeconds: number;
+  /** The most that one server had. */
+  readonly anonymousMegabytes: number;
+}
+
+const TIMEOUT_SECONDS = 3600;
+const MEMORY_POLL_MS = 250;
+/** A server that takes more of the machine's memory fails its row, before the kernel kills some other process. */
+const MEMORY_SHARE_MAX = 0.75;
+/** Disk space per byte of data: the database file, its history and the WAL. */
+const DISK_FACTOR = 2;
+
+/** The profile at the size of this run. */
+export function scaled(profile: Profile, { kubernetesShare: share }: Scale): Profile {
+  const part = (count: number) => Math.ceil(count * share);
+  const { nodes, pods, podRate, eventRate } = profile;
+  return { ...profile, nodes: part(nodes), pods: part(pods), podRate: part(podRate), eventRate: part(eventRate) };
+}
+
+export async function fill(store: Store, profile: Profile): Promise<void> {
+  const { pods, podSize, versions = 1 } = profile;
+  const needed = pods * podSize * versions * store.servers.length * DISK_FACTOR;
+  const { bavail, bsize } = statfsSync(store.servers[0]!.dataDirectory);
+  if (bavail * bsize < needed) throw new Error(`this row needs ${Math.ceil(needed / 1e9)} GB of free disk space`);
+  await withMemory(store, (signal) => apiServer("fill", store, profile, [`--versions=${versions}`], { signal }));
+}
+
+/** Throws if a write fails for good, or if a watcher misses an event. */
+export async function run(store: Store, profile: Profile, options: RunOptions): Promise<RunResult> {
+  const { seconds = TIMEOUT_SECONDS, compactionSeconds = 0, listSeconds = 0, writers = 0, during } = options;
+  const flags = [
+    ...[`--duration=${seconds}s`, `--compaction-interval=${compactionSeconds}s`, `--list-interval=${listSeconds}s`],
+    ...[`--pod-rate=${profile.podRate}`, `--event-rate=${profile.eventRate}`, `--writers=${writers}`],
+  ];
+  const cpuSoFar = () => store.servers.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0) / 1e6;
+  let cpuSeconds = 0;
+  let beside: Promise<void> | undefined;
+  const onLine = async (line: string): Promise<string | undefined> => {
+    if (line === "stopped") cpuSeconds += cpuSoFar();
+    if (line !== "running") return undefined;
+    cpuSeconds -= cpuSoFar();
+    beside = during?.();
+    // Its failure is thrown below, when the load has ended.
+    await beside?.catch(() => {});
+    return options.seconds === undefined ? "stop\n" : undefined;
+  };
+  const [result, anonymousMegabytes] = await withMemory(
+    store,
+    // A server that has died has no CPU time to read; the load then fails by itself.
+    (signal) => apiServer("run", store, profile, flags, { signal, onLine: (line) => onLine(line).catch(() => undefined) }),
+  );
+  await beside;
+  return { ...JSON.parse(result), cpuSeconds, anonymousMegabytes };
+}
+
+/** Throws unless these members have the same HashKV. */
+export async function compareHashes(members: readonly Server[]): Promise<void> {
+  const endpoints = members.map(({ endpoint }) => endpoint).join(",");
+  await executeOrThrow(programPath("apiserver"), ["hash", "--endpoints", endpoints], {
+    timeoutMs: TIMEOUT_SECONDS * 1000,
+  });
+}
+
+/** Returns the last line of its output. */
+async function apiServer(
+  command: string,
+  store: Store,
+  { nodes, pods, podSize }: Profile,
+  flags: string[],
+  options: ExecuteOptions,
+): Promise<string> {
+  const args = [command, ...store.flags, `--nodes=${nodes}`, `--pods=${pods}`, `--pod-size=${podSize}`, ...flags];
+  const { stdout } = await executeOrThrow(programPath("apiserver"), args, {
+    ...options,
+    timeoutMs: 2 * TIMEOUT_SECONDS * 1000,
+  });
+  return stdout.trimEnd().split("\n").at(-1)!;
+}
+
+/** Also returns the most anonymous memory that one server had meanwhile, in MB. */
+async function withMemory<T>({ servers }: Store, work: (signal: AbortSignal) => Promise<T>): Promise<[T, number]> {
+  const abort = new AbortController();
+  let peak = 0;
+  const poll = setInterval(() => {
+    const sizes = servers.map(anonymousMegabytes);
+    peak = Math.max(peak, ...sizes);
+    if (sizes.reduce((sum, size) => sum + size) * 2 ** 20 > MEMORY_SHARE_MAX * totalmem()) abort.abort();
+  }, MEMORY_POLL_MS);
+  try {
+    return [await work(abort.signal), peak];
+  } catch (error) {
+    throw abort.signal.aborted ? new Error(`out of memory: a server had ${peak.toFixed(0)} MB`) : error;
+  } finally {
+    clearInterval(poll);
+  }
+}
+
+/** 0 while a row has the server stopped. */
+function anonymousMegabytes(server: Server): number {
+  try {
+    return memory(server.pid).anonymousMegabytes || 0;
+  } catch {
+    return 0;
+  }
+}

@@ -1,0 +1,192 @@
+/** The rows of three members with mTLS under Kubernetes' large profile, disturbed in one way at a time. */
+import { rmSync } from "node:fs";
+import { delay, type Server } from "../interop/process.ts";
+import { compareHashes, fill, type Profile, run, type RunResult, scaled, type Store } from "./api_server.ts";
+import type { Cluster } from "./cluster.ts";
+import { atLeast, bound, type ClusterGroup, latency, type Row, type Scale } from "./definitions.ts";
+import { compact, etcdctl } from "./etcdctl.ts";
+import { figure, LARGE, PROFILE_FIGURES, QUOTA_FLAGS, runProfile } from "./kubernetes_rows.ts";
+import { type Figures, load } from "./measure.ts";
+
+const WRITES: Row["figures"] = { p99: latency("write p99"), longest: latency("longest write") };
+const snapshots = (most: number) => figure("snapshots sent", "", 0, bound(most));
+
+export const KUBERNETES_CLUSTER_ROWS: Row[] = [
+  { name: "kubernetes-large", title: "3 members, mTLS: 5,000 nodes, 150,000 pods", figures: PROFILE_FIGURES },
+  {
+    name: "kubernetes-rate",
+    title: "the same: highest rate with write p99 under 100 ms",
+    figures: { rate: figure("pod updates", "/s", 0, atLeast(3)) },
+  },
+  { name: "kubernetes-list", title: "the same while all pods are listed repeatedly", figures: WRITES },
+  {
+    name: "kubernetes-save",
+    title: "the same while a snapshot is saved",
+    figures: { ...WRITES, time: figure("saving", "s", 2) },
+  },
+  {
+    name: "kubernetes-away",
+    title: "the same at 4 MB/s: a follower is down for 60 s",
+    figures: { ...WRITES, time: figure("until it has caught up", "s", 2, bound(10)), snapshots: snapshots(0) },
+  },
+  { name: "kubernetes-kill", title: "the same with kill -9 of the leader", figures: WRITES },
+  {
+    name: "kubernetes-join",
+    title: "the same while a new member joins",
+    figures: { ...WRITES, time: figure("until it has caught up", "s", 2), snapshots: snapshots(1) },
+  },
+];
+
+interface Bench {
+  readonly cluster: Cluster;
+  readonly profile: Profile;
+  readonly scale: Scale;
+}
+
+/** In this order: the last one leaves four members. */
+const MEASURES: Record<string, (bench: Bench) => Promise<Figures>> = {
+  "kubernetes-large": ({ cluster, profile, scale }) => runProfile(storeOf(cluster), profile, scale),
+  "kubernetes-rate": highestRate,
+  "kubernetes-list": async ({ cluster, profile, scale }) =>
+    writesOf(await run(storeOf(cluster), profile, { seconds: scale.besideSeconds, listSeconds: 1 })),
+  "kubernetes-save": saveSnapshot,
+  "kubernetes-away": stopFollower,
+  "kubernetes-kill": killLeader,
+  "kubernetes-join": addMember,
+};
+
+export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
+  rows: Object.keys(MEASURES),
+  isSecure: true,
+  needs: ["apiserver"],
+  memberFlags: QUOTA_FLAGS,
+  rounds: () => 1,
+  async runOnCluster(cluster, scale, wanted) {
+    const profile = scaled(LARGE, scale);
+    await fill(storeOf(cluster), profile);
+    const figures: Record<string, Figures> = {};
+    for (const [row, measure] of Object.entries(MEASURES)) {
+      if (!wanted(row)) continue;
+      figures[row] = await measure({ cluster, profile, scale });
+      await compareHashes(cluster.members);
+      await compact(await cluster.leader());
+    }
+    return figures;
+  },
+}];
+
+function storeOf(cluster: Cluster, servers: readonly Server[] = [...cluster.members]): Store {
+  const endpoints = servers.map((member) => cluster.secureEndpoint(member)).join(",");
+  return { servers, flags: ["--endpoints", endpoints, ...cluster.clientTlsFlags] };
+}
+
+function writesOf({ writes }: RunResult): Figures {
+  return { p99: writes.p99!, longest: writes.max! };
+}
+
+const WRITE_P99_MS_MAX = 100;
+/** The search doubles or halves the rate at most so often, and then bisects to within a tenth. */
+const RATE_DOUBLINGS_MAX = 6;
+const RATE_BISECTIONS = 3;
+
+/** Only the rate of pod updates varies. 0 if no rate meets the limit. */
+async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures> {
+  let [met, missed] = [0, Infinity];
+  const attempt = async (podRate: number) => {
+    const { writes } = await run(storeOf(cluster), { ...profile, podRate }, { seconds: scale.besideSeconds });
+    if (writes.p99! < WRITE_P99_MS_MAX) met = podRate;
+    else missed = podRate;
+    await compact(await cluster.leader());
+  };
+  await attempt(profile.podRate);
+  for (let step = 0; step < RATE_DOUBLINGS_MAX && (met === 0 || missed === Infinity); step++) {
+    await attempt(met === 0 ? missed / 2 : met * 2);
+  }
+  for (let step = 0; step < RATE_BISECTIONS && met > 0 && missed < Infinity; step++) {
+    await attempt(Math.sqrt(met * missed));
+  }
+  return { rate: met };
+}
+
+async function saveSnapshot({ cluster, profile }: Bench): Promise<Figures> {
+  const leader = await cluster.leader();
+  const path = `${leader.dataDirectory}.snapshot`;
+  let time = NaN;
+  const during = async () => {
+    time = await secondsOf(() => etcdctl(leader, ["snapshot", "save", path]));
+  };
+  const result = await run(storeOf(cluster), profile, { during });
+  rmSync(path);
+  return { ...writesOf(result), time };
+}
+
+/** With the nodes' leases and the events, about 4 MB/s. */
+const AWAY_POD_RATE_SHARE = 0.325;
+
+async function stopFollower({ cluster, profile, scale }: Bench): Promise<Figures> {
+  const leader = await cluster.leader();
+  const follower = cluster.members.find((member) => member !== leader)!;
+  const store = storeOf(cluster, cluster.members.filter((member) => member !== follower));
+  let figures: Figures = {};
+  const during = async () => {
+    await follower.stop("SIGKILL");
+    await delay(scale.awaySeconds * 1000);
+    figures = await catchUp(follower, leader);
+  };
+  const result = await run(store, { ...profile, podRate: profile.podRate * AWAY_POD_RATE_SHARE }, { during });
+  return { ...writesOf(result), ...figures };
+}
+
+/** The load runs for this long before and after the kill. */
+const AROUND_KILL_MS = 3000;
+
+async function killLeader({ cluster, profile }: Bench): Promise<Figures> {
+  const leader = await cluster.leader();
+  const survivors = cluster.members.filter((member) => member !== leader);
+  const during = async () => {
+    await delay(AROUND_KILL_MS);
+    await leader.stop("SIGKILL");
+    await delay(AROUND_KILL_MS);
+  };
+  const result = await run({ ...storeOf(cluster), servers: survivors }, profile, { during });
+  await leader.start();
+  return writesOf(result);
+}
+
+/** A member is added only when all have been connected for 5 s. */
+const CONNECTED_MS = 6000;
+
+async function addMember({ cluster, profile }: Bench): Promise<Figures> {
+  await delay(CONNECTED_MS);
+  const leader = await cluster.leader();
+  let figures: Figures = {};
+  const during = async () => {
+    figures = await catchUp(await cluster.add(), leader);
+  };
+  return { ...writesOf(await run(storeOf(cluster), profile, { during })), ...figures };
+}
+
+const CATCH_UP_SECONDS_MAX = 300;
+
+/** Starts a member, and waits until it serves what the leader had a moment before. */
+async function catchUp(member: Server, leader: Server): Promise<Figures> {
+  const before = await snapshotsSent(leader);
+  const startMs = Date.now();
+  const [{ readyUnixMs }] = await Promise.all([
+    load(member, "caught-up", ["--with", leader.endpoint, "--timeout", `${CATCH_UP_SECONDS_MAX}s`]),
+    member.start(),
+  ]);
+  return { time: (readyUnixMs! - startMs) / 1000, snapshots: await snapshotsSent(leader) - before };
+}
+
+async function snapshotsSent(leader: Server): Promise<number> {
+  const metrics = await (await fetch(`${leader.url}/metrics`)).text();
+  const counts = metrics.matchAll(/^etcd_network_snapshot_send_(?:success|failures)\{[^}]*\} (\d+)$/gm);
+  return [...counts].reduce((sum, found) => sum + Number(found[1]), 0);
+}
+
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  await work();
+  return (performance.now() - startMs) / 1000;
+}
