@@ -107,7 +107,8 @@ export async function run(store: Store, profile: Profile, options: RunOptions): 
   const [result, anonymousMegabytes] = await withMemory(
     store,
     // A server that has died has no CPU time to read; the load then fails by itself.
-    (signal) => apiServer("run", store, profile, flags, { signal, onLine: (line) => onLine(line).catch(() => undefined) }),
+    (signal) =>
+      apiServer("run", store, profile, flags, { signal, onLine: (line) => onLine(line).catch(() => undefined) }),
   );
   await beside;
   return { ...JSON.parse(result), cpuSeconds, anonymousMegabytes };

@@ -49,7 +49,8 @@ const scale: Scale = {
   ...(flags.rounds && { rounds: positive("rounds") }),
   ...(flags["kubernetes-seconds"] && { kubernetesSeconds: positive("kubernetes-seconds") }),
 };
-const wanted = (row: string) => flags.only?.split(",").includes(row) ?? !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
+const wanted = (row: string) =>
+  flags.only?.split(",").includes(row) ?? !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
 
 process.exitCode = await runSuite({
   cases: GROUPS.filter(({ rows }) => flags.list || flags.only !== undefined || rows.some(wanted)).map((group) => ({
@@ -71,7 +72,9 @@ process.exitCode = await runSuite({
 
 function positive(option: "rounds" | "kubernetes-seconds"): number {
   const number = Number(flags[option]);
-  if (!Number.isInteger(number) || number < 1) throw new Error(`--${option} ${flags[option]} is not a positive integer`);
+  if (!Number.isInteger(number) || number < 1) {
+    throw new Error(`--${option} ${flags[option]} is not a positive integer`);
+  }
   return number;
 }
 

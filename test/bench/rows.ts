@@ -6,6 +6,8 @@ import { COMMAND_GROUPS, COMMAND_ROWS } from "./command_rows.ts";
 import { CONSOLE_GROUPS, CONSOLE_ROWS } from "./console_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
+import { KUBERNETES_CLUSTER_GROUPS, KUBERNETES_CLUSTER_ROWS } from "./kubernetes_cluster_rows.ts";
+import { KUBERNETES_GROUPS, KUBERNETES_ROWS } from "./kubernetes_rows.ts";
 import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
@@ -24,6 +26,8 @@ export const ROWS: Row[] = [
   ...STORAGE_ROWS,
   ...BACKUP_ROWS,
   ...CLUSTER_ROWS,
+  ...KUBERNETES_ROWS,
+  ...KUBERNETES_CLUSTER_ROWS,
 ];
 export const GROUPS: (Group | ClusterGroup)[] = [
   ...MEMBER_GROUPS,
@@ -37,4 +41,6 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...STORAGE_GROUPS,
   ...BACKUP_GROUPS,
   ...CLUSTER_GROUPS,
+  ...KUBERNETES_GROUPS,
+  ...KUBERNETES_CLUSTER_GROUPS,
 ];

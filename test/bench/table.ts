@@ -29,7 +29,7 @@ export function printTable(
       const verdict = judge(definition.bar, etcd, subject);
       if (verdict === "reached") reached++;
       if (verdict === "FALLS SHORT") missed++;
-      const ratio = etcd !== undefined && subject !== undefined ? `${showRatio(subject / etcd)} x` : "";
+      const ratio = etcd !== undefined && etcd !== 0 && subject !== undefined ? `${showRatio(subject / etcd)} x` : "";
       console.log(line([
         title,
         `${definition.title}${definition.unit && `, ${definition.unit}`}`,

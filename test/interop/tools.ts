@@ -80,7 +80,9 @@ export const ETCD_TOOLS: Requirement = { provide: () => [...TOOLS, ...PROGRAMS].
 
 function recipeOf(program: Program): Recipe {
   if (isIn(TOOLS, program)) return { module: ".", goPackage: "tool", sources: [] };
-  if (isIn([...PROGRAMS, ...BENCHMARK_PROGRAMS], program)) return { module: ".", goPackage: `./${program}`, sources: [program] };
+  if (isIn([...PROGRAMS, ...BENCHMARK_PROGRAMS], program)) {
+    return { module: ".", goPackage: `./${program}`, sources: [program] };
+  }
   if (isIn(OWN_MODULES, program)) return { module: program, goPackage: ".", sources: [program] };
   return { module: program, goPackage: "tool", sources: program.startsWith("bolt") ? ["bolt"] : [] };
 }
