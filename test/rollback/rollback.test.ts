@@ -98,7 +98,7 @@ test("a page that exceeds the response limit is requested again with fewer keys"
   const revision = await putAll({ "p/1": "1", "p/2": "2", "p/3": "3" });
   const cluster: Cluster = {
     call: (method, request, options) =>
-      (request as { limit: bigint }).limit > 1n
+      (request as unknown as { limit: bigint }).limit > 1n
         ? Promise.reject(new EtcdError("RESOURCE_EXHAUSTED", "grpc: received message larger than max (2 vs. 1)"))
         : world.etcd.call(method, request, options),
   };

@@ -50,7 +50,7 @@ export class World {
       call: (method, request, options) => {
         const send = () => this.etcd.call(method, request, options);
         const isWrite = method.path === KV.txn.path && "compare" in (request as object);
-        return isWrite ? handle(request as TxnRequest, send) as ReturnType<typeof send> : send();
+        return isWrite ? handle(request as unknown as TxnRequest, send) as ReturnType<typeof send> : send();
       },
     };
   }
