@@ -9,6 +9,8 @@ export interface Report {
   /** The number of voters that it is configured for. */
   readonly size: number;
   readonly priority: number;
+  /** Its disk has stalled recently. `priority` is then 0, whatever is configured. */
+  readonly hasStalled?: boolean | undefined;
   /** "starting": it has durably decided to found or join a cluster, or is opening its data. */
   readonly stage: "empty" | "starting" | "member";
   /** While empty, the plan that it has promised. Later, the plan by which it founded its cluster. */

@@ -2,7 +2,7 @@
 
 import { quorumOf } from "../membership/mod.ts";
 import { type Decision, namesOf, NOTHING, RECOVERY_ADVICE, sizeDisagreement, type View, wait } from "./decision.ts";
-import { grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
+import { AWAY_REMOVAL_MS, grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
 import { hasQuorum, labelsOf, type Roster, rosterOf } from "./roster.ts";
 
 /** Leadership moves by priority only after leader and successor have been stable for this long, so it cannot flap. */
@@ -50,7 +50,9 @@ function followPriority(roster: Roster): Decision | undefined {
     !(voters.length > own.size && isDeparting(roster, seat))
   ).sort((a, b) => b.report!.priority - a.report!.priority);
   if (best === undefined) return undefined;
-  const why = `its --leader-priority is ${best.report!.priority}, and that of ${own.name} is ${own.priority}`;
+  const why = own.hasStalled
+    ? `the disk of ${own.name} has stalled`
+    : `its --leader-priority is ${best.report!.priority}, and that of ${own.name} is ${own.priority}`;
   return { kind: "transfer", id: best.id, reason: `transferring leadership to ${best.label}: ${why}` };
 }
 
@@ -62,7 +64,10 @@ function noteAnomalies({ view, cluster, voters }: Roster): Decision | undefined 
   const disagreement = sizeDisagreement(voters.flatMap(({ report }) => report ?? []));
   if (disagreement !== undefined) return wait(disagreement);
   const away = voters.filter(({ isAway }) => isAway);
-  return away.length > 0 ? wait(`${labelsOf(away)} is away, and keeps its place`) : undefined;
+  if (away.length === 0) return undefined;
+  return wait(
+    `${labelsOf(away)} ${away.length === 1 ? "is away, and keeps its place" : "are away, and keep their places"}`,
+  );
 }
 
 function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Decision | undefined {
@@ -79,5 +84,8 @@ function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Dec
   const stages = size < needed
     ? `. Shrink to ${size} in stages: start them again, wait until the cluster has removed them, and only then stop them`
     : "";
-  return wait(`${start}; waiting for ${labelsOf(away)}${stages}. If their data is lost, ${RECOVERY_ADVICE}`);
+  // Members that start together must not be told to recover.
+  const isLasting = away.some(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS);
+  const advice = isLasting ? `. If their data is lost, ${RECOVERY_ADVICE}` : "";
+  return wait(`${start}; waiting for ${labelsOf(away)}${stages}${advice}`);
 }

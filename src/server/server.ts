@@ -74,7 +74,14 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   const onHandshakeRefused = audit && new HandshakeAudit(audit, systemClock).onRefused;
   const security = await openSecurity(config, log, onHandshakeRefused);
   const tracing = await startTracing(config, log);
-  if (audit !== undefined) process.on("exit", () => audit.writeNow());
+  const writeAudit = () => audit?.writeNow();
+  if (audit !== undefined) process.on("exit", writeAudit);
+  /** With `--cluster-peers` the process outlives a removed member, and must not keep its state in memory. */
+  const release = (): void => {
+    process.off("exit", writeAudit);
+    security.client?.close();
+    security.peer.close();
+  };
   // Sockets first: a port in use is found before the data directory is touched.
   const peers = await PeerPort.open(config, security.peer, log);
   let front: ClientPort | undefined;
@@ -157,6 +164,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     // The first error is the reason of the failure. A second one while closing would only hide it.
     await member?.stop().catch(() => {});
     await peers.close();
+    await audit?.stop(AUDIT_STOP_MS);
+    release();
     throw error;
   }
   const running = { config, live, log, member, front, monitoring, peers, certificates, events, tracing, audit, backup };
@@ -169,7 +178,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     promotion?.stop();
     joined?.stop();
     authentication.stop();
-    return stopAll(running);
+    return stopAll(running).then(release);
   };
   return { failure, stop: () => stopping ??= stop() };
 }

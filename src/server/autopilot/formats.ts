@@ -21,6 +21,7 @@ const ReportSchema = v.object({
   ...Identity,
   size: Count,
   priority: Count,
+  hasStalled: v.optional(v.boolean()),
   stage: v.picklist(["empty", "starting", "member"]),
   plan: v.optional(Plan),
   joins: v.optional(Id),

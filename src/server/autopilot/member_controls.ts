@@ -7,7 +7,7 @@ import { idFromText, idText } from "../../membership/mod.ts";
 import type { Transport } from "../../peer/mod.ts";
 
 /** A member whose WAL write has been stuck for this long neither counts towards a quorum nor is made the leader. */
-const DISK_STALL_MS = 250;
+const DISK_STALL_MS = 1000;
 /** After a stall it stays so for this long, or leadership would move back and forth with a slow disk. */
 const DISK_DISTRUST_MS = 30_000;
 /** A leadership transfer pauses writes, so one that failed is not tried again before this. */

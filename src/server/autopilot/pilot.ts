@@ -159,13 +159,15 @@ export class Pilot {
   #report(askerId: string): Report {
     const { config, settings } = this.#parts;
     const { record: { disk, plan, stage }, hasWal, wasMember } = this.#state;
+    const hasStalled = this.#controls?.canLead === false;
     const urls = config.initialAdvertisePeerUrls;
     return {
       disk,
       name: config.name,
       peerUrl: (urls.find(({ scheme }) => scheme === settings.scheme) ?? urls[0]).text,
       size: this.#size.value,
-      priority: this.#controls?.canLead === false ? 0 : settings.priority,
+      priority: hasStalled ? 0 : settings.priority,
+      hasStalled,
       stage: this.#stage,
       // A promise beside a WAL that the operator has put here was never acted on.
       plan: hasWal && stage === "empty" ? undefined : plan,
