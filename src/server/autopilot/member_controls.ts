@@ -6,9 +6,7 @@ import type { Member } from "../../member/mod.ts";
 import { idFromText, idText } from "../../membership/mod.ts";
 import type { Transport } from "../../peer/mod.ts";
 
-/** A member whose WAL write has been stuck for this long neither counts towards a quorum nor is made the leader. */
-const DISK_STALL_MS = 1000;
-/** After a stall it stays so for this long, or leadership would move back and forth with a slow disk. */
+/** After a disk stall a member is not made the leader for this long, or leadership would move back and forth with a slow disk. */
 const DISK_DISTRUST_MS = 30_000;
 /** A leadership transfer pauses writes, so one that failed is not tried again before this. */
 const TRANSFER_PAUSE_MS = 30_000;
@@ -43,7 +41,7 @@ export class MemberControls {
   /** False for a while after its disk has stalled. */
   get canLead(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#member.diskStalledMs >= DISK_STALL_MS) this.#stalledMs = nowMs;
+    if (this.#member.diskStalledMs > 0) this.#stalledMs = nowMs;
     return nowMs - this.#stalledMs >= DISK_DISTRUST_MS;
   }
 
@@ -57,7 +55,7 @@ export class MemberControls {
       isLeader: member.isLeader,
       hasLeader: leader !== 0n,
       isReady: this.#isPublished && !member.isInQuarantine && !member.isInstallingSnapshot &&
-        member.diskStalledMs < DISK_STALL_MS,
+        member.diskStalledMs === 0,
       appliedIndex,
       members: member.members.map(({ id, name, peerUrls, isLearner }) => ({
         id: idText(id),
