@@ -83,7 +83,7 @@ export class Traffic {
     }
     const leases = `${verdict.keepAlives} keep-alives, ${verdict.expired} leases expired, ${verdict.lapsed} lapsed`;
     const newcomers = verdict.newcomers > 0 ? ` (${verdict.newcomers} on connections of their own)` : "";
-    return `${verdict.requests} requests${newcomers}, ${verdict.retries} retries, ` +
+    return `${verdict.requests} requests${newcomers}, ${verdict.retries} retries${errors && ` (${errors})`}, ` +
       `longest ${verdict.longestMs} ms, ${leases}`;
   }
 
