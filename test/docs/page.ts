@@ -107,8 +107,9 @@ function withPorts(text: string, { clientPort, peerPort }: PageOptions): string 
 
 /** The page's own PATH. A member, or a configuration, that is told no ports gets the page's. */
 function writePrograms(directory: string, { clientPort, peerPort, command, programs }: PageOptions): void {
-  const client = `http://localhost:${clientPort}`, peer = `http://localhost:${peerPort}`;
-  const ports = `case "\${1:--} $*" in
+  const client = `$scheme://localhost:${clientPort}`, peer = `$scheme://localhost:${peerPort}`;
+  const ports = `case "$*" in *--secret-file*) scheme=https ;; *) scheme=http ;; esac
+case "\${1:--} $*" in
 *--listen-client-urls* | *--cluster-peers*) ;;
 -* | config*) export ETCD_LISTEN_CLIENT_URLS=${client} ETCD_ADVERTISE_CLIENT_URLS=${client} ETCD_LISTEN_PEER_URLS=${peer} \\
   ETCD_INITIAL_ADVERTISE_PEER_URLS=${peer} ETCD_INITIAL_CLUSTER=default=${peer} ;;

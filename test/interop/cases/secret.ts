@@ -85,6 +85,9 @@ async function checkConsole(context: Context, cluster: SecretCluster): Promise<v
 
 /** The steps of docs/tls.md, while clients also connect for every request. */
 async function rotate(cluster: SecretCluster, first: string): Promise<string> {
+  const refusals = () =>
+    cluster.seats.flatMap((seat) => cluster.log(seat).match(/^.*(?:unknown .*authority|bad certificate).*$/gm) ?? []);
+  const earlier = new Set(refusals());
   const traffic = await cluster.traffic("client", "--newcomers", "1");
   const second = await cluster.keelson("secret", "new");
   let changeCount = 0;
@@ -106,6 +109,7 @@ async function rotate(cluster: SecretCluster, first: string): Promise<string> {
   await cluster.issue("client", "client");
   await change(second);
   const verdict = await traffic.judge();
+  expectMatch("refusals during the rotation", refusals().filter((line) => !earlier.has(line)).join("\n"), /^$/);
 
   const oldFile = cluster.path("old-secret");
   writeFileSync(oldFile, first, { mode: 0o600 });
