@@ -250,6 +250,7 @@ test("a member joins by itself with its own certificate, or with that of somebod
     certificateFile: "own.crt",
     keyFile: "own.key",
     authoritiesFile: "ca.crt",
+    secretFile: "",
     hasTls: false,
     user: "",
     password: "",
