@@ -42,7 +42,11 @@ function list<Item>(item: v.GenericSchema<unknown, Item>, identity: (item: Item)
 
 const PermissionSchema = v.pipe(
   mapping({
-    access: v.picklist(["read", "write", "readwrite"], "must be read, write or readwrite"),
+    access: v.pipe(
+      Text,
+      v.toLowerCase(),
+      v.picklist(["read", "write", "readwrite"], "must be read, write or readwrite"),
+    ),
     prefix: v.optional(Text),
     key: v.optional(Name),
     "range-end": v.optional(Name),
@@ -75,10 +79,15 @@ const FileSchema = mapping({
 /** Throws an Error that names the line and the field. It never quotes a value, which might be a misplaced password. */
 export function parseUsers(text: string): UsersDocument {
   const lineCounter = new LineCounter();
-  const documents = [...parseAllDocuments(text, { lineCounter, prettyErrors: false, merge: true })];
+  const documents = [
+    ...parseAllDocuments(text.replace(/\r\n?/g, "\n"), { lineCounter, prettyErrors: false, merge: true }),
+  ];
   const lineAt = (offset: number): string => `line ${lineCounter.linePos(offset).line}`;
   const [error] = documents.flatMap(({ errors }) => errors);
-  if (error !== undefined) throw new Error(`${lineAt(error.pos[0])}: ${error.message}`);
+  if (error !== undefined) {
+    const hint = text.includes("\u00a0") ? " (the file has no-break spaces, which YAML does not take for spaces)" : "";
+    throw new Error(`${lineAt(error.pos[0])}: ${error.message}${hint}`);
+  }
   const [document, second] = documents.filter((each) => each.toJS() !== null);
   if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
   if (document === undefined) return { roles: [], users: [] };

@@ -11,15 +11,16 @@ test.each([
   ["key: 007", "007", ""],
   ["key: true, range-end: u", "true", "u"],
 ])("{%s} is the range from %j to %j", (fields, key, rangeEnd) => {
-  expect(parseUsers(withPermissions(`{access: write, ${fields}}`)).roles)
+  expect(parseUsers(withPermissions(`{access: Write, ${fields}}`)).roles)
     .toEqual([{ name: "a", permissions: [{ type: 1, key: utf8(key), rangeEnd: utf8(rangeEnd) }] }]);
 });
 
-test.each(["", "# nothing\n", "---\nusers:\nroles: []\n---\n"])("%j declares nothing", (text) => {
+test.each(["", "# nothing\n", "---\nusers:\nroles: []\n---\n", "users:\rroles:\r"])("%j declares nothing", (text) => {
   expect(parseUsers(text)).toEqual({ roles: [], users: [] });
 });
 
 test.each([
+  ["users:\u00a0[]\nroles: []", "no-break spaces"],
   ["- a", "line 1: the file: must be a mapping with the fields roles, users"],
   ["users:\n  ann: {}", "line 2: users: must be a list"],
   ["users:\n- name: a\n  password: hers", "line 3: users[0].password: unknown field; use name, password-file, roles"],
