@@ -1,5 +1,6 @@
 import { match, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
+import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { fromConda, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
@@ -15,6 +16,12 @@ interface Service {
   readonly healthcheck: { readonly test: readonly string[] };
   readonly volumes: readonly { source: string; target: string }[];
   readonly secrets: readonly { source: string; target: string }[];
+}
+
+interface Container {
+  readonly name: string;
+  keelson(...args: string[]): Promise<CommandResult>;
+  isHealthy(): Promise<boolean>;
 }
 
 export const compose: Case = {
@@ -36,7 +43,7 @@ export const compose: Case = {
       secrets: Record<string, { file: string }>;
     };
     const network = await startNetwork(context);
-    const members = [];
+    const members: Container[] = [];
     for (
       const [name, { hostname, command, environment, healthcheck, volumes, secrets }] of Object.entries(
         project.services,
@@ -62,5 +69,6 @@ export const compose: Case = {
     strictEqual((await members[0]!.keelson("put", "greeting", "hello")).code, 0);
     strictEqual((await members[2]!.keelson("get", "greeting", "--print-value-only")).output, "hello\n");
     match((await members[1]!.keelson("auth", "status")).output, /Status: true/);
+    await eventually("status reports no problem", async () => (await members[1]!.keelson("status")).code === 0);
   },
 };
