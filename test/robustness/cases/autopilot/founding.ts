@@ -209,6 +209,7 @@ export const autopilotClocks: Case = {
       () =>
         deployment.ask(0, async (client, options) => {
           for await (const overview of client.stream(Inspect.overview, {}, options)) return overview;
+          return undefined;
         }),
     );
     const minutes = members.map(({ now_ms: nowMs }) => Math.round((Number(nowMs) - Date.now()) / 60_000));

@@ -29,6 +29,7 @@ export const autopilotAllWiped: Case = {
     await deployment.until("the backup to hold the key", async () => {
       const restorableMs = await deployment.ask(0, async (client, options) => {
         for await (const { backup } of client.stream(Inspect.overview, {}, options)) return backup?.restorable_ms;
+        return undefined;
       });
       return Number(restorableMs ?? 0) > writtenMs;
     });
