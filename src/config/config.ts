@@ -7,7 +7,7 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
 import { formatDuration } from "../base/duration.ts";
-import { isLoopbackHost, isWildcardHost } from "../io/addresses.ts";
+import { isLoopbackHost, isWildcardHost } from "../base/addresses.ts";
 import type { LogLevel } from "../io/log.ts";
 import type { CompactionRetention } from "../member/mod.ts";
 import { readAudit } from "./audit_settings.ts";

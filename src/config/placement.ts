@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
-import { isLoopbackHost } from "../io/addresses.ts";
+import { isLoopbackHost } from "../base/addresses.ts";
 import { systemNetwork } from "../io/system/mod.ts";
 import { isIpAddress, parseUrls } from "../membership/mod.ts";
 import { addressText, type AutopilotSettings, type PeerAddress, readAutopilot } from "./autopilot_settings.ts";

@@ -14,6 +14,7 @@ import { go, href, replace, route } from "./route.ts";
 import { isBackupBehind } from "./screens/backups.tsx";
 import { SCREENS } from "./screens.ts";
 import { logOut, mayWrite, who } from "./session.ts";
+import { isLoopbackHost } from "../base/addresses.ts";
 
 export function Frame() {
   useRunning(followOverview, []);
@@ -149,7 +150,7 @@ function Bar() {
       </p>
     );
   }
-  if (who.value?.is_access_control_enabled === false && !isLocal()) {
+  if (who.value?.is_access_control_enabled === false && !isLoopbackHost(location.hostname)) {
     return (
       <p class="bar">
         <Icon name="warn" />
@@ -158,8 +159,4 @@ function Bar() {
     );
   }
   return null;
-}
-
-function isLocal(): boolean {
-  return /^(?:localhost|127\..*|\[::1\])$/.test(location.hostname);
 }

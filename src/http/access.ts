@@ -14,7 +14,7 @@ import { isIP } from "node:net";
 import { cors } from "@connectrpc/connect";
 import { goQuoted } from "./gateway/mod.ts";
 import { utf8 } from "../base/bytes.ts";
-import { isLoopbackHost } from "../io/addresses.ts";
+import { isLoopbackHost } from "../base/addresses.ts";
 import { hostOfPeer } from "../io/net.ts";
 
 /** etcd sends these on every HTTP response. */

@@ -1,6 +1,6 @@
 /** The page at /console/: who may do what with it, and where its files are. */
 
-import { isLoopbackHost } from "../io/addresses.ts";
+import { isLoopbackHost } from "../base/addresses.ts";
 import type { ConsoleSetting } from "../api/mod.ts";
 import { packedFiles } from "../base/packed_files.ts";
 import type { ConsoleFile, ConsoleFiles } from "../http/mod.ts";

@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { isWildcardHost } from "../io/addresses.ts";
+import { isWildcardHost } from "../base/addresses.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { systemClock } from "../io/system/mod.ts";
 import type { MemberUrl } from "../membership/mod.ts";

@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
-import { isWildcardHost } from "../io/addresses.ts";
+import { isWildcardHost } from "../base/addresses.ts";
 import type { Logger } from "../io/log.ts";
 import { normalAddress, readCertificate } from "./certificate.ts";
 import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";

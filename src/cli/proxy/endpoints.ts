@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { interfaceAddresses } from "../../config/mod.ts";
-import { isWildcardHost } from "../../io/addresses.ts";
+import { isWildcardHost } from "../../base/addresses.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ChainRequest, TlsClient } from "../../io/net.ts";
 import { systemNetwork } from "../../io/system/mod.ts";

@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { isWildcardHost } from "../addresses.ts";
+import { isWildcardHost } from "../../base/addresses.ts";
 import type { ByteStream, ListenAddress } from "../net.ts";
 import { systemClock } from "./clock.ts";
 

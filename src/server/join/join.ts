@@ -1,4 +1,4 @@
-import { isLoopbackEndpoint } from "../../io/addresses.ts";
+import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { JOIN_PATIENCE_MS, JOIN_RETRY_MS } from "./limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import type { Clock } from "../../io/clock.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { isLoopbackEndpoint, isLoopbackHost, isWildcardHost } from "../../src/io/addresses.ts";
+import { isLoopbackEndpoint, isLoopbackHost, isWildcardHost } from "../../src/base/addresses.ts";
 
 test("loopback hosts are recognized in every spelling, and names that only look like them are not", () => {
   const loopback = ["localhost", "LOCALHOST", "127.0.0.1", "127.0.1.1", "::1", "[::1]", "0:0::1", "::ffff:127.0.0.1"];
