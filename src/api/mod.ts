@@ -17,8 +17,8 @@
  * services.
  */
 export { serviceDescriptors } from "./descriptors.ts";
-export { serviceMethods, type ServiceOptions, services, withBuiltOnServices } from "./assemble.ts";
-export { allErrors, ApiError } from "./errors.ts";
+export { serviceMethods, services, withBuiltOnServices } from "./assemble.ts";
+export { allErrors } from "./errors.ts";
 export { ApiFigures } from "./figures.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";

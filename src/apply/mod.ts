@@ -29,7 +29,7 @@ export {
 } from "./admission.ts";
 export { estimateApplyMs, operationCount, putCost, txnCost } from "./cost.ts";
 export { type AppliedConfChange, applyConfChange, publisherOf, readConfChange } from "./cluster.ts";
-export { Applier, type ApplyContext, TXN_TURN_SIZE_MAX } from "./applier.ts";
+export { Applier, TXN_TURN_SIZE_MAX } from "./applier.ts";
 export { OldRequestError, refuseOldRequest } from "./old_requests.ts";
 export { decodeMessage, TextError } from "./message.ts";
 export { changesAccess, decodeTxn, readEntry } from "./request.ts";

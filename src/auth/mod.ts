@@ -16,5 +16,5 @@
 export { type AuthError, AuthRecordError } from "./errors.ts";
 export type { KeySpan } from "./key_ranges.ts";
 export { failsToReduce, type Permission, PermissionType } from "./permission.ts";
-export { type User, type UserOptions } from "./record.ts";
-export { type AuthRecords, AuthStore, type Login, NOBODY, type Password, type Requester, ROOT } from "./store.ts";
+export { type User } from "./record.ts";
+export { type AuthRecords, AuthStore, type Login, NOBODY, type Requester, ROOT } from "./store.ts";

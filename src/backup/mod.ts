@@ -22,6 +22,6 @@ export type { Origin } from "./format.ts";
 export { type End, highestRevision, type History, readHistories, type Span } from "./history.ts";
 export { caveatOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./source.ts";
-export { type Archived, type Completed, completeLog, type StoppedLog } from "./survivor.ts";
+export { completeLog, type StoppedLog } from "./survivor.ts";
 export { exactTimeText, parseMoment, type Target } from "./target.ts";
-export { type Finding, verifyHistory } from "./verify.ts";
+export { verifyHistory } from "./verify.ts";

@@ -19,7 +19,7 @@
 
 export { ConnectionLimit } from "./connection_limit.ts";
 export { methodNotAllowed, textError, textResponse } from "./answers.ts";
-export { createHttpApp, type HttpApp, type HttpAppOptions, type Page, type RequestInfo } from "./app.ts";
+export { type Page } from "./app.ts";
 export type { ConsoleFile, ConsoleFiles } from "./console/mod.ts";
 export type { DebugOptions } from "./debug/mod.ts";
 export { answerHealth, type ServerStatus } from "./health.ts";
@@ -27,7 +27,7 @@ export type { OperationsOptions } from "./operations.ts";
 export { OperationsFigures } from "./operations_figures.ts";
 export { OperationsServer } from "./operations_server.ts";
 export { GATEWAY_ROUTES } from "./gateway/mod.ts";
-export { Listener, ListenError, type ListenUrl, type Traffic } from "./listener.ts";
+export { Listener, ListenError, type ListenUrl } from "./listener.ts";
 export { type Central, OwnCentral } from "./central.ts";
 export { SeenRequests } from "./seen_requests.ts";
 export { divide, frontOptions, type FrontPlan } from "./relayed.ts";

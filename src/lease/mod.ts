@@ -18,17 +18,9 @@
  *
  * Read: lease, record, table, attachments, schedule, promotion, revocation, listing, lessor.
  */
-export { LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
-export {
-  type GrantError,
-  LEASE_CHECKPOINTS_MAX,
-  type LeaseStatus,
-  Lessor,
-  type LessorOptions,
-  type RenewResult,
-} from "./lessor.ts";
+export { LEASE_TTL_MAX } from "./lease.ts";
+export { LEASE_CHECKPOINTS_MAX, type LeaseStatus, Lessor, type LessorOptions } from "./lessor.ts";
 export { decodeLease, type LeaseRecord, writeLease } from "./record.ts";
 export { LeaseListing } from "./listing.ts";
-export { Revocation } from "./revocation.ts";
 export { type LeaseCheckpoint } from "./schedule.ts";
 export { type LeaseSnapshot } from "./table.ts";

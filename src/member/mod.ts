@@ -40,7 +40,6 @@ export {
   type ClusterOrigin,
   type CompactionRetention,
   type CorruptionOptions,
-  type ExistingCluster,
   type InitialMember,
   MEMBER_ERROR_TEXTS,
   type MemberError,
@@ -48,7 +47,6 @@ export {
   type OperationTimes,
   type ProcessFigures,
   READ_ONLY_TXN,
-  type Settle,
 } from "./core/mod.ts";
 export {
   askForVersion,
@@ -70,11 +68,10 @@ export {
   type ReconfigurationSettle,
   shortVersion,
 } from "./cluster/mod.ts";
-export { CorruptionError, type KvHashError, type KvHashSettle, QuarantineFile } from "./integrity/mod.ts";
-export type { TransferError, TransferSettle } from "./leadership/mod.ts";
+export { CorruptionError, type KvHashSettle, QuarantineFile } from "./integrity/mod.ts";
+export type { TransferError } from "./leadership/mod.ts";
 export {
   Bucket,
-  type DatabaseMeta,
   type DatabaseSnapshot,
   encodeV2Store,
   type MemberDatabase,
@@ -83,22 +80,16 @@ export {
   readMeta,
   type StateDigest,
 } from "./database/mod.ts";
-export type { StopOptions } from "./lifecycle.ts";
 export { Member } from "./member.ts";
 export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
 export {
   type AdmittedWrite,
   ANYBODY,
   type Caller,
-  type FolderItem,
-  type FolderPage,
   InspectionError,
-  type KeyChange,
-  type KeyChanges,
   type KeyHead,
   LEASES_PER_STEP,
   type LoginError,
-  type LoginResult,
   type Namespace,
   NamespaceError,
   type NamespaceProblem,
@@ -106,20 +97,17 @@ export {
   type NamespaceReport,
   type NamespaceUsage,
   newestRevisionTime,
-  type Proof,
   type ReadError,
-  type RenewalSettle,
   type RevisionTime,
   type SearchProgress,
   shownToken,
   type SpaceProgress,
   type SpaceUse,
   type StateFacade,
-  type StateUsage,
   type TenantReport,
 } from "./facade/mod.ts";
 // Values of the core that appear in requests and responses.
-export { type AuthError, type Permission, PermissionType } from "../auth/mod.ts";
+export { type Permission, PermissionType } from "../auth/mod.ts";
 export { OldRequestError } from "../apply/mod.ts";
 export { LEASE_COST } from "../keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../lease/mod.ts";

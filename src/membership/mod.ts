@@ -23,13 +23,12 @@ export {
   findingsOf,
   lostQuorumText,
   type Measurements,
-  type MemberHealth,
   SLOW_DISK_REMEDY,
   summaryOf,
 } from "./health.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";
-export { type DowngradeInfo, Membership, type MembershipOptions, type MembershipRecords } from "./membership.ts";
+export { Membership, type MembershipRecords } from "./membership.ts";
 export { RefusedMembers } from "./refused_members.ts";
 export { canAddVoter, canPromoteLearner, canRemoveVoter, quorumOf, votersOf } from "./strict_check.ts";
 export { compareVersions, parseVersion, type Version } from "./version.ts";

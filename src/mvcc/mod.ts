@@ -24,13 +24,13 @@
  * (revision_key, revision_hash, slab_packing), shelves, shelving_job, hash_job, revision_cursor, row_walk, pin, store.
  */
 export * from "./types.ts";
-export { type CompactOptions, Store } from "./store.ts";
+export { Store } from "./store.ts";
 export { SlabPool } from "./slab.ts";
 export { RecordView } from "./record.ts";
-export { DeleteJob, WriteTransaction } from "./write_transaction.ts";
-export { RangeJob, type RangeState } from "./range_job.ts";
-export { CompactionJob, type CompactionState } from "./compaction.ts";
-export { HashJob, type HashState } from "./hash_job.ts";
+export { WriteTransaction } from "./write_transaction.ts";
+export { RangeJob } from "./range_job.ts";
+export { CompactionJob } from "./compaction.ts";
+export { HashJob } from "./hash_job.ts";
 export { Places, type ShelfFile } from "./shelves.ts";
 export { Pin, PIN_LOOK_INTERVAL_MS } from "./pin.ts";
 export type { RowWalk } from "./row_walk.ts";

@@ -15,7 +15,7 @@ export { speaksTls } from "./endpoint.ts";
 export { explain, explainLostLeader, headline, withFirstLine } from "./explain.ts";
 export { openCaller } from "./open_caller.ts";
 export { readMetric, readPage } from "./member_page.ts";
-export { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
+export { secretTls, tlsOf } from "./tls_settings.ts";
 export { openSession, Session } from "./session.ts";
 export { type ClientSettings, readLogin, readSecretFile, readSettings } from "./settings.ts";
 export { CLIENT_FLAGS, WRITE_OUT } from "./client_flags.ts";

@@ -26,10 +26,8 @@
  * Read: history, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids, watcher, interest_index, registry,
  * publication, sweep, catch_up, hub, stream.
  */
-export { type History } from "./history.ts";
 export { WatchHub } from "./hub.ts";
 export type { WatchBody } from "./large_response.ts";
 export { type WatchOwner } from "./outbox.ts";
-export { type HeaderWriter } from "./response.ts";
-export { type Verdict, type WatchCreateRequest, WatchStream, type WatchStreamOptions } from "./stream.ts";
+export { type Verdict, type WatchCreateRequest, WatchStream } from "./stream.ts";
 export { watcherCost } from "./watcher.ts";

@@ -8,5 +8,5 @@
  * metrics_page, pages.
  */
 
-export { type ManualPage, manualPages } from "./manual.ts";
+export { manualPages } from "./manual.ts";
 export { referencePages } from "./pages.ts";

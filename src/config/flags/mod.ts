@@ -14,7 +14,7 @@ export { ConflictError, type Environment, readEnvironment, variableName } from "
 export { fileKey, readFileSettings } from "./file.ts";
 export { helpText } from "./help.ts";
 export type { Note } from "./note.ts";
-export { parseArguments, type ParseResult, withoutSecrets } from "./parse.ts";
-export { type Setting, Settings, type Source } from "./settings.ts";
-export { defaultValue, findFlag, type Flag, type FlagKind, FLAGS, type FlagValue } from "./table.ts";
+export { parseArguments, withoutSecrets } from "./parse.ts";
+export { Settings } from "./settings.ts";
+export { defaultValue, findFlag, type Flag, FLAGS, type FlagValue } from "./table.ts";
 export { gateStage } from "./values.ts";

@@ -12,7 +12,7 @@
  * `answers` (statuses and errors), `gateway` (the calls), `websocket` (the same over RFC 6455).
  */
 
-export { createGateway, type Gateway, type GatewayOptions } from "./gateway.ts";
+export { createGateway } from "./gateway.ts";
 export { GATEWAY_ROUTES } from "./routes.ts";
 export { goQuoted } from "./json_values.ts";
 export { serveWebSocket } from "./websocket.ts";

@@ -28,4 +28,4 @@ export {
 } from "./call.ts";
 export { HttpClient, type HttpClientOptions } from "./client.ts";
 export { parsePeerUrl, type PeerUrl } from "./peer_url.ts";
-export { HttpServer, type HttpServerOptions } from "./server.ts";
+export { HttpServer } from "./server.ts";

@@ -17,7 +17,7 @@
  * lease, cluster, message_log, proxy.
  */
 
-export { GrpcProxy, type GrpcProxyOptions, type ProxyAddress, type ProxyStatistics } from "./proxy.ts";
+export { GrpcProxy, type ProxyAddress } from "./proxy.ts";
 export { refusalOf } from "./passed_on.ts";
 export { Upstream } from "./upstream.ts";
 export { PROXY_SYNC_TIMEOUT_MS } from "./leasing.ts";

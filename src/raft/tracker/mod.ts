@@ -13,4 +13,4 @@
  */
 export { Inflights } from "./inflights.ts";
 export { Progress, ProgressState } from "./progress.ts";
-export { ProgressTracker, type TrackerChange, type TrackerOptions } from "./tracker.ts";
+export { ProgressTracker } from "./tracker.ts";

@@ -16,13 +16,7 @@
  * round the library), `json_bounds`, `json_writer`, `json_output`.
  */
 
-export {
-  type ConnectDoor,
-  type ConnectDoorOptions,
-  createConnectDoor,
-  type DoorInfo,
-  type DoorRequest,
-} from "./router.ts";
+export { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "./router.ts";
 export { answerStream, pacedJson } from "./answer_stream.ts";
 export { JSON_VALUES_MAX, TOO_MANY_VALUES } from "./json_bounds.ts";
 export { htmlEscaped, jsonPieces } from "./json_writer.ts";

@@ -20,7 +20,7 @@
  */
 export { HeaderTemplate } from "./encoder.ts";
 export { ANSWERED, exchangeApplication, HTTP_HEADER_SIZE_MAX, type OnExchange } from "./exchange.ts";
-export { type FieldKind, fieldKind, type HeaderField, type HeaderList } from "./field.ts";
+export { fieldKind, type HeaderField, type HeaderList } from "./field.ts";
 export { CLIENT_PREFACE, ErrorCode } from "../common/mod.ts";
 export { Http2Server } from "./server.ts";
 export type { Http2ServerOptions } from "./shared.ts";

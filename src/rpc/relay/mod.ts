@@ -15,5 +15,5 @@
  * thread: core, core_calls.
  */
 export { CoreRelay } from "./core.ts";
-export { type FrontClient, type FrontLane, FrontRelay, type MethodShape } from "./front.ts";
+export { type FrontClient, FrontRelay, type MethodShape } from "./front.ts";
 export { type LinkEnd, linkEnds } from "./link.ts";

@@ -18,19 +18,12 @@
  */
 export { WalError } from "./error.ts";
 export { WalCursor } from "./cursor.ts";
-export { type PurgeOptions, purgeSegments, type SegmentRetention } from "./purge.ts";
+export { purgeSegments, type SegmentRetention } from "./purge.ts";
 export { readWal } from "./read_only.ts";
 export { findSnapshot } from "./scan.ts";
 export { decodeEntries, encodeEntries } from "./entries.ts";
-export { LogFollower, LogGoneError, type Run } from "./follower.ts";
+export { LogFollower, LogGoneError } from "./follower.ts";
 export type { WalPosition, WalVisitor } from "./reader.ts";
 export type { WalMetadata, WalSnapshot } from "./record.ts";
 export { parseSegmentName, SEGMENT_SIZE, segmentName } from "./segment.ts";
-export {
-  type OpenedWal,
-  Wal,
-  type WalCreateOptions,
-  type WalObserver,
-  type WalOpenOptions,
-  type WalOptions,
-} from "./wal.ts";
+export { type OpenedWal, Wal, type WalObserver } from "./wal.ts";

@@ -13,7 +13,7 @@
 
 export { type Command, CommandError, type CommandLog, type Console, ExitCode, type Invocation } from "./command.ts";
 export { execute, namesNear } from "./execute.ts";
-export { type Completed, type Flag, FlagError, type FlagKind, readFlagValue } from "./flag.ts";
+export { type Completed, type Flag, FlagError, readFlagValue } from "./flag.ts";
 export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";
 export { flagHead, flagsText, flagUsage, rowsText } from "./usage.ts";
