@@ -67,9 +67,9 @@ export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
     const figures: Record<string, Figures> = {};
     for (const [row, measure] of Object.entries(MEASURES)) {
       if (!wanted(row)) continue;
+      await compact(await cluster.leader());
       figures[row] = await measure({ cluster, profile, scale });
       await compareHashes(cluster.members);
-      await compact(await cluster.leader());
     }
     return figures;
   },
@@ -93,10 +93,11 @@ const RATE_BISECTIONS = 3;
 async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures> {
   let [met, missed] = [0, Infinity];
   const attempt = async (podRate: number) => {
+    const isFirst = met === 0 && missed === Infinity;
+    if (!isFirst) await compact(await cluster.leader());
     const { writes } = await run(storeOf(cluster), { ...profile, podRate }, { seconds: scale.besideSeconds });
     if (writes.p99! < WRITE_P99_MS_MAX) met = podRate;
     else missed = podRate;
-    await compact(await cluster.leader());
   };
   await attempt(profile.podRate);
   for (let step = 0; step < RATE_DOUBLINGS_MAX && (met === 0 || missed === Infinity); step++) {

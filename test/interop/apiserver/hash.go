@@ -19,8 +19,16 @@ func hash(s settings) (any, error) {
 	}
 	var first *clientv3.HashKVResponse
 	for _, endpoint := range client.Endpoints() {
+		// After a linearizable read, the member has applied the revision and every compaction.
+		s.endpoints = endpoint
+		member, err := s.connect()
+		if err == nil {
+			_, err = currentRevision(member)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("reading from %s: %w", endpoint, err)
+		}
 		var response *clientv3.HashKVResponse
-		// A member that has not applied the revision yet refuses.
 		if err := retry(func(ctx context.Context) (err error) {
 			response, err = client.HashKV(ctx, endpoint, revision)
 			return err
