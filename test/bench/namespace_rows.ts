@@ -1,6 +1,6 @@
 /** The rows of namespaces: what a flooding tenant costs its neighbor, and what many namespaces cost. etcd has none. */
 import { utf8 } from "../../src/base/bytes.ts";
-import { Namespaces } from "../../src/client/messages/mod.ts";
+import { KV, Namespaces } from "../../src/client/messages/mod.ts";
 import { type Client, connect } from "../../src/client/mod.ts";
 import { until } from "../interop/cluster/cluster.ts";
 import type { Server } from "../interop/process.ts";
@@ -84,7 +84,7 @@ async function many(server: Server, scale: Scale): Promise<Record<string, Figure
     "--key-space-size",
     `${KEYS_PER_NAMESPACE}`,
   ];
-  const total = scale.putTotal / 2;
+  const total = scale.putTotal / 4;
   const measure = (command: string) =>
     withCpu(server, total, async () => {
       const { seconds } = await load(server, command, [...CLIENTS, ...shape, "--total", String(total)]);
@@ -101,9 +101,7 @@ async function many(server: Server, scale: Scale): Promise<Record<string, Figure
   };
   for (const hasNamespaces of ORDER) {
     if (hasNamespaces && !isDefined) await define(etcd, prefixes);
-    if (!hasNamespaces && isDefined) {
-      for (const prefix of prefixes) await etcd.call(Namespaces.delete, { name: utf8(prefix) });
-    }
+    if (!hasNamespaces && isDefined) await etcd.deleteAll(DEFINITIONS);
     isDefined = hasNamespaces;
     const sum = hasNamespaces ? sums.with : sums.without;
     for (const command of ["put", "get"] as const) {
@@ -122,14 +120,18 @@ async function many(server: Server, scale: Scale): Promise<Record<string, Figure
   };
 }
 
-/** Every limit is checked, and none is reached. */
+const DEFINITIONS = "__keelson/namespaces/";
+const DEFINITIONS_PER_TXN = 100;
+
+/** Writes the definitions in their stored form, since Create takes one commit each. Every limit is checked, none reached. */
 async function define(etcd: Client, prefixes: readonly string[]): Promise<void> {
-  const limits = { bytes: 1n << 30n, keys: 1_000_000n, requests_per_second: 10_000_000n };
-  for (const prefix of prefixes) {
-    await etcd.call(Namespaces.create, { name: utf8(prefix), prefix: utf8(prefix), limits });
-  }
-  await until(
-    "the namespaces are counted",
-    async () => (await etcd.call(Namespaces.list, {})).namespaces.every(({ is_counting }) => !is_counting),
-  );
+  const limits = { bytes: 2 ** 30, keys: 1_000_000, requests_per_second: 10_000_000 };
+  const puts = prefixes.map((prefix) => ({
+    request_put: { key: utf8(DEFINITIONS + prefix), value: utf8(JSON.stringify({ prefix, ...limits })) },
+  }));
+  while (puts.length > 0) await etcd.call(KV.txn, { success: puts.splice(0, DEFINITIONS_PER_TXN) });
+  await until("all namespaces are in effect and counted", async () => {
+    const { namespaces } = await etcd.call(Namespaces.list, {});
+    return namespaces.filter(({ is_counting }) => !is_counting).length === prefixes.length;
+  });
 }
