@@ -74,6 +74,8 @@ export class ApiServer implements Running {
       ...["--bind-address", "127.0.0.1", "--secure-port", String(port), "--client-ca-file", files.authority],
       ...["--tls-cert-file", files.certificate, "--tls-private-key-file", files.key],
       ...["--authorization-mode", "AlwaysAllow", "--endpoint-reconciler-type", "none"],
+      // Otherwise it looks for a default route, which a machine may lack.
+      ...["--advertise-address", "127.0.0.1"],
       ...["--service-cluster-ip-range", "10.0.0.0/24", "--service-account-issuer", "https://127.0.0.1"],
       ...["--service-account-key-file", files.certificate, "--service-account-signing-key-file", files.key],
       ...flags,
