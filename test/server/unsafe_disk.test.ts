@@ -31,6 +31,7 @@ function recordingDisk(calls: string[]): Disk {
     remove: () => record("remove", undefined),
     removeDirectory: () => record("removeDirectory", undefined),
     syncDirectory: () => record("syncDirectory", undefined),
+    space: () => record("space", { freeSize: 1, totalSize: 2 }),
   };
 }
 
