@@ -58,6 +58,8 @@ async function flood(server: Server, scale: Scale): Promise<Record<string, Figur
     const args = ["--prefix", "/quiet/", "--rate", "500", "--duration", `${scale.largeRangeSeconds}s`];
     return (await load(server, "put", [...args, "--clients", "20", "--conns", "1"])).p99Ms;
   };
+  // Loading leaves a checkpoint to be written, which would inflate the baseline and so flatter the ratio.
+  await steady();
   const quiet = await steady();
   const duration = ["--duration", `${scale.largeRangeSeconds + 2 * MARGIN_SECONDS}s`];
   const [puts, lists, p99] = await Promise.all([
