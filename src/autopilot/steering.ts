@@ -42,8 +42,10 @@ function followMoves({ seats }: Roster): Decision | undefined {
 }
 
 function followPriority(roster: Roster): Decision | undefined {
-  const { voters, cluster, view: { own, leadingMs } } = roster;
+  const { voters, learners, cluster, view: { own, leadingMs } } = roster;
   if (leadingMs < LEADER_SETTLING_MS) return undefined;
+  // A new leader would send the learner its snapshot from the beginning.
+  if (!own.hasStalled && learners.some(({ report, isUp }) => report !== undefined && !isUp)) return undefined;
   const [best] = voters.filter((seat) =>
     seat.isUp && seat.connectedMs >= LEADER_SETTLING_MS && seat.report!.priority > own.priority &&
     seat.report!.cluster!.appliedIndex >= cluster.appliedIndex - SUCCESSOR_LAG_MAX &&

@@ -107,3 +107,21 @@ test("between two clusters, a wiped member keeps to its own after that has remov
     clusterId: "b",
   });
 });
+
+test("a higher priority takes leadership only after a learner has caught up, unless the leader's disk has stalled", () => {
+  const decide = (hasLearner: boolean, own: Partial<Report> = {}) => {
+    const members = ["a", "b", ...hasLearner ? ["c"] : []].map((id) => (
+      { id, name: id, peerUrls: [empty(id, 3).peerUrl], isLearner: id === "c" }
+    ));
+    const reports = members.map(({ id, isLearner }) => {
+      const state = { memberId: id, isLeader: id === "a", hasLeader: true, isReady: !isLearner };
+      const cluster = { clusterId: "c", appliedIndex: 9, members, removed: [], ...state };
+      return empty(id, 3, { disk: id, stage: "member", cluster, ...id === "a" ? own : { priority: 2 } });
+    });
+    const contacts = new Map(members.map(({ id }) => [id, { connectedMs: 9000, awayMs: 0 }]));
+    return decideMember(viewOf(reports, { contacts, leadingMs: 9000 })).kind;
+  };
+  expect(decide(false)).toBe("transfer");
+  expect(decide(true)).toBe("wait");
+  expect(decide(true, { hasStalled: true, priority: 0 })).toBe("transfer");
+});
