@@ -54,6 +54,8 @@ export interface Measurements {
   readonly namespaces?: { readonly count: number; readonly ignoredCount: number } | "unsupported";
   /** Only with --cluster-peers: what its autopilot refuses to do at present, and why. */
   readonly autopilotRefusal?: string;
+  /** It runs with --cluster-peers. */
+  readonly hasAutopilot?: boolean;
 }
 
 export interface ClusterHealth {
@@ -127,8 +129,9 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
   }
   const nameById = (id: bigint) => members.find((member) => member.id === id)?.name || id.toString(16);
   const newest = Math.max(0, ...members.map(({ answer }) => answer?.commitIndex ?? 0));
+  const hasAutopilot = members.some(({ measured }) => measured?.hasAutopilot);
   for (const member of members) {
-    findings.push(...memberFindings(member, isServing, newest));
+    findings.push(...memberFindings(member, isServing, newest, hasAutopilot));
     // Metrics outlive the removal of a peer.
     const peerRoundTrips = member.measured?.peerRoundTrips?.filter(({ id }) => members.some((one) => one.id === id));
     findings.push(...measuredFindings(nameOf(member), { ...member.measured, peerRoundTrips }, nameById));
@@ -155,7 +158,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
 }
 
 /** `newest` is the highest commit index of any member. */
-function memberFindings(member: MemberHealth, isServing: boolean, newest: number): Finding[] {
+function memberFindings(member: MemberHealth, isServing: boolean, newest: number, hasAutopilot: boolean): Finding[] {
   const { answer, problem } = member;
   const about = nameOf(member);
   const id = member.id.toString(16);
@@ -163,6 +166,8 @@ function memberFindings(member: MemberHealth, isServing: boolean, newest: number
     // Without a leader no member can be removed.
     const remedy = !isServing
       ? "check its log and restart it"
+      : hasAutopilot
+      ? "check its log, and start it with the same flags and secret as the others; with an empty disk it rejoins by itself"
       : member.name === ""
       ? `start it with the settings that \`member add\` printed, or run \`member remove ${id}\``
       : `restart it; if its disk is lost, replace it: \`member remove ${id}\``;

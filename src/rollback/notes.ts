@@ -15,7 +15,10 @@ export function planNotes(summary: Summary, detachAdvice: string): string[] {
     [summary.leaseSkipped, `will be skipped, because the lease has expired. ${detachAdvice}`],
     [summary.leaseDetached, "will be written without the expired lease, and will never expire."],
     [summary.leaseTaken, "will be deleted or detached from a live lease, which a running client may hold."],
-    [summary.reserved, `of Keelson's own (${keyText(RESERVED_PREFIX)}) will be left alone.`],
+    [
+      summary.reserved,
+      `of Keelson's own (${keyText(RESERVED_PREFIX)}) will be left alone: namespace definitions are not restored.`,
+    ],
   ];
   const isEmptied = summary.sourceCount === 0 && summary.delete > 0;
   return [

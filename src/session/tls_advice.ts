@@ -51,7 +51,8 @@ export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings[
   }
   // A TLS server may answer with an alert, which is no HTTP/2.
   const isNonsense = /\bCANCEL\b|PROTOCOL_ERROR/.test(text);
-  return !isSecure && (isCutOff || isNonsense)
+  if (isSecure || !(isCutOff || isNonsense)) return undefined;
+  return secret === undefined
     ? "the server closed the connection: if it uses TLS, use https:// and --cacert, or --secret-file"
-    : undefined;
+    : "the server closed the connection: --secret-file needs https:// in --endpoints";
 }

@@ -1,10 +1,20 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { allErrors } from "../../src/api/mod.ts";
-import { explainedTexts, explanationOf } from "../../src/session/remedies/mod.ts";
+import { explainedTexts, explanationOf, namespaceExplanationOf } from "../../src/session/remedies/mod.ts";
+import { tlsAdvice } from "../../src/session/tls_advice.ts";
 
 test("every error that clients can see has a cause and a remedy", () => {
   expect(allErrors().map(({ message }) => message).filter((text) => explanationOf(text) === undefined)).toEqual([]);
+});
+
+test("a namespace's rate limit is explained whatever its name", () => {
+  const text = 'keelson: namespace rate limit exceeded: namespace "a" is limited to 2 requests per second; retry later';
+  expect(namespaceExplanationOf(text)?.remedy).toContain("--requests-per-second");
+});
+
+test("a client that has a secret and an http:// endpoint is told to use https://", () => {
+  expect(tlsAdvice("ECONNRESET", false, { file: "secret", isRoot: true })).toEndWith("needs https:// in --endpoints");
 });
 
 test("every text that is explained is still there", () => {

@@ -230,6 +230,7 @@ function measurementsOf(state: MemberState, askedMs: number, answeredMs: number)
   const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup, autopilot } = state;
   return {
     autopilotRefusal: autopilot?.refusal || undefined,
+    hasAutopilot: autopilot !== undefined,
     backup: backup && { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n },
     fsyncP99Ms: syncP99Ms || undefined,
     peerRoundTrips: peerLatencies.map(({ memberId, p99Ms }) => ({ id: memberId, p99Ms })),

@@ -22,7 +22,7 @@ are those of \`keelson\` and \`etcdctl\`.
 ${table(["error", "code", "cause", "remedy"], rows.filter((row) => !isOurs(row)))}
 ## Keelson's own
 
-Most report an exceeded limit: see [limits](../limits.md). A number stands in
+Most report an exceeded limit: see [limits](../limits.md). A number, or a namespace and its limit, stands in
 the place of \`#\`.
 
 ${table(["error", "cause", "remedy"], rows.filter(isOurs).map(([text, , ...rest]) => [text, ...rest]))}`;

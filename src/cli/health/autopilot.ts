@@ -24,8 +24,10 @@ export async function readAutopilots(seen: Survey, settings: ClientSettings): Pr
 export function withAutopilots(seen: Survey, overview: OverviewResponse | undefined): Survey {
   if (!overview?.members.some(({ autopilot }) => autopilot !== undefined)) return seen;
   const members = seen.members.map((one) => {
-    const refusal = overview.members.find(({ member_id: id }) => id === one.member.ID)?.autopilot?.refusal;
-    return refusal ? { ...one, measured: { ...one.measured, autopilotRefusal: refusal } } : one;
+    const autopilot = overview.members.find(({ member_id: id }) => id === one.member.ID)?.autopilot;
+    if (autopilot === undefined) return one;
+    const refusal = autopilot.refusal ? { autopilotRefusal: autopilot.refusal } : {};
+    return { ...one, measured: { ...one.measured, hasAutopilot: true, ...refusal } };
   });
   return { ...seen, members, autopilotEvents: overview.autopilot_events };
 }

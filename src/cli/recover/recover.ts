@@ -3,7 +3,7 @@ import { completeLog, type End, highestRevision } from "../../backup/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { timeText } from "../../base/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
-import { canonicalPath, systemNetwork } from "../../io/system/mod.ts";
+import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, idText, quorumOf, votersOf } from "../../membership/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
@@ -17,6 +17,8 @@ import { openStopped, readStopped, type StoppedMember } from "./stopped_member.t
 
 /** Revisions are safe integers, and the new cluster needs some of them for its own writes. */
 const REVISION_BUMP_MAX = 2n ** 52n;
+/** A member with --cluster-peers keeps this file in its data directory. */
+const AUTOPILOT_RECORD_NAME = "autopilot.json";
 
 export async function recover(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
@@ -83,6 +85,7 @@ async function recoverFrom(
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const newest = Math.max(state.revision, highestRevision(histories));
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
+  const hasAutopilot = await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;
   await writeLoneMember(
     state.buckets(),
     self,
@@ -95,11 +98,19 @@ async function recoverFrom(
   const revision = state.revision + bump;
   console.out(
     `${self.name} is now a single-member cluster at revision ${revision}. The old data is kept in ${kept}.\n` +
-      "Start it with its usual flags, but without --join. Then move the data directory of each other\n" +
-      "member away, and start that member with\n" +
-      `  --join ${self.clientUrls[0] ?? "URL"}    instead of --initial-cluster\n`,
+      nextStepsText(self, hasAutopilot),
   );
   return ExitCode.SUCCESS;
+}
+
+function nextStepsText({ name, clientUrls }: ClusterMember, hasAutopilot: boolean): string {
+  if (hasAutopilot) {
+    return `Start all members with their flags unchanged: with --cluster-peers, the others join ${name} by themselves.\n` +
+      "If another member still has its old data directory, move that away first.\n";
+  }
+  return "Start it with its usual flags, but without --join. Then move the data directory of each other\n" +
+    "member away, and start that member with\n" +
+    `  --join ${clientUrls[0] ?? "URL"}    instead of --initial-cluster\n`;
 }
 
 function ownEntry({ memberId }: StoppedMember, members: readonly ClusterMember[]): ClusterMember {

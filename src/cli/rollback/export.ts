@@ -51,21 +51,29 @@ async function save({ console, arguments: [path] }: Invocation, prefix: Uint8Arr
     interruption = exitCode;
     abort.abort();
   });
-  let readCount = 0, leasedCount = 0;
+  const what = `${prefixName(prefix)} at ${origin.description}`;
+  let readCount = 0, exportedCount = 0, leasedCount = 0;
   async function* pages(): AsyncGenerator<Stored[]> {
     for await (const all of origin.source(abort.signal)) {
       const page = all.filter(({ key }) => isManaged(prefix, key));
       readCount += all.length;
+      exportedCount += page.length;
       for (const { lease } of page) if (lease !== 0n) leasedCount++;
       line.show(() => `exporting: ${readCount} keys`);
       yield page;
     }
+    if (exportedCount > 0 || ((await systemDisk.stat(path))?.size ?? 0) === 0) return;
+    throw new CommandError(
+      ExitCode.ERROR,
+      `there are no keys to export (${what}), so ${path} was not replaced\n` +
+        "Check the prefix. To write an empty export, remove the file or use another name.",
+    );
   }
   try {
     const { keyCount, size } = await writeExport(systemDisk, path, { prefix, revision: origin.revision }, pages())
       .finally(() => line.clear());
-    const what = `${prefixName(prefix)} at ${origin.description}`;
     console.out(`Exported ${what} to ${path}: ${keyCountText(keyCount)}, ${formatSize(size)}\n`);
+    if (keyCount === 0) console.error("Warning: the export has no keys; check the prefix\n");
     if (readCount > keyCount) console.out(`Left out ${keyCountText(readCount - keyCount)} of Keelson's own.\n`);
     if (leasedCount > 0) {
       console.out(

@@ -14,8 +14,9 @@ import {
 import type { Session } from "../../session/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
+import { prefixNote } from "../prefix_note.ts";
 import { badArguments, commandLine, prefixWords, readRevision } from "./arguments.ts";
-import { changeLine, conflictLine, outcomeText, skippedLine, summaryText } from "./report.ts";
+import { changeLine, conflictLine, noChangeText, outcomeText, skippedLine, summaryText } from "./report.ts";
 
 /** Keys that a preview lists, unless it is a dry run. */
 const LISTED_KEYS_MAX = 30;
@@ -32,6 +33,8 @@ export interface Task extends WriteOptions {
   readonly keepsOtherKeys: boolean;
   /** The command and the flags that select the same keys and state at any later time. */
   readonly words: readonly string[];
+  /** The same for Keelson's own keys, if the source has them. */
+  readonly reservedWords?: readonly string[];
 }
 
 /** Throws a CommandError. */
@@ -65,7 +68,7 @@ export async function reconcile(invocation: Invocation, session: Session, task: 
       return ExitCode.SUCCESS;
     };
     if (plan.changeCount === 0 || flags.boolean("dry-run")) {
-      say(plan.changeCount === 0 ? "Nothing to change.\n" : "Dry run: nothing was changed.\n");
+      say(plan.changeCount === 0 ? noChangeText(plan.summary) : "Dry run: nothing was changed.\n");
       return finish();
     }
     if (!flags.boolean("yes") && !await isConfirmed(console, plan)) {
@@ -114,6 +117,10 @@ async function preview({ invocation, session, task, line, say }: Run): Promise<P
   });
   if (count > listedMax) say(`  ... and ${count - listedMax} more; --dry-run lists all\n`);
   say(summaryText(plan.summary));
+  if (plan.summary.reserved > 0 && task.reservedWords !== undefined) {
+    say(`To restore the namespace definitions too:\n  ${commandLine(invocation, task.reservedWords)}\n`);
+  }
+  invocation.console.error(prefixNote(task.prefix));
   return plan;
 }
 

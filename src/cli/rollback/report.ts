@@ -26,6 +26,12 @@ export function summaryText(summary: Summary): string {
   return `${lines.join("\n")}\n`;
 }
 
+export function noChangeText({ sourceCount, unchanged, reserved }: Summary): string {
+  return sourceCount + unchanged + reserved === 0
+    ? "Nothing to change: no key has this prefix, now or in that state.\n"
+    : "Nothing to change.\n";
+}
+
 export function conflictLine({ key, revision, isOverwritten }: Conflict): string {
   const what = revision === 0 ? "deleted by another client" : `written by another client at revision ${revision}`;
   return `Conflict: ${keyText(key)} was ${what}, and ${isOverwritten ? "has been OVERWRITTEN" : "is left alone"}\n`;

@@ -1,5 +1,6 @@
 /** `keelson rollback`. */
 
+import { RESERVED_PREFIX } from "../../rollback/mod.ts";
 import type { Invocation } from "../../terminal/command_line/mod.ts";
 import { badArguments, prefixName, prefixWords, readSelection, readTarget } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
@@ -28,6 +29,7 @@ export async function rollBack(invocation: Invocation): Promise<number> {
       source,
       keepsOtherKeys: false,
       words: ["rollback", ...prefixWords(prefix), ...words],
+      reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...words],
     });
   } catch (error) {
     throw await asCommandError(error, session.settings);

@@ -1,6 +1,6 @@
 /**
  * Why members refuse something, and what to do: the command line prints the remedy below the error, and docs/reference has
- * all of it. The texts are those that clients see; in some of Keelson's own a number stands where `#` stands here.
+ * all of it. The texts are those that clients see; in some of Keelson's own a detail stands where `#` stands here.
  */
 
 export interface Explanation {
@@ -289,6 +289,14 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
     "The client sends too many requests per second.",
     "Retry after the delay given in the error's details.",
   ],
+  "keelson: namespace quota exceeded: #": [
+    "The write would take a namespace over its limit of bytes or keys.",
+    "Delete keys of the namespace, or have root raise its quota with `namespace update`.",
+  ],
+  "keelson: namespace rate limit exceeded: #; retry later": [
+    "The clients of a namespace send too many requests per second to this member.",
+    "Send fewer requests, or have root raise the limit with `namespace update NAME --requests-per-second N`.",
+  ],
   "keelson: buffer limit exceeded (--max-client-buffered-bytes); retry later": [
     "Too many bytes are buffered for the client.",
     "Read responses sooner, and request less data at once.",
@@ -375,6 +383,12 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
 export function explanationOf(text: string): Explanation | undefined {
   const found = Object.hasOwn(EXPLANATIONS, text) ? EXPLANATIONS[text] : undefined;
   return found && { cause: found[0], remedy: found[1] };
+}
+
+/** For a namespace's refusal, whose text names the namespace and the limit. */
+export function namespaceExplanationOf(text: string): Explanation | undefined {
+  const [, start, end = ""] = /^(keelson: namespace [a-z ]+ exceeded: ).*?(; retry later)?$/s.exec(text) ?? [];
+  return start === undefined ? undefined : explanationOf(`${start}#${end}`);
 }
 
 export function explainedTexts(): string[] {

@@ -89,7 +89,7 @@ test("a transaction counts with its worse branch in every namespace that it touc
   const { member, txn, usage } = await withAcme({ bytes: 100n });
   await member.call(create, { name: bytes("b"), prefix: bytes("/b/"), limits: { keys: 1n } });
   expect(await txn(putOp("/a/1", 60), nested([], [nested([putOp("/a/2", 41)])]))).toBe(over("100 bytes"));
-  expect(await txn(putOp("/a/1", 60), putOp("/b/1", 5), putOp("/b/2", 5))).toEndWith('"b" is limited to 1 keys');
+  expect(await txn(putOp("/a/1", 60), putOp("/b/1", 5), putOp("/b/2", 5))).toEndWith('"b" is limited to 1 key');
   expect(await txn(putOp("/b/1", 500), nested([putOp("/a/1", 60)], [putOp("/a/2", 100)]))).toBe(OK);
   // No credit twice, from a branch that may not be taken, or from another namespace.
   expect(await txn(deleteOp("/a/1"), deleteOp("/a/0", "/a/2"), putOp("/a/2", 101))).toBe(over("100 bytes"));
@@ -117,8 +117,8 @@ test("writes in flight count, so one member never overshoots", async () => {
 test("with each, every child has the limits for itself", async () => {
   const { member, put } = await withAcme({ keys: 1n }, true);
   for (const key of ["/a/y/1", "/a/x/1/2", "/a/loose"]) expect(await put(key, 10)).toBe(OK);
-  expect(await put("/a/x/2", 10)).toEndWith('namespace "acme" (prefix "/a/x/") is limited to 1 keys');
-  expect(await put("/a/loose2", 10)).toBe(over("1 keys"));
+  expect(await put("/a/x/2", 10)).toEndWith('namespace "acme" (prefix "/a/x/") is limited to 1 key');
+  expect(await put("/a/loose2", 10)).toBe(over("1 key"));
   expect(await member.errorOf(KV.method.put, { ...entry("/a/z/1", 10), lease: 9n })).toContain("lease not found");
   const first = await member.call(get, { name, childrenLimit: 2 });
   const second = await member.call(get, { name, childrenAfter: first.children[1].prefix });

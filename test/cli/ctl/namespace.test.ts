@@ -58,6 +58,15 @@ test("names and prefixes take any bytes, and are printed as they are typed", asy
   expect((await etcd.get(Uint8Array.of(0xff)))?.text()).toBe("out");
 });
 
+test("a prefix without a final slash gets a note, and a refused write a remedy", async () => {
+  expect((await run("namespace create open --prefix /open --keys 1")).error).toContain("also matches /open-copy/");
+  await etcd.put("/open/a", "1");
+  expect((await run("put /open/b 1")).error).toMatch(/limited to 1 key\nDelete keys of the namespace/);
+  await run("namespace delete open");
+  expect((await run("namespace create open --prefix /open/")).error).toBe("");
+  await run("namespace delete open");
+});
+
 test("keys are deleted only after a confirmation", async () => {
   await run("namespace create doomed --prefix /doomed/");
   await etcd.put("/doomed/a", "1");

@@ -157,6 +157,13 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
   expect(backupOf("")).toEqual({});
 });
 
+test("status does not advise `member remove` where an autopilot replaces members", () => {
+  const seen = cluster(member("a", {}), member("b", {}), member("c"));
+  const overview = OverviewResponse.decode(OverviewResponse.encode({ members: [{ member_id: 97n, autopilot: {} }] }));
+  expect(findingsOf(seen)[0].remedy).toContain("member remove");
+  expect(findingsOf(withAutopilots(seen, overview))[0].remedy).toContain("rejoins by itself");
+});
+
 test("status shows the autopilot's actions and refusals, and nothing of it where there is none", () => {
   const seen = cluster(member("a", {}));
   const overviewOf = (init: Init<OverviewResponse>) => OverviewResponse.decode(OverviewResponse.encode(init));

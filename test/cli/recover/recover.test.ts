@@ -104,6 +104,14 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect(again.error).toContain("nothing is lost: b is the only voter of its cluster\nStart b as before.");
 });
 
+test("members with --cluster-peers are not told to use --join", async () => {
+  await makeMember();
+  writeFileSync(join(data, "autopilot.json"), "{}");
+  const { out } = await recover(["--yes"]);
+  expect(out).toContain("Start all members with their flags unchanged");
+  expect(out).not.toContain("--join");
+});
+
 test("while a majority can be had nothing is done", async () => {
   await makeMember();
   const other = createServer().listen(ports[2], "127.0.0.1");

@@ -8,6 +8,7 @@ import { CommandError, type Console, ExitCode, type Invocation } from "../../../
 import { readLines } from "../input.ts";
 import { badArguments } from "../numbers.ts";
 import { isJson } from "../../overview/mod.ts";
+import { prefixNote } from "../../prefix_note.ts";
 import { readBytes, readLimits, readName } from "./arguments.ts";
 import { namespaceJson, warningsText } from "./report.ts";
 import { addRole, hasRole, roleName } from "./role.ts";
@@ -27,6 +28,7 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
   const namespace = (await callService(session, Namespaces.create, { name, prefix, each, limits })).namespace!;
   if (needsRole) await addRole(session, role, prefix);
+  console.error(prefixNote(prefix));
   if (asJson) return printJson(console, { ...namespaceJson(namespace), role });
   console.out(`Namespace ${keyText(name)} created\n`);
   if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);

@@ -70,10 +70,10 @@ export type WriteVerdict = AdmittedWrite | NamespaceRefusal | undefined;
 const FAR_FACTOR = 64;
 
 const RESERVED = new NamespaceRefusal("reserved", "", 0);
-const UNITS: Readonly<Record<NamespaceLimit, string>> = {
-  bytes: "bytes",
-  keys: "keys",
-  requestsPerSecond: "requests per second",
+const UNITS: Readonly<Record<NamespaceLimit, readonly [one: string, many: string]>> = {
+  bytes: ["byte", "bytes"],
+  keys: ["key", "keys"],
+  requestsPerSecond: ["request per second", "requests per second"],
 };
 
 /**
@@ -285,6 +285,7 @@ function refuse(namespace: Namespace, tenant: Tenant, limit: NamespaceLimit, wai
   const { name, limits } = namespace.definition;
   const child = tenant === namespace.rest ? "" : ` (prefix ${quoted(tenant.prefix)})`;
   tenant.refusals[limit]++;
-  const text = `namespace ${quoted(name)}${child} is limited to ${limits[limit]} ${UNITS[limit]}`;
+  const unit = UNITS[limit][limits[limit] === 1 ? 0 : 1];
+  const text = `namespace ${quoted(name)}${child} is limited to ${limits[limit]} ${unit}`;
   return new NamespaceRefusal(limit, text, waitMs);
 }
