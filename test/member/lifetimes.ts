@@ -235,8 +235,9 @@ export async function runLifetimes(options: LifetimesOptions): Promise<Lifetimes
   const first = disk;
   let failure: Error | undefined;
   let startOperationCount = 0;
-  const onStarted = (): void => {
-    if (disk === first) startOperationCount = disk.operationCount;
+  let firstServer: TestMember | undefined;
+  const onStarted = (server: TestMember): void => {
+    if (disk === first) [firstServer, startOperationCount] = [server, disk.operationCount];
     phase = "run";
   };
   for (let lifetime = 0;; lifetime++) {
@@ -251,6 +252,8 @@ export async function runLifetimes(options: LifetimesOptions): Promise<Lifetimes
       if (mayFail && !(error instanceof Violation)) failure = error as Error;
       else violation = String(error);
     }
+    // A checkpoint in the background may fail after the last request has been answered.
+    if (disk === first) failure ??= firstServer?.fatal[0];
     if (violation !== undefined || isLast) {
       const { operationCount, trace } = first;
       const { acknowledgedCount } = model;
@@ -276,10 +279,10 @@ async function live(
   model: Model,
   random: SimulatedRandom,
   isLast: boolean,
-  onStarted: () => void,
+  onStarted: (server: TestMember) => void,
 ): Promise<void> {
   const server = await TestMember.begin({ disk, clock, seed: random.below(1000), member: SMALL });
-  onStarted();
+  onStarted(server);
   model.recover(server);
   if (isLast) return;
   void watchAll(server, model);
