@@ -98,3 +98,36 @@ function updateByBytes(state: number, bytes: Uint8Array, start: number, end: num
   for (; i < end; i++) state = (state >>> 8) ^ tables[(state ^ bytes[i]) & 0xff];
   return state;
 }
+
+/** Element k advances a checksum over 2^k zero bytes, through four tables of 256 entries. Each is built on first use. */
+const SHIFTS: Int32Array[] = [];
+
+/**
+ * The checksum of a followed by b, from the checksums of both and the size of b, as zlib's `crc32_combine`. It takes four
+ * table look-ups per set bit of `sizeB`, which may be any safe integer from 0.
+ */
+export function combineCrc32c(crcA: number, crcB: number, sizeB: number): number {
+  let state = crcA | 0;
+  for (let bits = sizeB | 0; bits !== 0; bits &= bits - 1) state = shift(state, 31 - Math.clz32(bits & -bits));
+  for (let high = Math.floor(sizeB / 2 ** 32), power = 32; high > 0; high >>>= 1, power++) {
+    if (high & 1) state = shift(state, power);
+  }
+  return (state ^ crcB) >>> 0;
+}
+
+/** Advances `state` over 2^power zero bytes. */
+function shift(state: number, power: number): number {
+  while (SHIFTS.length <= power) SHIFTS.push(buildShift(SHIFTS.length));
+  const table = SHIFTS[power];
+  return table[state & 0xff] ^ table[256 + ((state >>> 8) & 0xff)] ^ table[512 + ((state >>> 16) & 0xff)] ^
+    table[768 + (state >>> 24)];
+}
+
+function buildShift(power: number): Int32Array {
+  const table = new Int32Array(4 * 256);
+  for (let i = 0; i < table.length; i++) {
+    const state = (i & 0xff) << (8 * (i >> 8));
+    table[i] = power === 0 ? (state >>> 8) ^ TABLES[state & 0xff] : shift(shift(state, power - 1), power - 1);
+  }
+  return table;
+}

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { updateCrc32c } from "../../src/base/crc32c.ts";
+import { combineCrc32c, updateCrc32c } from "../../src/base/crc32c.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 
 function bitwiseCrc32c(bytes: Uint8Array): number {
@@ -42,5 +42,23 @@ test("a long range gives the same wherever in its buffer it lies", () => {
         expect(updateCrc32c(0, bytes, start, start + length)).toBe(expected);
       }
     }
+  }
+});
+
+test("the checksums of two parts combine to the checksum of the whole", () => {
+  const bytes = Uint8Array.from({ length: 140_000 }, (_, i) => (i * 151 + (i >> 3)) & 0xff);
+  for (const sizeA of [0, 1, 17, 4096]) {
+    for (const sizeB of [0, 1, 2, 3, 255, 256, 4095, 4096, 10_007, 65_536, 131_071]) {
+      const [a, b] = [updateCrc32c(0, bytes, 0, sizeA), updateCrc32c(0, bytes, sizeA, sizeA + sizeB)];
+      expect(combineCrc32c(a, b, sizeB)).toBe(updateCrc32c(0, bytes, 0, sizeA + sizeB));
+    }
+  }
+});
+
+test("combining works for sizes beyond 32 bits", () => {
+  // The polynomial is x + 1 times a primitive one of degree 31, so shifts repeat after 2^31 - 1 bytes.
+  const period = 2 ** 31 - 1;
+  for (const count of [1, 2, 3, 15, 4_000_000]) {
+    expect(combineCrc32c(0xe3069283, 0x8a9136aa, count * period + 77)).toBe(combineCrc32c(0xe3069283, 0x8a9136aa, 77));
   }
 });
