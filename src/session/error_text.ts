@@ -6,7 +6,7 @@
 import type { EtcdError, StatusName } from "../client/mod.ts";
 import { adviceText, connectionProblem } from "./connection_problem.ts";
 import { diagnose } from "./diagnosis.ts";
-import { explanationOf, namespaceExplanationOf } from "./remedies/mod.ts";
+import { explanationOf } from "./remedies/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
 export async function errorText(error: EtcdError, settings: ClientSettings): Promise<string> {
@@ -22,7 +22,10 @@ export function firstLine(error: EtcdError): string {
 
 async function adviceOn(error: EtcdError, settings: ClientSettings): Promise<string | undefined> {
   const { endpoints } = settings;
-  const remedy = (explanationOf(error.code) ?? namespaceExplanationOf(error.message))?.remedy;
+  // A timeout has a diagnosis below, which says more than its general remedy.
+  const remedy = error.status === "DEADLINE_EXCEEDED" && !error.code.startsWith("etcdserver: ")
+    ? undefined
+    : explanationOf(error.message)?.remedy;
   if (remedy !== undefined) return remedy;
   // One error does not tell how each of several endpoints is doing.
   if (error.status === "DEADLINE_EXCEEDED" || (error.isUnsent && endpoints.length > 1)) {

@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { allErrors } from "../../src/api/mod.ts";
-import { explainedTexts, explanationOf, namespaceExplanationOf } from "../../src/session/remedies/mod.ts";
+import { EtcdError } from "../../src/client/mod.ts";
+import { errorText } from "../../src/session/error_text.ts";
+import { explainedTexts, explanationOf } from "../../src/session/remedies/mod.ts";
 import { tlsAdvice } from "../../src/session/tls_advice.ts";
 
 test("every error that clients can see has a cause and a remedy", () => {
@@ -10,7 +12,15 @@ test("every error that clients can see has a cause and a remedy", () => {
 
 test("a namespace's rate limit is explained whatever its name", () => {
   const text = 'keelson: namespace rate limit exceeded: namespace "a" is limited to 2 requests per second; retry later';
-  expect(namespaceExplanationOf(text)?.remedy).toContain("--requests-per-second");
+  expect(explanationOf(text)?.remedy).toContain("--requests-per-second");
+});
+
+test("the command line prints the remedy below each of Keelson's own errors", async () => {
+  for (const pattern of explainedTexts().filter((text) => text.startsWith("keelson: "))) {
+    const error = new EtcdError("RESOURCE_EXHAUSTED", pattern.replace("#", "7"));
+    const text = await errorText(error, { endpoints: ["http://127.0.0.1:1"] } as never);
+    expect(text).toEndWith(`${error.message}\n${explanationOf(pattern)!.remedy}`);
+  }
 });
 
 test("a client that has a secret and an http:// endpoint is told to use https://", () => {

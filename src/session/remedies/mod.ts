@@ -379,16 +379,15 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
   ],
 };
 
-/** By the text of the error. */
+/** By the text of the error, with any detail in place of a `#`. */
 export function explanationOf(text: string): Explanation | undefined {
-  const found = Object.hasOwn(EXPLANATIONS, text) ? EXPLANATIONS[text] : undefined;
-  return found && { cause: found[0], remedy: found[1] };
+  const known = explainedTexts().find((pattern) => matches(pattern, text));
+  return known === undefined ? undefined : { cause: EXPLANATIONS[known][0], remedy: EXPLANATIONS[known][1] };
 }
 
-/** For a namespace's refusal, whose text names the namespace and the limit. */
-export function namespaceExplanationOf(text: string): Explanation | undefined {
-  const [, start, end = ""] = /^(keelson: namespace [a-z ]+ exceeded: ).*?(; retry later)?$/s.exec(text) ?? [];
-  return start === undefined ? undefined : explanationOf(`${start}#${end}`);
+function matches(pattern: string, text: string): boolean {
+  const [start, end] = pattern.split("#");
+  return end === undefined ? text === pattern : text.startsWith(start) && text.slice(start.length).endsWith(end);
 }
 
 export function explainedTexts(): string[] {
