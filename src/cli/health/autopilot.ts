@@ -1,4 +1,4 @@
-/** What the members' autopilots have done and refused, for `status`. */
+/** What the members' autopilots have done and refused, for `status` and `doctor`. */
 
 import { Inspect, type OverviewResponse } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";

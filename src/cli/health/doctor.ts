@@ -17,6 +17,7 @@ import {
   survey,
   unsurveyedFinding,
 } from "../overview/mod.ts";
+import { readAutopilots, withAutopilots } from "./autopilot.ts";
 import { dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
 import { measure } from "./measure.ts";
 
@@ -61,7 +62,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   const { text, isServing } = summaryOf(seen);
   const severity = text.startsWith("Healthy") ? "fine" : "warning";
   const summary: Finding[] = isServing ? [{ severity, about: "cluster", text }] : [];
-  return [...summary, ...findingsOf({ ...seen, members })];
+  return [...summary, ...findingsOf(withAutopilots({ ...seen, members }, await readAutopilots(seen, settings)))];
 }
 
 /** The reason, and where this very machine is asked also whether a member could be started. */
