@@ -19,7 +19,7 @@ export AWS_EC2_METADATA_DISABLED=true
 
 FAILURE_LINES=200
 # The result lines of test/runner and of test:release, without the details below them.
-CASE_LINES='^(ok|FAIL|skip|not tried):? '
+CASE_LINES='^(ok|FAIL|skip):? '
 
 passed=0
 failed=()

@@ -1,6 +1,7 @@
 /**
- * `npm run test:release`: starts what `npm run release` has made, each file as far as this machine can, and says what it
- * could not try, and why. It needs a Debian with systemd and root. `--only WORD` tries what has that word in its name.
+ * `npm run test:release`: starts what `npm run release` has made, and inspects the files that Debian cannot start. It
+ * needs root and a Debian with systemd. A trial whose requirement is missing is skipped, or fails with KEELSON_NO_SKIP=1.
+ * `--only WORD` selects the trials that have that word in their name.
  */
 
 import { mkdtemp, rm } from "node:fs/promises";
@@ -8,7 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { findTrials, NotTried } from "./trials.ts";
+import { isSkipForbidden, MissingRequirement } from "../../runner/requirement.ts";
+import { findTrials } from "./trials.ts";
 
 process.chdir(join(import.meta.dirname, "../../.."));
 const { values: { only = "" } } = parseArgs({ options: { only: { type: "string" } } });
@@ -30,7 +32,9 @@ async function attempt(name: string, run: () => PromiseLike<unknown>): Promise<v
     counts.passed++;
     console.log(`ok: ${name}`);
   } catch (error) {
-    if (error instanceof NotTried) return console.log(`not tried: ${name}: ${error.message}`);
+    if (error instanceof MissingRequirement && !isSkipForbidden()) {
+      return console.log(`skip: ${name}: ${error.message}`);
+    }
     counts.failed++;
     const { stdout, stderr } = error as { stdout?: Buffer; stderr?: Buffer };
     console.log(`FAIL: ${name}: ${error}\n${stdout ?? ""}${stderr ?? ""}`);

@@ -6,6 +6,7 @@ import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } f
 import { join, resolve } from "node:path";
 import process from "node:process";
 import { blocksOf, type PageOptions, runPage } from "../../docs/page.ts";
+import { MissingRequirement } from "../../runner/requirement.ts";
 import { findChangedPages } from "./changed_pages.ts";
 
 const RELEASE = resolve(import.meta.dirname, "../../../dist/release");
@@ -25,8 +26,12 @@ const SYSTEMS = [
     file: "/usr/aarch64-linux-gnu/lib/ld-linux-aarch64.so.1",
     source: "Debian's packages qemu-user-static and libc6-arm64-cross",
   },
-  { name: "linux-x64-musl", emulator: [], file: "/lib/ld-musl-x86_64.so.1", source: "Alpine Linux with libstdc++" },
-  { name: "linux-arm64-musl", emulator: [], file: "/lib/ld-musl-aarch64.so.1", source: "Alpine Linux on arm64" },
+];
+
+/** Debian has no libstdc++ for musl, so it cannot start these. `machine` is the ELF header's e_machine. */
+const MUSL_SYSTEMS = [
+  { name: "linux-x64-musl", machine: 62, loader: "/lib/ld-musl-x86_64.so.1" },
+  { name: "linux-arm64-musl", machine: 183, loader: "/lib/ld-musl-aarch64.so.1" },
 ];
 
 /** Each is walked through on this machine: --nodeps, because Debian does not know what rpm calls its packages. */
@@ -37,12 +42,9 @@ const PACKAGES = [
 
 interface Trial {
   readonly name: string;
-  /** Throws if the file does not do what it should, and NotTried if that cannot be found out. */
+  /** Throws if the file does not do what it should, and MissingRequirement if this machine cannot tell. */
   run(): PromiseLike<unknown>;
 }
-
-/** This machine lacks something, or the release does. */
-export class NotTried extends Error {}
 
 /** `folder` is for their files. */
 export async function findTrials(folder: string): Promise<Trial[]> {
@@ -51,7 +53,7 @@ export async function findTrials(folder: string): Promise<Trial[]> {
   });
   const find = (pattern: RegExp) => {
     const name = names.find((name) => pattern.test(name));
-    if (name === undefined) throw new NotTried("it was not made");
+    if (name === undefined) throw new MissingRequirement(`the release has no file that matches ${pattern}`);
     return join(RELEASE, name);
   };
   const newFolder = () => mkdtemp(join(folder, "trial-"));
@@ -67,6 +69,10 @@ export async function findTrials(folder: string): Promise<Trial[]> {
         need(existsSync(file), `there is no ${file} (from ${source})`);
         await startExecutable(archiveFor(name), emulator, await newFolder());
       },
+    })),
+    ...MUSL_SYSTEMS.map(({ name, machine, loader }) => ({
+      name: `${name}, without starting it: the header`,
+      run: () => inspectElf(archiveFor(name), machine, loader),
     })),
     ...["darwin-x64", "darwin-arm64"].map((name) => ({
       name: `${name}, without starting it: the signature`,
@@ -101,7 +107,7 @@ export async function findTrials(folder: string): Promise<Trial[]> {
 }
 
 function need(isThere: boolean, otherwise: string): void {
-  if (!isThere) throw new NotTried(otherwise);
+  if (!isThere) throw new MissingRequirement(otherwise);
 }
 
 /** From the checksums to the packages of npm, with a key of its own. */
@@ -120,6 +126,13 @@ async function startExecutable(archive: string, emulator: readonly string[], pla
   await $`tar -xzf ${archive} -C ${place} --strip-components=1`;
   const env = { ...process.env, SERVER_FLAGS: `--data-dir=${place}/data` };
   await $`${OWN_NAMESPACES} sh ${SCRIPTS}/serve.sh ${emulator} ${place}/keelson`.env(env).quiet();
+}
+
+async function inspectElf(archive: string, machine: number, loader: string): Promise<void> {
+  const executable = Buffer.from(await $`tar -xzOf ${archive} --wildcards "*/keelson"`.arrayBuffer());
+  if (executable.toString("latin1", 0, 4) !== "\x7fELF") throw new Error("it is not an ELF file");
+  if (executable.readUInt16LE(18) !== machine) throw new Error("it is for another CPU");
+  if (!executable.subarray(0, 4096).includes(`${loader}\0`)) throw new Error(`its interpreter is not ${loader}`);
 }
 
 async function inspectMac(archive: string): Promise<void> {
