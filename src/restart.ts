@@ -31,6 +31,11 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
    * since the collector counts slabs as heap: hostile clients made a member hold 400 MB where its budget counted 110.
    */
   BUN_JSC_gcMaxHeapSize: "8000000",
+  /**
+   * Threads for file operations, started when needed. The default is one per core, so on a small machine a checkpoint and
+   * one slow read of a value would make the WAL wait. See io/system/read_threads.ts.
+   */
+  UV_THREADPOOL_SIZE: "16",
 };
 
 /** Set by the first start, so that there is no third. */

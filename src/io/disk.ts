@@ -40,6 +40,16 @@ export interface File {
   read(target: Uint8Array, position: number): Promise<number>;
   /** The same at once, for bytes that are durable. The thread waits for the disk unless the system has them in its cache. */
   readNow(target: Uint8Array, position: number): number;
+  /**
+   * As `readNow`, but only from the page cache, so it never waits. The count is short where only the start is cached.
+   * Undefined: nothing is cached, or the system cannot tell. A miss may start the kernel's own read in the background.
+   */
+  readCached(target: Uint8Array, position: number): number | undefined;
+  /**
+   * As `read`, for bytes that are durable. It does not queue behind the file's writes and syncs, and such reads complete
+   * in any order. However slow they are, they leave threads for the other operations.
+   */
+  readLater(target: Uint8Array, position: number): Promise<number>;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */
   write(data: Uint8Array, position: number): Promise<void>;
   /** Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the file. */

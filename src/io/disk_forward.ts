@@ -21,6 +21,8 @@ export function forwardedFile(file: File): File {
     path: file.path,
     read: (target, position) => file.read(target, position),
     readNow: (target, position) => file.readNow(target, position),
+    readCached: (target, position) => file.readCached(target, position),
+    readLater: (target, position) => file.readLater(target, position),
     write: (data, position) => file.write(data, position),
     syncData: () => file.syncData(),
     writeDurable: (data, position) => file.writeDurable(data, position),

@@ -42,6 +42,10 @@ export interface Written {
 export interface HeldFile {
   /** As `File.readNow`; undefined once it is released. */
   readNow(target: Uint8Array, position: number): number | undefined;
+  /** As `File.readCached`; undefined once it is released, too. */
+  readCached(target: Uint8Array, position: number): number | undefined;
+  /** As `File.readLater`; undefined once it is released. A read that has begun completes. */
+  readLater(target: Uint8Array, position: number): Promise<number | undefined>;
   release(): Promise<void>;
 }
 
@@ -166,6 +170,9 @@ export class Database {
   #hold(shared: SharedFile): HeldFile {
     const held: HeldFile = {
       readNow: (target, position) => this.#held.has(held) ? shared.file.readNow(target, position) : undefined,
+      readCached: (target, position) => this.#held.has(held) ? shared.file.readCached(target, position) : undefined,
+      readLater: async (target, position) =>
+        this.#held.has(held) ? await shared.file.readLater(target, position) : undefined,
       release: async () => {
         if (this.#held.delete(held)) await shared.release();
       },

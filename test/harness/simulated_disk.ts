@@ -52,6 +52,10 @@ export interface SimulatedDiskOptions {
   readonly latency?: (operation: Operation) => Promise<void>;
   /** Waits before a read of a file that is open for reading only. Default: no wait. */
   readonly readLatency?: (path: string) => Promise<void> | undefined;
+  /** How many of `size` bytes `readCached` finds in the page cache. Default: all, half or none, from the seed. */
+  readonly cachedSize?: (size: number) => number;
+  /** Waits before a `readLater` completes. Default: up to twenty turns of the microtask queue, from the seed. */
+  readonly laterReadLatency?: () => Promise<void>;
 }
 
 /** A file as it is (`content`), as it is on the disk (`durable`), and how the one became the other. */
@@ -119,10 +123,13 @@ export class SimulatedDisk implements Disk {
   #root: Directory;
   readonly #options: SimulatedDiskOptions;
   readonly #random: SimulatedRandom;
+  /** Separate, so that reads do not change what a power loss leaves. */
+  readonly #readRandom: SimulatedRandom;
 
   constructor(options: SimulatedDiskOptions) {
     this.#options = options;
     this.#random = new SimulatedRandom(options.seed);
+    this.#readRandom = new SimulatedRandom(~options.seed);
     this.#root = newDirectory();
     this.capacity = options.capacity ?? Infinity;
     this.crashed = new Promise((resolve) => this.#reportCrash = resolve);
@@ -370,6 +377,16 @@ export class SimulatedDisk implements Disk {
     return this.#options.readLatency?.(path);
   }
 
+  /** See SimulatedDiskOptions. */
+  cachedSize(size: number): number {
+    return this.#options.cachedSize?.(size) ?? [size, size >>> 1, 0, 0][this.#readRandom.below(4)];
+  }
+
+  /** See SimulatedDiskOptions. */
+  laterReadLatency(): Promise<void> {
+    return this.#options.laterReadLatency?.() ?? turns(1 + this.#readRandom.below(20));
+  }
+
   /** Bytes that may still be written beyond the present ends of the files. */
   get room(): number {
     if (this.capacity === Infinity) return Infinity;
@@ -501,6 +518,17 @@ class SimulatedFile implements File {
   readNow(target: Uint8Array, position: number): number {
     if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
     return this.#read(target, position);
+  }
+
+  readCached(target: Uint8Array, position: number): number | undefined {
+    if (this.#isClosed) return undefined;
+    return this.#read(target.subarray(0, this.#disk.cachedSize(target.length)), position) || undefined;
+  }
+
+  async readLater(target: Uint8Array, position: number): Promise<number> {
+    if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
+    await this.#disk.laterReadLatency();
+    return this.#disk.isDead ? await never() : this.#read(target, position);
   }
 
   #read(target: Uint8Array, position: number): number {

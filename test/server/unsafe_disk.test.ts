@@ -10,6 +10,8 @@ function recordingDisk(calls: string[]): Disk {
   };
   const file: File = {
     readNow: () => 0,
+    readCached: () => undefined,
+    readLater: () => record("readLater", 0),
     path: "f",
     read: () => record("read", 0),
     write: () => record("write", undefined),

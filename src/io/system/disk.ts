@@ -21,6 +21,7 @@ import { dirname } from "node:path";
 import type { Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { EAGAIN, EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc } from "./libc.ts";
+import { readThreads } from "./read_threads.ts";
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
@@ -33,6 +34,9 @@ const O_DSYNC = process.platform === "linux" ? fs.constants.O_DSYNC : undefined;
 
 /** What file systems answer that know no such command, such as those of a network. Then fdatasync is all there is. */
 const WITHOUT_FLUSH: readonly number[] = [EINVAL, EOPNOTSUPP, constants.errno.ENOTSUP, constants.errno.ENOTTY];
+
+/** Errors of kernels, file systems and seccomp filters that do not allow RWF_NOWAIT. */
+const WITHOUT_CACHED_READS: readonly number[] = [ENOSYS, EOPNOTSUPP, EINVAL, constants.errno.EPERM];
 
 type SystemError = Error & { code?: string };
 
@@ -80,6 +84,10 @@ class SystemFile implements File {
   /** A plain write, truncation or allocation has happened since the last sync: O_DSYNC covers only its own range. */
   #isDirty = false;
   #isClosed = false;
+  /** False once the kernel or the file system has refused RWF_NOWAIT. */
+  #canReadCached = true;
+  /** The descriptor stays open for these. */
+  readonly #laterReads = new Set<Promise<number>>();
   #inFlight = 0;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -115,6 +123,29 @@ class SystemFile implements File {
       return fs.readSync(this.#fd, target, 0, target.length, position);
     } catch (error) {
       throw diskError(error, "read", this.path);
+    }
+  }
+
+  readCached(target: Uint8Array, position: number): number | undefined {
+    if (this.#isClosed || !this.#canReadCached || target.length === 0) return undefined;
+    const result = this.#libc?.readCached?.(this.#fd, target, position) ?? -ENOSYS;
+    // Linux 5.9 and 5.10 return 0 for a miss, too.
+    if (result > 0) return result;
+    if (WITHOUT_CACHED_READS.includes(-result)) this.#canReadCached = false;
+    // The caller's ordinary read reports any other error.
+    return undefined;
+  }
+
+  async readLater(target: Uint8Array, position: number): Promise<number> {
+    if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
+    const read = readThreads.run(() =>
+      run<number>("read", this.path, (done) => fs.read(this.#fd, target, 0, target.length, position, done))
+    );
+    this.#laterReads.add(read);
+    try {
+      return await read;
+    } finally {
+      this.#laterReads.delete(read);
     }
   }
 
@@ -220,6 +251,7 @@ class SystemFile implements File {
     if (this.#isClosed) return;
     this.#isClosed = true;
     await this.#last;
+    await Promise.allSettled(this.#laterReads);
     if (this.#durableFd !== undefined) await closeDescriptor(this.#durableFd, this.path);
     await closeDescriptor(this.#fd, this.path);
   }

@@ -4,6 +4,7 @@
  */
 import { constants } from "node:os";
 import { utf8 } from "../../base/bytes.ts";
+import { type CachedRead, openCachedRead } from "./cached_read.ts";
 import { addressReader, type Library, openLibrary, type Signature } from "./library.ts";
 
 /** Errors are returned as the system's numbers (errno), 0 for success. ENOSYS: this system cannot do it. */
@@ -25,6 +26,7 @@ export interface Libc {
   trySend?(fd: number, data: Uint8Array): number;
   /** poll(POLLOUT) without a timeout: whether a short write would return at once, if only with an error. */
   isWritable?(fd: number): boolean;
+  readonly readCached?: CachedRead;
   /** renameat2(RENAME_EXCHANGE): what two names stand for changes places, at once. */
   exchangeNames(a: string, b: string): number;
   /** mlockall: pages stay in memory from the moment they are used. */
@@ -109,7 +111,12 @@ export function loadLibc(): Promise<Libc | undefined> {
 }
 
 async function openLibc(platform: string): Promise<Libc | undefined> {
-  if (platform === "linux") return await openFirst(LINUX_LIBRARIES, LINUX_SYMBOLS, linuxLibc);
+  if (platform === "linux") {
+    return await openFirst(LINUX_LIBRARIES, LINUX_SYMBOLS, async (symbols, readNumber, path) => ({
+      ...linuxLibc(symbols, readNumber),
+      readCached: await openCachedRead(path),
+    }));
+  }
   if (platform === "darwin") return await openFirst(MAC_LIBRARIES, MAC_SYMBOLS, macLibc);
   return undefined;
 }
@@ -117,11 +124,11 @@ async function openLibc(platform: string): Promise<Libc | undefined> {
 async function openFirst<Name extends string>(
   paths: readonly string[],
   signatures: Readonly<Record<Name, Signature>>,
-  wrap: (symbols: Library<Name>, readNumber: (address: unknown) => number) => Libc,
+  wrap: (symbols: Library<Name>, readNumber: (address: unknown) => number, path: string) => Libc | Promise<Libc>,
 ): Promise<Libc | undefined> {
   for (const path of paths) {
     try {
-      return wrap(await openLibrary(path, signatures), await addressReader());
+      return await wrap(await openLibrary(path, signatures), await addressReader(), path);
     } catch {
       // The next name may exist.
     }

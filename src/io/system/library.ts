@@ -9,6 +9,7 @@ export type Library<Name extends string> = Readonly<Record<Name, (...args: unkno
 
 interface DenoNamespace {
   dlopen(path: string, symbols: Record<string, unknown>): { symbols: Library<string> };
+  UnsafePointer: { of(bytes: Uint8Array): unknown; value(pointer: unknown): bigint };
   UnsafePointerView: new (pointer: unknown) => { getInt32(): number };
 }
 
@@ -51,6 +52,14 @@ export async function addressReader(): Promise<(address: unknown) => number> {
   if (deno !== undefined) return (address) => new deno.UnsafePointerView(address).getInt32();
   const { read } = await import("bun:ffi");
   return (address) => read.i32(address as Parameters<typeof read.i32>[0], 0);
+}
+
+/** Finds the address of an array's first byte, for a structure that points to it. It is valid until the next allocation. */
+export async function addressTaker(): Promise<(bytes: Uint8Array) => number> {
+  const deno = denoNamespace();
+  if (deno !== undefined) return (bytes) => Number(deno.UnsafePointer.value(deno.UnsafePointer.of(bytes)));
+  const { ptr } = await import("bun:ffi");
+  return (bytes) => ptr(bytes);
 }
 
 function denoNamespace(): DenoNamespace | undefined {

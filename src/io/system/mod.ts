@@ -6,12 +6,12 @@
  * 1. A failed operation is a DiskError with the system's code; nothing is retried after a failed sync.
  * 2. No file is ever sparse: space is allocated, or written with zeros where the file system cannot.
  * 3. A stalling disk does not stall the event loop: reads, writes and syncs run on the thread pool. Only `readNow`
- *    does not.
+ *    does not. Slow reads of values cannot occupy the whole pool (`read_threads`).
  * 4. What a client sends stays with the system while its stream is paused or nobody listens. A listener is never called
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, libc, init_daemon, journal, disk, net_address, node_net, bun_net, net, clock, entropy, crypto, threads, password_worker, passwords, faults.
+ * Read: library, cached_read, libc, init_daemon, journal, read_threads, disk, net_address, node_net, bun_net, net, clock, entropy, crypto, threads, password_worker, passwords, faults.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";

@@ -17,8 +17,12 @@ missing undefined
 allocated 100000
 read 100 1 1 1 1 1 1 1 1 0 0 7 7
 read at the end 10 0
+read later 99 0 1 0 0 7 7
+read cached true
+read cached at the end undefined
 locks true false
 renamed {"size":70014,"isDirectory":false,"mode":384} undefined
+reads during close 100 undefined
 lock after close true
 EBADF | use ROOT/a/b/file: file is closed
 ENOENT | open ROOT/nothing: no such file or directory

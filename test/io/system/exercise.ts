@@ -33,13 +33,22 @@ async function main(): Promise<void> {
   const read = new Uint8Array(100);
   console.log("read", await file.read(read, 0), read.slice(0, 12).join(" "));
   console.log("read at the end", await file.read(read, 70_000), await file.read(read, 70_010));
+  const later = new Uint8Array(100);
+  console.log("read later", await file.readLater(later.subarray(1), 7), later.slice(0, 6).join(" "));
+  // Not every file system can tell what is cached.
+  const cached = new Uint8Array(100);
+  const count = file.readCached(cached.subarray(1), 7);
+  console.log("read cached", count === undefined || (count === 99 && cached.join() === later.join()));
+  console.log("read cached at the end", file.readCached(cached, 70_010));
 
   const second = await disk.open(path, { write: true });
   console.log("locks", await file.tryLock(), await second.tryLock());
   await disk.rename(path, `${path}.renamed`);
   await file.writeDurable(data, 70_010);
   console.log("renamed", JSON.stringify(await disk.stat(`${path}.renamed`)), await disk.stat(path));
+  const unfinished = Array.from({ length: 40 }, () => file.readLater(later, 0));
   await file.close();
+  console.log("reads during close", ...new Set(await Promise.all(unfinished)), file.readCached(later, 0));
   console.log("lock after close", await second.tryLock());
   await second.close();
   await second.close();

@@ -41,6 +41,8 @@ function fileWith(bytes: Uint8Array): File {
     path: PATH,
     read: (target, position) => Promise.resolve(readNow(target, position)),
     readNow,
+    readCached: readNow,
+    readLater: (target, position) => Promise.resolve(readNow(target, position)),
     size: () => Promise.resolve(bytes.length),
     write: isReadOnly,
     syncData: isReadOnly,
