@@ -3,6 +3,7 @@
  *
  *   <data-dir>/                           0700
  *     member/
+ *       index                             a cache of the rows of `db`, for a fast start (index_file.ts)
  *       lineage                           where the data came from (member/integrity/lineage.ts)
  *       snap/db                           the state at the last checkpoint (database.ts); locked
  *       snap/<term>-<index>.snap          what raft knows of a snapshot (snapshot_file.ts)
@@ -21,6 +22,7 @@ import { type Disk, DiskError } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
 import { Database } from "./database.ts";
 import { DataDirectoryError } from "./error.ts";
+import { IndexFile } from "./index_file.ts";
 import { cleanPath, parentOf, syncParent } from "./path.ts";
 import { SnapshotDirectory } from "./snapshot_directory.ts";
 import { Wal } from "./wal/mod.ts";
@@ -44,6 +46,7 @@ export class DataDirectory {
   readonly hasWal: boolean;
   readonly database: Database;
   readonly snapshots: SnapshotDirectory;
+  readonly index: IndexFile;
 
   private constructor(
     path: string,
@@ -51,12 +54,14 @@ export class DataDirectory {
     hasWal: boolean,
     database: Database,
     snapshots: SnapshotDirectory,
+    index: IndexFile,
   ) {
     this.path = path;
     this.walPath = walPath;
     this.hasWal = hasWal;
     this.database = database;
     this.snapshots = snapshots;
+    this.index = index;
   }
 
   /** Creates what is missing and takes the lock, held until `close`. Rejects with DataDirectoryError. */
@@ -74,7 +79,8 @@ export class DataDirectory {
       database = await Database.open(disk, snapPath);
       const snapshots = new SnapshotDirectory(disk, snapPath, log);
       await snapshots.tidy();
-      return new DataDirectory(path, walPath, await Wal.exists(disk, walPath), database, snapshots);
+      const hasWal = await Wal.exists(disk, walPath);
+      return new DataDirectory(path, walPath, hasWal, database, snapshots, new IndexFile(disk, path));
     } catch (error) {
       await database?.close();
       if (!(error instanceof DiskError)) throw error;

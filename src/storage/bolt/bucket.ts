@@ -85,8 +85,9 @@ export class BoltBucket {
     return node.bytes.slice(node.keyStart, node.keyStart + node.keySize);
   }
 
-  scan(): BoltScan {
-    return new Scan(this.walk());
+  /** Visits the rows whose key is greater than `after`; by default all. Leaves before it are not read. */
+  scan(after?: Uint8Array): BoltScan {
+    return new Scan(new Walk(this.#source, this.rootPage, this.inlineNode(), after), after);
   }
 
   walk(): Walk {
@@ -106,9 +107,7 @@ export class BoltBucket {
     for (let depth = 1; !node.isLeaf; depth++) {
       if (depth > BOLT_DEPTH_MAX) throw node.error(`it is more than ${BOLT_DEPTH_MAX} levels below its bucket's root`);
       node.requireTree(depth === 1);
-      const next = lowerBound(node, key);
-      const isEqual = next < node.count && node.compareKey(next, key) === 0;
-      node.child(isEqual || next === 0 ? next : next - 1);
+      node.child(childFor(node, key));
       await reader.open(node.childPage);
     }
     node.requireTree(true);
@@ -139,6 +138,13 @@ function lowerBound(node: Node, key: Uint8Array): number {
   return low;
 }
 
+/** The element of a branch below which a key belongs. */
+function childFor(branch: Node, key: Uint8Array): number {
+  const next = lowerBound(branch, key);
+  const isEqual = next < branch.count && branch.compareKey(next, key) === 0;
+  return isEqual || next === 0 ? next : next - 1;
+}
+
 function inlineNode(path: string, inline: Uint8Array): Node {
   if (inline.length < PAGE_HEADER_SIZE) throw new BoltError(path, undefined, "an inline bucket without a page header");
   const node = new Node(path);
@@ -166,6 +172,8 @@ export class Walk {
   readonly #levels: Level[] = [];
   #rootPage: number;
   #inline: Node | undefined;
+  /** Until the first leaf is reached: the walk begins with the leaf in which this key belongs. */
+  #from: Uint8Array | undefined;
 
   /** The key read last. Between leaves it is in #scratch. */
   #keyBytes: Uint8Array = EMPTY_BYTES;
@@ -173,7 +181,8 @@ export class Walk {
   #keySize = 0;
   #scratch = new Uint8Array(64);
 
-  constructor(source: PageSource, rootPage: number, inline: Node | undefined) {
+  constructor(source: PageSource, rootPage: number, inline: Node | undefined, from?: Uint8Array) {
+    this.#from = from;
     this.#reader = new PageReader(source);
     this.#pageSize = source.pageSize;
     this.#rootPage = rootPage;
@@ -196,7 +205,10 @@ export class Walk {
       const node = this.node;
       this.pages += (node.end - node.start) / this.#pageSize;
       node.requireTree(this.#levels.length === 0);
-      if (node.isLeaf) return true;
+      if (node.isLeaf) {
+        this.#from = undefined;
+        return true;
+      }
       page = this.#descend();
     }
     return false;
@@ -233,7 +245,7 @@ export class Walk {
     return NO_PAGE;
   }
 
-  /** Enters the present node, a branch, and returns its first child. */
+  /** Enters the present node, a branch, and returns the first child to be visited. */
   #descend(): number {
     const node = this.node;
     if (this.#levels.length === BOLT_DEPTH_MAX) {
@@ -244,8 +256,9 @@ export class Walk {
       node.child(i);
       children[i] = node.childPage;
     }
-    this.#levels.push({ children, next: 1 });
-    return children[0];
+    const first = this.#from === undefined ? 0 : childFor(node, this.#from);
+    this.#levels.push({ children, next: first + 1 });
+    return children[first];
   }
 
   #keepKey(): void {
@@ -260,9 +273,12 @@ export class Walk {
 
 class Scan implements BoltScan {
   readonly #walk: Walk;
+  /** Until a greater key has been found. */
+  #after: Uint8Array | undefined;
 
-  constructor(walk: Walk) {
+  constructor(walk: Walk, after: Uint8Array | undefined) {
     this.#walk = walk;
+    this.#after = after;
   }
 
   async step(visit: RowVisitor): Promise<boolean> {
@@ -281,6 +297,10 @@ class Scan implements BoltScan {
     const { bytes, count } = node;
     for (let i = 0; i < count; i++) {
       walk.element(i);
+      if (this.#after !== undefined) {
+        if (compareRanges(bytes, node.keyStart, node.keySize, this.#after, 0, this.#after.length) <= 0) continue;
+        this.#after = undefined;
+      }
       if (!node.isBucket) {
         visit(bytes, node.keyStart, node.keySize, node.valueStart, node.valueSize, walk.valuePosition);
       }
