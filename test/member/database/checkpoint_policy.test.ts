@@ -7,11 +7,11 @@ describe("a checkpoint is due", () => {
   const options = { snapshotCount: 10_000, logSize: 16 * MIB, wholeSize: 0, tookMs: 100 };
   test.each([
     ["never without an entry", 0, 1000 * MIB, 1e6, false],
-    ["not with few entries, however old", 9999, 127 * MIB, 1e6, false],
+    ["not with few entries, however old", 9999, 31 * MIB, 1e6, false],
     ["with enough entries and log", 10_000, 16 * MIB, 0, true],
     ["not with enough small entries that are young", 10_000, 15 * MIB, 29_999, false],
     ["with enough small entries after a while", 10_000, 1, 30_000, true],
-    ["with few entries of very much log", 200, 128 * MIB, 0, true],
+    ["with few entries of very much log", 200, 32 * MIB, 0, true],
   ])("%s", (_name, entryCount, logSize, ageMs, isDue) => {
     expect(isCheckpointDue({ entryCount, logSize, ageMs, isCompactionHeld: false }, options)).toBe(isDue);
   });
