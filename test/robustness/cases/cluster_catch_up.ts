@@ -6,7 +6,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { bytes, Client, prefixEnd } from "../client.ts";
 import { type Case, check } from "../context.ts";
-import { Cluster, CLUSTER_SIZE, statusOf, withClient } from "../cluster/cluster.ts";
+import { Cluster, CLUSTER_SIZE, probe, statusOf, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import {
   compareHashes,
@@ -86,7 +86,7 @@ function leaderOtherThanFirst(cluster: Cluster): Promise<Server> {
 async function untilCurrent(member: Server, writer: SteadyWriter, keyCount: number): Promise<void> {
   const expected = writer.revision;
   const range = { key: bytes(PREFIX), rangeEnd: prefixEnd(PREFIX), countOnly: true };
-  const read = () => withClient(member, (client) => client.call(KV.method.range, range));
+  const read = () => probe(member, (client) => client.call(KV.method.range, range));
   const { count, header } = await eventually("a linearizable read on the follower", STEP_MS_MAX, read);
   check(count === BigInt(keyCount), `the follower has ${count} of ${keyCount} keys`);
   check(header!.revision >= expected, `the follower read at ${header!.revision} after ${expected} was acknowledged`);

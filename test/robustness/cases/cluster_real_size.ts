@@ -6,7 +6,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { bytes, Client, prefixEnd } from "../client.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
+import { Cluster, CLUSTER_SIZE, probe } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import {
   compareHashes,
@@ -96,7 +96,7 @@ async function comeBack(who: string, member: Server, leader: Server, writer: Ste
       async () => {
         const expected = writer.revision;
         const range = { key: bytes(PREFIX), rangeEnd: prefixEnd(PREFIX), countOnly: true };
-        const { count, header } = await withClient(member, (client) => client.call(KV.method.range, range));
+        const { count, header } = await probe(member, (client) => client.call(KV.method.range, range));
         return { expected, count, revision: header!.revision };
       },
     );

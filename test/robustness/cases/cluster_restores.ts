@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { bytes, Client, prefixEnd } from "../client.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
+import { Cluster, CLUSTER_SIZE, probe } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import type { Server } from "../server.ts";
 import { until } from "../../harness/until.ts";
@@ -63,7 +63,7 @@ async function mistake(context: Context, name: string, right: string, wrong: str
   if (wrong !== undefined) { for (const member of others) restore(member, wrong); }
   for (const member of cluster.members) member.spawn();
   await until(async () => {
-    const response = await withClient(others[0]!, (client) => client.call(Maintenance.method.alarm, {})).catch(
+    const response = await probe(others[0]!, (client) => client.call(Maintenance.method.alarm, {})).catch(
       () => {},
     );
     return response?.alarms.some(({ alarm }) => alarm === AlarmType.CORRUPT) ?? false;
@@ -86,6 +86,6 @@ async function mistake(context: Context, name: string, right: string, wrong: str
 /** Undefined if the member does not serve. */
 async function countKeys(member: Server): Promise<number | undefined> {
   const range = { key: bytes(PREFIX), rangeEnd: prefixEnd(PREFIX), countOnly: true };
-  return await withClient(member, (client) => client.call(KV.method.range, range))
+  return await probe(member, (client) => client.call(KV.method.range, range))
     .then(({ count }) => Number(count), () => undefined);
 }

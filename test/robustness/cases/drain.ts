@@ -14,6 +14,8 @@ const ROUNDS = 3;
 /** With calls in progress, and open watches, a server ends in 1.5 s, on a machine that has nothing else to do. */
 const DRAIN_MS_MAX = 3000;
 const UNAVAILABLE = 14;
+/** A stopping server waits a little longer than this for its calls, and then ends them as UNAVAILABLE, applied or not. */
+const GRACE_MS = 600;
 
 export const drain: Case = {
   name: "drain",
@@ -46,7 +48,7 @@ async function drainUnderLoad(
   signal: "SIGTERM" | "SIGINT",
   acknowledged: Map<string, string>,
 ): Promise<{ refused: number; tookMs: number }> {
-  let refused = 0;
+  let refused = 0, beganMs = Infinity;
   const faults: string[] = [];
   const watcher = await Connection.open(server.port);
   const watch = watcher.open(pathOf(Watch.method.watch));
@@ -63,14 +65,16 @@ async function drainUnderLoad(
         stream.sendMessage(encode(PutRequestSchema, { key: bytes(key), value: bytes(value) }), true);
         const { code, message } = await stream.done;
         if (code === 0) acknowledged.set(key, value);
-        else if (code === UNAVAILABLE || (code === LOST && stream.id > connection.lastServedId)) refused++;
+        else if (code === UNAVAILABLE && performance.now() - beganMs > GRACE_MS) {
+          faults.push(`a put was still running ${GRACE_MS} ms after the signal: ${message}`);
+        } else if (code === UNAVAILABLE || (code === LOST && stream.id > connection.lastServedId)) refused++;
         else faults.push(`a call under way ended with code ${code}: ${message}`);
       }
     });
     await Promise.all(pipeline);
   });
   await delay(LOAD_MS);
-  const beganMs = performance.now();
+  beganMs = performance.now();
   server.signal(signal);
   const end = await server.end;
   const tookMs = performance.now() - beganMs;

@@ -12,7 +12,8 @@ export const CLUSTER_SIZE = 3;
 const GUEST = 0;
 
 const POLL_MS = 20;
-const ANSWER_MS_MAX = 1000;
+const PROBE_MS_MAX = 1000;
+const CALL_MS_MAX = 30_000;
 /** For a cluster with a majority to have a leader and take writes: a few elections, on a machine with little time for them. */
 const WORKS_WITHIN_MS = 20_000;
 /** Small enough for members that were away to need a snapshot. */
@@ -108,20 +109,29 @@ export class Cluster {
 /** Undefined where none is to be had soon. */
 export async function statusOf(server: Server): Promise<StatusResponse | undefined> {
   if (!server.isRunning) return undefined;
-  return await withClient(server, (client) => client.call(Maintenance.method.status, {})).catch(() => undefined);
+  return await probe(server, (client) => client.call(Maintenance.method.status, {})).catch(() => undefined);
 }
 
-/** One call on a connection of its own, which must be answered soon. */
-export async function withClient<T>(server: Server, call: (client: Client) => Promise<T>): Promise<T> {
-  const client = await within(ANSWER_MS_MAX, Client.open(server.port, { host: server.host }));
+/** One call on a connection of its own. */
+export async function withClient<T>(
+  server: Server,
+  call: (client: Client) => Promise<T>,
+  timeoutMs: number = CALL_MS_MAX,
+): Promise<T> {
+  const client = await within(timeoutMs, Client.open(server.port, { host: server.host }));
   try {
-    return await within(ANSWER_MS_MAX, call(client));
+    return await within(timeoutMs, call(client));
   } finally {
     client.close();
   }
 }
 
+/** As `withClient`, for a call that is repeated until it succeeds: it gives up soon. */
+export function probe<T>(server: Server, call: (client: Client) => Promise<T>): Promise<T> {
+  return withClient(server, call, PROBE_MS_MAX);
+}
+
 async function hasPut(server: Server): Promise<boolean> {
-  return await withClient(server, (client) => client.call(KV.method.put, { key: bytes("/works"), value: bytes("yes") }))
+  return await probe(server, (client) => client.call(KV.method.put, { key: bytes("/works"), value: bytes("yes") }))
     .then(() => true, () => false);
 }
