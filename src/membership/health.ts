@@ -56,6 +56,8 @@ export interface Measurements {
   readonly autopilotRefusal?: string;
   /** It runs with --cluster-peers. */
   readonly hasAutopilot?: boolean;
+  /** Its --auth-users-file, or a part of it, cannot be applied. */
+  readonly isUsersFileFailing?: boolean;
 }
 
 export interface ClusterHealth {
@@ -201,6 +203,9 @@ function measuredFindings(about: string, measured: Measurements, nameById: (id: 
   const shown = (ms: number) => formatDuration(Math.round(ms * 10) / 10);
   if (measured.autopilotRefusal !== undefined) {
     warn(`autopilot: ${measured.autopilotRefusal}`, "remove the cause; the autopilot then continues by itself");
+  }
+  if (measured.isUsersFileFailing === true) {
+    warn("cannot apply its --auth-users-file", "correct the file; the member's log names the fault");
   }
   if (fsyncP99Ms !== undefined) {
     const text = `has a p99 WAL fsync latency of ${shown(fsyncP99Ms)}`;

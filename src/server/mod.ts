@@ -10,6 +10,8 @@
  * fronts/, backup/, operations with advice), signals, ready, banner, version.
  */
 
+export { usersFileMetrics } from "./authentication/mod.ts";
+export { autopilotMetrics } from "./autopilot/mod.ts";
 export { run } from "./command.ts";
 export { consoleFiles } from "./console_page.ts";
 export { connectionsFor } from "./descriptors.ts";

@@ -20,6 +20,8 @@ import {
   namespaceMetrics,
   ProcessMetrics,
 } from "../observability/mod.ts";
+import { type AuthenticationSetup, usersFileMetrics } from "./authentication/mod.ts";
+import { autopilotMetrics, type Pilot } from "./autopilot/mod.ts";
 import type { BackupProcess } from "./backup/mod.ts";
 import type { Fronts } from "./fronts/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
@@ -33,6 +35,8 @@ export interface OperationsParts {
   readonly certificates: CertificateWatch;
   readonly audit: AuditTrail | undefined;
   readonly backup: BackupProcess | undefined;
+  readonly pilot: Pilot | undefined;
+  readonly authentication: AuthenticationSetup;
   readonly fronts: Fronts | undefined;
   readonly budget: Budget;
   readonly methods: readonly Method[];
@@ -40,7 +44,7 @@ export interface OperationsParts {
 }
 
 export function operationsOptions(parts: OperationsParts): OperationsOptions {
-  const { config, log, certificates, audit, backup, fronts } = parts;
+  const { config, log, certificates, audit, backup, pilot, authentication, fronts } = parts;
   const figures = new OperationsFigures();
   const sources = {
     ...parts,
@@ -60,6 +64,8 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
         ...logMetrics(log),
         ...auditMetrics(audit),
         ...backup?.metrics() ?? [],
+        ...autopilotMetrics(pilot?.figures),
+        ...usersFileMetrics(authentication.isFileFailing),
         ...fronts?.metrics() ?? [],
       ],
     );

@@ -44,7 +44,7 @@ import { Fronts } from "./fronts/mod.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
 import { type ClusterCheck, type Promotion, startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
-import { debugOptions, operationsOptions } from "./operations.ts";
+import { debugOptions, operationsOptions, type OperationsParts } from "./operations.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum } from "./quorum_watch.ts";
@@ -142,7 +142,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       expiries,
     });
     if (config.backup !== undefined) backup = await backUp(config, config.backup, member, log);
-    doors = makeDoors({ config, live, log, member, front, peers, certificates, events, tracing, audit, backup });
+    const served = { config, live, log, member, front, peers, certificates, events, tracing, audit, backup };
+    doors = makeDoors({ ...served, pilot, authentication });
     monitoring.start(doors.operations);
     for (const address of monitoring.addresses) log.info("serving metrics", { address });
     // As in etcd, clients wait until this member takes part in its cluster.
@@ -358,7 +359,7 @@ interface Doors {
   readonly debug: DebugOptions;
 }
 
-function makeDoors(parts: Omit<Running, "monitoring">): Doors {
+function makeDoors(parts: Omit<Running, "monitoring"> & Pick<OperationsParts, "pilot" | "authentication">): Doors {
   const { config, live, log, member, front, peers, tracing, audit } = parts;
   const api = new ApiFigures();
   const methods = services(member, {

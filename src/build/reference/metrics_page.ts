@@ -8,7 +8,7 @@ import {
   namespaceMetrics,
   ProcessMetrics,
 } from "../../observability/mod.ts";
-import { frontMetrics } from "../../server/mod.ts";
+import { autopilotMetrics, frontMetrics, usersFileMetrics } from "../../server/mod.ts";
 import { backupMetrics } from "../../server/backup/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
 import { anything } from "./anything.ts";
@@ -49,6 +49,8 @@ function everyMetric(): Metric[] {
     ...certificates.metrics(),
     ...logMetrics({ droppedCount: 0 }),
     ...backupMetrics(anything(), 0),
+    ...autopilotMetrics({ events: [], refusal: undefined }),
+    ...usersFileMetrics(false),
     ...auditMetrics(anything()),
     ...frontMetrics([{ relay: undefined, figures: undefined }]),
   ];

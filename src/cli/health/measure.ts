@@ -28,20 +28,25 @@ export async function measure(endpoint: string, settings: ClientSettings): Promi
   return {
     ...certificate,
     ...latenciesOf(page.text),
-    ...backupOf(page.text),
-    ...namespacesOf(page.text),
+    ...featuresOf(page.text),
     clockOffsetMs,
   };
 }
 
-/** The survey with the state of the backup and of namespaces, which is all that `status` reads from the metrics. */
+/** The survey with `featuresOf`, which is all that `status` reads from the metrics. */
 export async function withBackups(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const members = await Promise.all(seen.members.map(async (one) => {
     const page = one.answer && await readPage(settings, one.answer.endpoint, "/metrics");
     if (page === undefined || "problem" in page) return one;
-    return { ...one, measured: { ...backupOf(page.text), ...namespacesOf(page.text) } };
+    return { ...one, measured: featuresOf(page.text) };
   }));
   return { ...seen, members };
+}
+
+/** The state of the backup, the namespaces and the users file, from a page of Prometheus metrics. */
+export function featuresOf(page: string): Measurements {
+  const usersFile = /^keelson_auth_users_file_failing 1$/m.test(page) ? { isUsersFileFailing: true } : {};
+  return { ...backupOf(page), ...namespacesOf(page), ...usersFile };
 }
 
 /** From a page of Prometheus metrics. */

@@ -25,6 +25,7 @@ export class AuthenticationSetup {
   #lastRead: Declarations | undefined;
   #applied: Declarations | undefined;
   #lastError = "";
+  #isPartlyApplied = false;
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -71,6 +72,11 @@ export class AuthenticationSetup {
       });
     }
     if (this.#file !== undefined) void this.#poll(this.#file, provisioner);
+  }
+
+  /** The users file, or a part of it, cannot be applied at present. Undefined without such a file. */
+  get isFileFailing(): boolean | undefined {
+    return this.#file && (this.#lastError !== "" || this.#isPartlyApplied);
   }
 
   stop(): void {
@@ -148,7 +154,8 @@ export class AuthenticationSetup {
   #report({ changes, problems, extras }: ProvisioningReport): void {
     const { log } = this.#parts;
     if (changes.length > 0) log.info("provisioned users and roles", { changes });
-    if (problems.length > 0) log.error("cannot apply a part of --auth-users-file", { problems });
+    this.#isPartlyApplied = problems.length > 0;
+    if (this.#isPartlyApplied) log.error("cannot apply a part of --auth-users-file", { problems });
     if (extras.length === 0) return;
     log.warn("users and roles have grants that --auth-users-file does not declare; they stay until revoked", {
       grants: extras,

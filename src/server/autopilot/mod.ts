@@ -8,7 +8,7 @@
  * 3. Data is moved, never deleted.
  * 4. The leader changes the membership in its own process, so no client credential is involved.
  *
- * Read: formats, disk_state, survey, cluster_size, backups, narrator, member_controls, pilot, rejoining.
+ * Read: formats, disk_state, survey, cluster_size, backups, narrator, member_controls, pilot, rejoining, metrics.
  */
 
 import type { Config } from "../../config/mod.ts";
@@ -16,6 +16,7 @@ import type { Logger } from "../../io/log.ts";
 import type { RunningServer } from "../signals.ts";
 import type { Pilot, PilotParts } from "./pilot.ts";
 
+export { autopilotMetrics } from "./metrics.ts";
 export type { Pilot };
 export type { Start } from "./pilot.ts";
 

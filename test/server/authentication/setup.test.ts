@@ -11,6 +11,10 @@ import type { Member } from "../../../src/member/mod.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { Cluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
+import { featuresOf } from "../../../src/cli/health/measure.ts";
+import { systemClock } from "../../../src/io/system/mod.ts";
+import { MetricsPage } from "../../../src/observability/mod.ts";
+import { usersFileMetrics } from "../../../src/server/authentication/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import type { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { logIn, permissionOf } from "../../harness/users.ts";
@@ -147,4 +151,21 @@ test("the file is followed: only differences are written, nothing is deleted, an
   await server.call(KV.method.range, PUT, ann);
   expect(await server.errorOf(KV.method.put, PUT, ann)).toContain("permission denied");
   expect(auth.userNames()).toEqual(["ann", "bob", "root"]);
+});
+
+test("status warns of a file that cannot be applied, whole or in part, until it is corrected", async () => {
+  const server = await startMember();
+  const config = { secretFile: "secret", isAdoptingSecret: false, ...declare() };
+  const setup = new AuthenticationSetup({ clock: server.clock, log: new RecordingLog(), environment: {}, config });
+  const starting = setup.start(server.member);
+  await server.clock.advance(2500);
+  await starting;
+  const shown = [];
+  for (const text of ["users: [", USERS, USERS.replace("roles: [app]", "roles: [unknown]"), USERS]) {
+    declare(text);
+    await server.clock.advance(2500);
+    const page = await new MetricsPage(systemClock, () => usersFileMetrics(setup.isFileFailing)).read();
+    shown.push(featuresOf(Buffer.from(page).toString()).isUsersFileFailing);
+  }
+  expect(shown).toEqual([true, undefined, true, undefined]);
 });
