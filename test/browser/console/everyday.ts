@@ -124,7 +124,7 @@ async function serveClient() {
   return { port: server.port, [Symbol.asyncDispose]: () => server.stop(true) };
 }
 
-async function append(page: Page, url: string, text: string): Promise<void> {
+export async function append(page: Page, url: string, text: string): Promise<void> {
   await page.goto(url);
   await page.getByRole("button", { name: "Edit" }).click();
   await page.locator(".cm-content").click();

@@ -16,6 +16,7 @@ import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
 import { much } from "./much.ts";
 import { rollback } from "./rollback.ts";
+import { secret } from "./secret.ts";
 import { Trial } from "./trial.ts";
 
 /** Ten times what a quiet machine needs. */
@@ -32,7 +33,9 @@ setTimeout(() => {
 
 try {
   await useEveryScreen(trial, isWanted);
-  for (const story of [everyday, rollback, cluster, hostile, much]) if (isWanted(story.name)) await story(trial);
+  for (const story of [everyday, secret, rollback, cluster, hostile, much]) {
+    if (isWanted(story.name)) await story(trial);
+  }
 } catch (error) {
   trial.failures.push((error as Error).stack ?? String(error));
 }
