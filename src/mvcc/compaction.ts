@@ -91,8 +91,8 @@ export class CompactionJob {
 
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
-    // Another store has replaced this one. Its old values cannot be read any more, and nobody will ask for its hash.
-    if (history.shelves.isClosed) this.#hash = undefined;
+    // The hash of a store that another one has replaced is not requested. Checksums must not vouch for a damaged value.
+    if (history.shelves.isClosed || history.shelves.damaged.size > 0) this.#hash = undefined;
     const removedMax = this.removedCount + removalsMax;
     let left = budget;
     for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
@@ -109,7 +109,7 @@ export class CompactionJob {
         const survives = survivesCompaction(this.revision, main, ends, flags);
         if (survives && (flags & TOMBSTONE) === 0) this.#hasLiveKeys = true;
         if (this.#hash !== undefined && (main > this.#previousRevision || survives)) {
-          left -= 0.2 + this.#hash.add(chunk, position) / 256;
+          left -= 0.2 + this.#hash.addWithoutReading(chunk, position) / 256;
         }
         if (!survives) {
           const row = chunk.rowAt(position);
@@ -169,7 +169,7 @@ export class CompactionJob {
     const state = this.#state;
     state.finishedCompactRevision = this.revision;
     state.history.shelves.prune(this.revision);
-    if (this.#hash === undefined) return;
+    if (this.#hash === undefined || state.history.shelves.damaged.size > 0) return;
     this.hash = this.#hash.crc;
     state.rememberHash({
       hash: this.hash,

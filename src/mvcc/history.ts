@@ -16,25 +16,29 @@
  * chunk with one hop. The two names share a word with the flags:
  *
  *     bit 0      5                12                      26
- *         flags  first in block   first in chunk (both as ids relative to the start)
+ *         flags  first in block   first in chunk          flags of large rows
+ *                (both as ids relative to the start)
  */
 
 import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
-import { firstRows, HAS_LEASE, HistoryChunk, REMOVED } from "./history_chunk.ts";
-import { framedSize, recordSizeAt, RecordView, writeFrame } from "./record.ts";
-import { shelvedSize, shelvedValueSize, Shelves } from "./shelves.ts";
+import { updateCrc32c } from "../base/crc32c.ts";
+import { COPIED, firstRows, HAS_LEASE, HistoryChunk, HOT, LARGE, REMOVED, SHELVED } from "./history_chunk.ts";
+import { Loads } from "./loads.ts";
+import { framedSize, recordSizeAt, RecordView } from "./record.ts";
+import { Shelves } from "./shelves.ts";
 import type { Slabs } from "./slab.ts";
+import { shelvedChecksum, shelvedSize, shelvedValueSize } from "./stub.ts";
+import { ValueCache } from "./value_cache.ts";
 
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
 export const HISTORY_CHUNK_ROWS = 16384;
 
-/** For the frame of a shelved record, which its file does not have. */
-const frame = new Uint8Array(8);
-
 export class History {
   readonly slabs: Slabs;
   readonly shelves: Shelves = new Shelves();
+  readonly cache: ValueCache;
+  readonly loads: Loads;
   /** The id the next row gets. */
   nextRow = 1;
   /** The main revision of the newest row, 0 before the first. */
@@ -55,6 +59,8 @@ export class History {
 
   constructor(slabs: Slabs) {
     this.slabs = slabs;
+    this.cache = new ValueCache(this, (row, record) => this.loads.onEvicting(row, record));
+    this.loads = new Loads(this, this.cache);
     this.#tail = new HistoryChunk(0, HISTORY_CHUNK_ROWS);
     // Id 0 stands for "no row", so a removed row takes its place.
     this.#tail.push(0, 0, REMOVED, 0, 0, 0);
@@ -75,6 +81,9 @@ export class History {
       this.tidy(sealed);
     }
     tail.push(main, sub, flags | firstRows(tail, previous), previous, slab, offset);
+    if ((flags & (LARGE | SHELVED)) === LARGE) {
+      this.cache.onWritten(this.nextRow, slab, recordSizeAt(this.slabs.buffers[slab], offset));
+    }
     this.rowCount++;
     this.lastMain = main;
     return this.nextRow++;
@@ -118,7 +127,15 @@ export class History {
   /** Notes that the key of `row` was written again in `main`. */
   end(row: number, main: number): void {
     const position = this.get(row);
-    this.chunk.setEnds(position, main);
+    const { chunk } = this;
+    if ((chunk.flagsAt(position) & LARGE) !== 0) this.cache.onOutdated(chunk, position);
+    chunk.setEnds(position, main);
+  }
+
+  /** Notes a point read: the row's value gets a second chance in the cache. */
+  touch(row: number): void {
+    const position = this.get(row);
+    this.chunk.setFlags(position, this.chunk.flagsAt(position) | HOT);
   }
 
   /**
@@ -181,14 +198,18 @@ export class History {
     this.keySize = size;
   }
 
-  /** Reads a row's record, from its shelf if need be. */
+  /** Reads a row's record. That blocks if it is not resident. */
   readRecord(row: number, view: RecordView): void {
     const position = this.get(row);
-    const chunk = this.chunk;
-    if (!chunk.isShelved(position)) return this.readHeadAt(chunk, position, view);
-    const record = new Uint8Array(this.recordSize(chunk, position));
-    this.copyRecord(chunk, position, 0, record.length, record, 0);
-    view.read(record, 0);
+    this.readRecordAt(this.chunk, position, view);
+  }
+
+  readRecordAt(chunk: HistoryChunk, position: number, view: RecordView): void {
+    if (chunk.isInMemory(position)) {
+      return view.read(this.slabs.buffers[chunk.valueSlabAt(position)], chunk.valueOffsetAt(position));
+    }
+    this.loads.locate(chunk, position);
+    view.read(this.loads.bytes, this.loads.offset);
   }
 
   /** Reads all of a row's record but the bytes of its value. That never needs the disk. */
@@ -202,6 +223,17 @@ export class History {
     if (!chunk.isShelved(position)) return;
     view.size = shelvedSize(view);
     view.valueSize = shelvedValueSize(view);
+  }
+
+  /** The CRC-32C of a large row's KeyValue. It is computed only if no file has the row yet. */
+  checksumOf(row: number): number {
+    const position = this.get(row);
+    const view = this.#stub;
+    this.readHeadAt(this.chunk, position, view);
+    if (this.chunk.isShelved(position)) return shelvedChecksum(view);
+    const places = this.shelves.newest?.places;
+    const index = places?.indexOf(row) ?? -1;
+    return index >= 0 ? places!.checksumAt(index) : updateCrc32c(0, view.bytes, view.start, view.end);
   }
 
   recordSize(chunk: HistoryChunk, position: number): number {
@@ -221,12 +253,12 @@ export class History {
     target: Uint8Array,
     offset: number,
   ): void {
-    if (chunk.isShelved(position)) return this.#copyShelved(chunk, position, start, end, target, offset);
+    if ((chunk.flagsAt(position) & LARGE) !== 0) return this.#copyLarge(chunk, position, start, end, target, offset);
     const first = chunk.offsetAt(position);
     target.set(this.slabs.buffers[chunk.slabAt(position)].subarray(first + start, first + end), offset);
   }
 
-  #copyShelved(
+  #copyLarge(
     chunk: HistoryChunk,
     position: number,
     start: number,
@@ -234,12 +266,15 @@ export class History {
     target: Uint8Array,
     offset: number,
   ): void {
-    this.readHeadAt(chunk, position, this.#stub);
-    const frameSize = writeFrame(frame, 0, this.#stub.size);
-    for (; start < Math.min(frameSize, end); start++) target[offset++] = frame[start];
-    if (start < end) {
-      this.shelves.copy(chunk.rowAt(position), this.#stub, start - frameSize, end - frameSize, target, offset);
+    const { loads } = this;
+    if (!chunk.isInMemory(position)) {
+      loads.locate(chunk, position);
+      return target.set(loads.bytes.subarray(loads.offset + start, loads.offset + end), offset);
     }
+    // Checkpoints copy a record without its frame, and are not counted.
+    if (start === 0) loads.countHit(chunk.rowAt(position));
+    const first = chunk.valueOffsetAt(position);
+    target.set(this.slabs.buffers[chunk.valueSlabAt(position)].subarray(first + start, first + end), offset);
   }
 
   /** Takes a row out and counts its record as dead. The caller has taken it out of the index. */
@@ -250,6 +285,8 @@ export class History {
       this.shelves.stubCount--;
       this.shelves.size -= this.recordSize(chunk, position) - size;
     }
+    if ((chunk.flagsAt(position) & COPIED) !== 0) this.cache.dropCopy(chunk, position);
+    if (this.shelves.damaged.size > 0) this.shelves.damaged.delete(chunk.rowAt(position));
     this.slabs.markDead(slab, size);
     chunk.setFlags(position, chunk.flagsAt(position) | REMOVED);
     chunk.alive--;

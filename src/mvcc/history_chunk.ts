@@ -13,13 +13,20 @@ export const HAS_LEASE = 2;
 /** The put that created the key: version 1. */
 export const CREATE = 4;
 export const REMOVED = 8;
-/** The record in the slab is a stub: see shelves.ts. */
+/** The record in the slab is a stub: see stub.ts. */
 export const SHELVED = 16;
+/** The value has at least SHELVED_VALUE_SIZE_MIN bytes. value_cache.ts explains this and the next two. */
+export const LARGE: number = 1 << 26;
+/** The cache has a copy of a stub's whole record. */
+export const COPIED: number = 1 << 27;
+/** Read by key, or outdated, since eviction last passed it. */
+export const HOT: number = 1 << 28;
 
 /** Rows of a block, the smaller unit that a search through a key's history can skip. */
 const BLOCK_ROWS = 128;
 const BLOCK_FIRST_SHIFT = 5;
 const CHUNK_FIRST_SHIFT = 12;
+const NAMES_MASK = LARGE - 1;
 
 const ROW_SIZE = 3 * 8 + 4 * 4;
 
@@ -36,6 +43,8 @@ export class HistoryChunk {
   // reads together lie in one cache line. With a million keys, lookups get measurably faster.
   readonly #numbers: Float64Array;
   readonly #words: Uint32Array;
+  /** Slab and offset of each COPIED row's copy; allocated for the first one. */
+  #copies: Uint32Array | undefined = undefined;
 
   constructor(firstRow: number, capacity: number) {
     this.firstRow = firstRow;
@@ -85,6 +94,21 @@ export class HistoryChunk {
     this.#words[position * 4 + 1] = offset;
   }
 
+  setCopyPlace(position: number, slab: number, offset: number): void {
+    const copies = this.#copies ??= new Uint32Array(this.#words.length / 2);
+    copies[position * 2] = slab;
+    copies[position * 2 + 1] = offset;
+  }
+
+  /** Where the whole record is, for a row that `isInMemory`. */
+  valueSlabAt(position: number): number {
+    return this.isShelved(position) ? this.#copies![position * 2] : this.slabAt(position);
+  }
+
+  valueOffsetAt(position: number): number {
+    return this.isShelved(position) ? this.#copies![position * 2 + 1] : this.offsetAt(position);
+  }
+
   /** Adds a row at the end. */
   push(main: number, sub: number, flags: number, previous: number, slab: number, offset: number): void {
     const position = this.count++;
@@ -112,6 +136,11 @@ export class HistoryChunk {
     return (this.flagsAt(position) & SHELVED) !== 0;
   }
 
+  /** Whether a slab has the whole record. */
+  isInMemory(position: number): boolean {
+    return (this.flagsAt(position) & (SHELVED | COPIED)) !== SHELVED;
+  }
+
   /** The first position with an id of at least firstRow + offset; `count` if there is none. */
   seek(offset: number): number {
     const offsets = this.offsets;
@@ -136,6 +165,7 @@ export class HistoryChunk {
       offsets[to] = this.offsets === undefined ? from : this.offsets[from];
       for (let i = 0; i < 3; i++) copy.#numbers[to * 3 + i] = this.#numbers[from * 3 + i];
       for (let i = 0; i < 4; i++) copy.#words[to * 4 + i] = this.#words[from * 4 + i];
+      if ((this.flagsAt(from) & COPIED) !== 0) copy.setCopyPlace(to, this.valueSlabAt(from), this.valueOffsetAt(from));
       to++;
     }
     copy.offsets = offsets;
@@ -152,11 +182,12 @@ export class HistoryChunk {
 
   /** The first row of the same key in this chunk. */
   firstInChunkAt(position: number): number {
-    return this.firstRow + (this.flagsAt(position) >>> CHUNK_FIRST_SHIFT);
+    return this.firstRow + ((this.flagsAt(position) & NAMES_MASK) >>> CHUNK_FIRST_SHIFT);
   }
 
   get size(): number {
-    return (this.#words.length / 4) * (ROW_SIZE + (this.offsets === undefined ? 0 : 2));
+    return (this.#words.length / 4) * (ROW_SIZE + (this.offsets === undefined ? 0 : 2)) +
+      (this.#copies?.byteLength ?? 0);
   }
 }
 
@@ -166,7 +197,7 @@ export function firstRows(tail: HistoryChunk, previous: number): number {
   const before = previous - tail.firstRow;
   if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);
   // The newest chunk is never packed: a row's position is its offset.
-  const names = tail.flagsAt(before);
+  const names = tail.flagsAt(before) & NAMES_MASK;
   const firstInChunk = names >>> CHUNK_FIRST_SHIFT << CHUNK_FIRST_SHIFT;
   if (offset - offset % BLOCK_ROWS > before) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | firstInChunk;
   return (names >>> BLOCK_FIRST_SHIFT) << BLOCK_FIRST_SHIFT;

@@ -1,14 +1,15 @@
 /**
- * The MVCC store: every revision of every key since the last compaction, in memory, each record once and in the bytes in
- * which it is served. Only large values that are outdated leave memory, for a file that the caller reads (`shelves`).
+ * The MVCC store: every revision of every key since the last compaction, each record once and in the bytes in which it is
+ * served. Keys and small values are in memory. Large values are cached (`value_cache`), and otherwise loaded (`loads`) from a
+ * file that the caller reads (`shelves`).
  *
  * It knows nothing of leases (an id in a record is just a number), watchers, users, the log, formats of files or time. It is
  * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
  * the store between two steps.
  *
  * Invariants
- * 1. A record is never changed. It moves between slabs or to a shelf only inside the step of a CompactionJob or a
- *    ShelvingJob, and its row keeps its id. The newest record of a key is always in memory.
+ * 1. A record is never changed. It moves between slabs or leaves memory only inside the step of a CompactionJob or an
+ *    EvictionJob, and its row keeps its id. No result depends on what is in memory, and no unverified byte is served.
  * 2. Rows are in revision order: (main, sub) ascends with the row id. main <= R < ends says that a row is current at R.
  * 3. A read at R never sees a row with main > R, so a half applied transaction is invisible below its commit.
  * 4. Revisions from compactRevision to revision can be read; physical removal lags behind, and waits for pins.
@@ -20,8 +21,9 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
- * Read: types, record, slab, history (history_chunk), key_index, state, write_transaction, range_job (row_sort, page_counts), found_key, compaction
- * (revision_key, revision_hash, slab_packing), shelves, shelving_job, hash_job, revision_cursor, row_walk, pin, store.
+ * Read: types, record, slab, history (history_chunk, history_rows), key_index, state, write_transaction, range_job (row_sort, page_counts), found_key, compaction
+ * (revision_key, revision_hash, slab_packing), shelves (places, stub), value_cache (value_segment, eviction_job), loads
+ * (shelf_read), hash_job, revision_cursor, row_restore, row_walk, pin, store.
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";
@@ -31,7 +33,9 @@ export { WriteTransaction } from "./write_transaction.ts";
 export { RangeJob } from "./range_job.ts";
 export { CompactionJob } from "./compaction.ts";
 export { HashJob } from "./hash_job.ts";
-export { Places, type ShelfFile } from "./shelves.ts";
+export type { Load, LoadKind } from "./loads.ts";
+export { Places } from "./places.ts";
+export type { ShelfFile, ValueDamage } from "./shelves.ts";
 export { Pin, PIN_LOOK_INTERVAL_MS } from "./pin.ts";
 export type { RowWalk } from "./row_walk.ts";
 export { RevisionCursor } from "./revision_cursor.ts";

@@ -189,7 +189,13 @@ export class RecordView {
     this.bytes = bytes;
     this.#position = offset + 1;
     const size = this.#varint();
-    let at = this.#position;
+    this.readKeyValue(bytes, this.#position, size);
+  }
+
+  /** The same for a KeyValue without a frame. */
+  readKeyValue(bytes: Uint8Array, start: number, size: number): void {
+    this.bytes = bytes;
+    let at = start;
     const end = at + size;
     this.start = at;
     this.end = end;

@@ -4,11 +4,10 @@
  * as a pin keeps those rows, so two cursors opened alike give the same rows.
  */
 
-import { SHELVED_VALUE_SIZE_MIN } from "./limits.ts";
-import { type HistoryChunk, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
+import { type HistoryChunk, LARGE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import { framedSize } from "./record.ts";
 import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { Places } from "./shelves.ts";
+import { Places } from "./places.ts";
 import type { StoreState } from "./state.ts";
 
 /** What a page says about each of its rows. */
@@ -21,6 +20,7 @@ export class RevisionCursor {
   #row: number;
   #chunk: HistoryChunk | undefined;
   #position = -1;
+  #isLarge = false;
   keySize = 0;
   /** Bytes of the KeyValue. */
   valueSize = 0;
@@ -33,6 +33,11 @@ export class RevisionCursor {
     this.#row = state.history.rowAtOrAfter(afterRevision + 1) - 1;
     this.#endRow = endRow;
     this.#compactRevision = compactRevision;
+  }
+
+  /** The row that the cursor is at. */
+  get row(): number {
+    return this.#row;
   }
 
   /** Moves to the next row, the first time to the first one. False behind the last row. */
@@ -54,6 +59,7 @@ export class RevisionCursor {
         history.readHeadAt(chunk, position, view);
         this.keySize = (chunk.flagsAt(position) & TOMBSTONE) === 0 ? REVISION_KEY_SIZE : TOMBSTONE_KEY_SIZE;
         this.valueSize = view.size;
+        this.#isLarge = (chunk.flagsAt(position) & LARGE) !== 0;
         this.passedSize += ELEMENT_SIZE + this.keySize + this.valueSize;
         return true;
       }
@@ -82,12 +88,12 @@ export class RevisionCursor {
 
   /** The row may be shelved, and then the new file is the only place from which it can be read. */
   get needsPlace(): boolean {
-    return this.valueSize >= SHELVED_VALUE_SIZE_MIN;
+    return this.#isLarge;
   }
 
   /** The row's KeyValue is written at this position of a file. */
   onPlaced(position: number): void {
-    this.places.add(this.#row, position, this.valueSize);
+    if (this.#isLarge) this.places.add(this.#row, position, this.#state.history.checksumOf(this.#row));
   }
 
   #survives(chunk: HistoryChunk, position: number): boolean {

@@ -1,94 +1,96 @@
 /**
- * Large values that are outdated stay in the database file alone. A *shelf* is such a file, with the places of rows in it.
+ * A *shelf* is a database file, with the places of the large rows in it. Their values may leave memory (value_cache.ts) and
+ * are then read from it (loads.ts).
  *
- * A shelved row keeps a *stub* in its slab: its record, with this in the place of the value:
- *
- *     size of the KeyValue (4)  size of the value (4)  CRC-32C of each SHELVED_BLOCK_SIZE bytes of the KeyValue (4 each)
- *
- * So key, revisions, lease and size are known without the disk. The checksums are made of what was in memory: whatever is
- * wrong with a file or a place, no other bytes are ever served.
+ * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
+ * verified against it: whatever is wrong with a file or a place, no other bytes are ever served.
  */
-import { assert } from "../base/assert.ts";
-import { updateCrc32c } from "../base/crc32c.ts";
-import { SHELVED_VALUE_SIZE_MIN } from "./limits.ts";
 import type { Pins } from "./pin.ts";
-import type { RecordView } from "./record.ts";
-import { CompactedError } from "./types.ts";
+import type { Places } from "./places.ts";
 
-/** Bytes of such a value that share a checksum, and so are read together. */
-const SHELVED_BLOCK_SIZE = 8 * 1024;
+/** A value that a file does not have as it was written. */
+export interface ValueDamage {
+  readonly row: number;
+  readonly key: Uint8Array;
+  readonly main: number;
+  readonly sub: number;
+  /** Where the KeyValue is in the file. */
+  readonly position: number;
+  readonly size: number;
+  /** The read's error, or that the checksum does not match. */
+  readonly reason: string;
+  /** The value is still in memory, and stays there until a rewrite has placed it again. */
+  readonly hasCopy: boolean;
+}
 
-/** A file whose bytes do not change while it is held. */
+/** A file whose bytes do not change while it is held. A read fails with CompactedError if the member has stopped. */
 export interface ShelfFile {
-  /** Fills `target`, or does as `fail`. */
+  /** Bytes that the values of this file may take in memory. */
+  readonly cacheSizeMax: number;
+  /** Fills `target`, or throws. It blocks the thread. */
   read(target: Uint8Array, position: number): void;
-  /** The file does not hold what was written at this position. */
-  fail(position: number): never;
+  /** Fills `target` if that needs no disk I/O, and returns whether it did. It never throws. */
+  readCached(target: Uint8Array, position: number): boolean;
+  /** Fills `target` and calls `onEnd` in a later turn. Reads may overlap, and end in any order. */
+  readLater(target: Uint8Array, position: number, onEnd: (error?: Error) => void): void;
+  /** Called for every failed read of a row. Returns the error that its readers get; it must not throw or change the store. */
+  onDamage(damage: ValueDamage): Error;
+  /** Called once, when no read is in flight. */
   release(): void;
 }
 
-/** Where in a file the KeyValues of large rows begin, by ascending row. */
-export class Places {
-  readonly rows: number[] = [];
-  readonly positions: number[] = [];
-
-  /** Notes a row, unless its KeyValue of `size` bytes is too small ever to be shelved. */
-  add(row: number, position: number, size: number): void {
-    if (size < SHELVED_VALUE_SIZE_MIN) return;
-    this.rows.push(row);
-    this.positions.push(position);
-  }
-
-  positionOf(row: number): number | undefined {
-    let low = 0;
-    for (let high = this.rows.length; low < high;) {
-      const middle = (low + high) >>> 1;
-      if (this.rows[middle] < row) low = middle + 1;
-      else high = middle;
-    }
-    return this.rows[low] === row ? this.positions[low] : undefined;
-  }
-}
-
-interface Shelf {
+export class Shelf {
   readonly file: ShelfFile;
   readonly places: Places;
   /** The file lacks the rows that a compaction at this revision removes; -1: none. */
   readonly compactRevision: number;
   /** Once a compaction at this revision has finished, a newer shelf has all rows of this one that are left. */
-  neededUntil: number;
-}
+  neededUntil = Infinity;
+  /** The store, and each read that is queued or in flight. */
+  #userCount = 1;
 
-const block = new Uint8Array(SHELVED_BLOCK_SIZE);
+  constructor(file: ShelfFile, places: Places, compactRevision: number) {
+    this.file = file;
+    this.places = places;
+    this.compactRevision = compactRevision;
+  }
+
+  retain(): void {
+    this.#userCount++;
+  }
+
+  release(): void {
+    if (--this.#userCount === 0) this.file.release();
+  }
+}
 
 export class Shelves {
   /** Bytes by which shelved records are larger than their stubs. */
   size = 0;
   stubCount = 0;
+  /** Rows of which a read has failed since they were last placed. */
+  readonly damaged: Set<number> = new Set();
   /** The newest first. */
   #shelves: Shelf[] = [];
   #isClosed = false;
 
-  /** The places in the newest file. */
-  get places(): Places | undefined {
-    return this.#shelves[0]?.places;
+  get newest(): Shelf | undefined {
+    return this.#shelves[0];
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** What stands for the value in the stub of this record; undefined if the newest file has other bytes at its position. */
-  stubValue({ bytes, start, end, valueSize }: RecordView, position: number): Uint8Array | undefined {
-    const words = [end - start, valueSize];
-    for (let at = start; at < end; at += SHELVED_BLOCK_SIZE) {
-      const stored = block.subarray(0, Math.min(SHELVED_BLOCK_SIZE, end - at));
-      this.#shelves[0].file.read(stored, position + at - start);
-      const checksum = updateCrc32c(0, bytes, at, at + stored.length);
-      if (checksum !== updateCrc32c(0, stored)) return undefined;
-      words.push(checksum);
-    }
-    return new Uint8Array(4 * words.length).map((_, i) => words[i >> 2] >>> 8 * (i & 3));
+  /** Bytes of memory that the places take. */
+  get placesSize(): number {
+    return this.#shelves.reduce((sum, { places }) => sum + places.size, 0);
+  }
+
+  /** The newest shelf that has the row. */
+  find(row: number): Shelf | undefined {
+    for (const shelf of this.#shelves) if (shelf.places.indexOf(row) >= 0) return shelf;
+    return undefined;
   }
 
   /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
@@ -97,20 +99,19 @@ export class Shelves {
       const isNeeded = this.stubCount > 0 && shelf.compactRevision !== compactRevision;
       shelf.neededUntil = isNeeded ? Math.min(shelf.neededUntil, compactRevision) : -Infinity;
     }
-    this.#shelves.unshift({ file, places, compactRevision, neededUntil: Infinity });
+    this.#shelves.unshift(new Shelf(file, places, compactRevision));
   }
 
   /** Later rows were appended to the newest file. */
-  extend({ rows, positions }: Places): void {
+  extend(added: Places): void {
     const { places } = this.#shelves[0];
-    assert(rows.length === 0 || rows[0] > (places.rows.at(-1) ?? 0), "rows are appended in order");
-    for (let i = 0; i < rows.length; i++) places.add(rows[i], positions[i], Infinity);
+    for (let i = 0; i < added.count; i++) places.add(added.rowAt(i), added.positionAt(i), added.checksumAt(i));
   }
 
-  /** Lets go of files that nobody needs after a compaction at this revision. They take room on the disk until then. */
+  /** Releases the files that are not needed after a compaction at this revision. They take disk space until then. */
   prune(finishedCompactRevision: number): void {
     const isNeeded = ({ neededUntil }: Shelf) => neededUntil > finishedCompactRevision;
-    for (const shelf of this.#shelves) if (!isNeeded(shelf)) shelf.file.release();
+    for (const shelf of this.#shelves) if (!isNeeded(shelf)) shelf.release();
     this.#shelves = this.#shelves.filter(isNeeded);
   }
 
@@ -124,40 +125,9 @@ export class Shelves {
     };
   }
 
-  /** From now on shelved values count as compacted. */
+  /** From now on shelved values count as compacted. Reads that have begun complete. */
   close(): void {
     this.#isClosed = true;
     this.prune(Infinity);
   }
-
-  /** Copies the bytes [start, end) of a shelved row's KeyValue. */
-  copy(row: number, stub: RecordView, start: number, end: number, target: Uint8Array, offset: number): void {
-    if (this.#isClosed) throw new CompactedError();
-    const shelf = this.#shelves.find(({ places }) => places.positionOf(row) !== undefined);
-    assert(shelf !== undefined, "a shelved row is on a shelf");
-    const position = shelf.places.positionOf(row)!;
-    const size = shelvedSize(stub);
-    for (let from = start - start % SHELVED_BLOCK_SIZE; from < end; from += SHELVED_BLOCK_SIZE) {
-      const bytes = block.subarray(0, Math.min(SHELVED_BLOCK_SIZE, size - from));
-      shelf.file.read(bytes, position + from);
-      if (updateCrc32c(0, bytes) !== wordOf(stub, 2 + from / SHELVED_BLOCK_SIZE)) shelf.file.fail(position + from);
-      const first = Math.max(from, start);
-      target.set(bytes.subarray(first - from, end - from), offset + first - start);
-    }
-  }
-}
-
-/** The size of the KeyValue for which a stub stands. */
-export function shelvedSize(stub: RecordView): number {
-  return wordOf(stub, 0);
-}
-
-/** The same of its value. */
-export function shelvedValueSize(stub: RecordView): number {
-  return wordOf(stub, 1);
-}
-
-function wordOf({ bytes, valueStart }: RecordView, index: number): number {
-  const at = valueStart + 4 * index;
-  return (bytes[at] | bytes[at + 1] << 8 | bytes[at + 2] << 16 | bytes[at + 3] << 24) >>> 0;
 }

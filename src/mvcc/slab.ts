@@ -2,8 +2,9 @@
  * Slabs: the memory records live in. Append-only buffers of SLAB_SIZE from a pool that stores may share; a record that
  * would waste too much of one gets a buffer of its own.
  *
- * There are two streams of appends: FRESH for records that transactions write, MOVED for records that compaction moves
- * out of mostly dead slabs. Old records together in slabs of their own are not moved again with every compaction.
+ * There are four streams of appends: FRESH for records that transactions write, MOVED for stubs and for records that
+ * compaction moves out of mostly dead slabs. Old records together in slabs of their own are not moved again with every
+ * compaction. FRESH_VALUES and KEPT_VALUES are the same for large records, whose slabs are the value cache.
  *
  * A slab counts its dead bytes and is freed when everything in it is dead and no stream appends to it. Freeing detaches
  * the buffer instead of leaving it to the garbage collector: a dropped 4 MiB buffer may otherwise stay resident for
@@ -25,7 +26,9 @@ const SLAB_POOL_MAX = 2;
 
 export const FRESH = 0;
 export const MOVED = 1;
-export type Stream = 0 | 1;
+export const FRESH_VALUES = 2;
+export const KEPT_VALUES = 3;
+export type Stream = 0 | 1 | 2 | 3;
 
 const PAGE_SIZE = 4096;
 const NO_SLAB = -1;
@@ -68,6 +71,8 @@ export class Slabs {
   /** Where the last `reserve` made room. */
   slab = 0;
   offset = 0;
+  /** Called when a slab is freed, before its number is used again. */
+  onFreed: ((slab: number) => void) | undefined = undefined;
 
   readonly #pool: SlabPool;
   readonly #slabSize: number;
@@ -76,7 +81,7 @@ export class Slabs {
   readonly #dead: number[] = [];
   readonly #freeNumbers: number[] = [];
   // Per stream, the slab that is appended to.
-  readonly #current: [number, number] = [NO_SLAB, NO_SLAB];
+  readonly #current: number[] = [NO_SLAB, NO_SLAB, NO_SLAB, NO_SLAB];
   #allocated = 0;
   #live = 0;
   #deadTotal = 0;
@@ -130,7 +135,7 @@ export class Slabs {
 
   /** Whether a slab is full and so much of it dead that moving the rest is worth its cost. */
   isMostlyDead(number: number): boolean {
-    if (number === this.#current[FRESH] || number === this.#current[MOVED]) return false;
+    if (this.#current.includes(number)) return false;
     const buffer = this.buffers[number];
     return this.#dead[number] > 0 && (this.#used[number] - this.#dead[number]) * 2 < buffer.length;
   }
@@ -164,7 +169,7 @@ export class Slabs {
 
   #freeIfDead(number: number): void {
     if (this.#dead[number] !== this.#used[number]) return;
-    if (number === this.#current[FRESH] || number === this.#current[MOVED]) return;
+    if (this.#current.includes(number)) return;
     const buffer = this.buffers[number];
     this.buffers[number] = EMPTY_BYTES;
     this.#allocated -= buffer.length;
@@ -172,6 +177,7 @@ export class Slabs {
     this.#used[number] = 0;
     this.#dead[number] = 0;
     this.#freeNumbers.push(number);
+    this.onFreed?.(number);
     this.#pool.give(buffer);
   }
 }

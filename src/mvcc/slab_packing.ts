@@ -1,3 +1,4 @@
+import { type HistoryChunk, LARGE } from "./history_chunk.ts";
 import { recordSizeAt } from "./record.ts";
 import { MOVED } from "./slab.ts";
 import type { StoreState } from "./state.ts";
@@ -19,26 +20,13 @@ export class SlabPacking {
 
   /** Returns what is left of the budget. */
   step(budget: number): number {
-    const { history, slabs } = this.#state;
-    const victims = this.#victims;
+    const { history } = this.#state;
     let left = budget;
     for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
       let position = chunk.seek(Math.max(0, this.#row - chunk.firstRow));
       for (; position < chunk.count; position++) {
         left -= 0.02;
-        const from = chunk.slabAt(position);
-        if (from < victims.length && victims[from] === 1 && !chunk.isRemoved(position)) {
-          const bytes = slabs.buffers[from];
-          const start = chunk.offsetAt(position);
-          const size = recordSizeAt(bytes, start);
-          slabs.reserve(size, MOVED);
-          slabs.buffers[slabs.slab].set(bytes.subarray(start, start + size), slabs.offset);
-          chunk.setPlace(position, slabs.slab, slabs.offset);
-          slabs.markDead(from, size);
-          // The number of a freed slab may be given to a new one.
-          if (slabs.buffers[from].length === 0) victims[from] = 0;
-          left -= 1 + size / 256;
-        }
+        if (!chunk.isRemoved(position)) left -= this.#visit(chunk, position);
         if (left < 0) {
           this.#row = chunk.rowAt(position) + 1;
           return left;
@@ -48,5 +36,31 @@ export class SlabPacking {
     }
     this.isDone = true;
     return left;
+  }
+
+  /** Moves what a row has in the slabs to empty, and returns the cost. */
+  #visit(chunk: HistoryChunk, position: number): number {
+    const { history: { cache }, slabs } = this.#state;
+    const isLarge = (chunk.flagsAt(position) & LARGE) !== 0;
+    let cost = 0;
+    if (isLarge && chunk.isInMemory(position)) {
+      const from = chunk.valueSlabAt(position);
+      if (this.#isVictim(from)) cost = 1 + cache.move(chunk, position) / 256;
+    }
+    const from = chunk.slabAt(position);
+    if ((isLarge && !chunk.isShelved(position)) || !this.#isVictim(from)) return cost;
+    const bytes = slabs.buffers[from];
+    const start = chunk.offsetAt(position);
+    const size = recordSizeAt(bytes, start);
+    slabs.reserve(size, MOVED);
+    slabs.buffers[slabs.slab].set(bytes.subarray(start, start + size), slabs.offset);
+    chunk.setPlace(position, slabs.slab, slabs.offset);
+    slabs.markDead(from, size);
+    return cost + 1 + size / 256;
+  }
+
+  /** The number of a freed slab may have been given to a new one. */
+  #isVictim(slab: number): boolean {
+    return slab < this.#victims.length && this.#victims[slab] === 1 && this.#state.slabs.isMostlyDead(slab);
   }
 }

@@ -1,8 +1,9 @@
 /** The data that the parts of a store share. Other folders see only `Store`. */
 
 import { History } from "./history.ts";
-import { CREATE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
+import { CREATE, HAS_LEASE, LARGE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
+import { SHELVED_VALUE_SIZE_MIN } from "./limits.ts";
 import { PageCounts } from "./page_counts.ts";
 import { Pins } from "./pin.ts";
 import { deleteEventSize, framedSize, RecordView, writeDeleteEvent } from "./record.ts";
@@ -58,8 +59,9 @@ export class StoreState {
   /** The live row of a key at a readable revision, or NO_ROW. */
   liveRow(key: Uint8Array, revision: number): number {
     const entry = this.index.find(key, 0, key.length);
-    if (revision >= this.history.lastMain) return entry > 0 ? entry : NO_ROW;
-    return this.liveAt(entry, revision);
+    const row = revision >= this.history.lastMain ? Math.max(entry, NO_ROW) : this.liveAt(entry, revision);
+    if (row !== NO_ROW && this.history.cache.isTracking) this.history.touch(row);
+    return row;
   }
 
   /** The live row of an index entry at a revision that may be older than the entry; NO_ROW if it was deleted or not yet there. */
@@ -119,7 +121,8 @@ export class StoreState {
   }
 
   /** Row flags of a put. */
-  putFlags(version: number, lease: bigint): number {
-    return (version === 1 ? CREATE : 0) | (lease === 0n ? 0 : HAS_LEASE);
+  putFlags(version: number, lease: bigint, valueSize: number): number {
+    return (version === 1 ? CREATE : 0) | (lease === 0n ? 0 : HAS_LEASE) |
+      (valueSize < SHELVED_VALUE_SIZE_MIN ? 0 : LARGE);
   }
 }

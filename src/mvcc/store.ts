@@ -1,19 +1,26 @@
-/** The store itself: revisions, reading rows, and the doors to ranges, writes, compaction, hashes and restore. */
+/**
+ * The store itself: revisions, reading rows, and the entry points of ranges, writes, loads, compaction, hashes and restore.
+ * The file is long because it is the folder's whole interface; the work is done by the parts that it calls.
+ */
 
 import { assert } from "../base/assert.ts";
 import { CompactionJob } from "./compaction.ts";
+import { EvictionJob } from "./eviction_job.ts";
 import { FoundKey, isPlainGet } from "./found_key.ts";
 import { HashJob } from "./hash_job.ts";
 import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
+import type { Load, LoadKind } from "./loads.ts";
 import type { Pin } from "./pin.ts";
+import type { Places } from "./places.ts";
 import { RangeJob } from "./range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
-import { checkKeyValue, framedSize, RecordView } from "./record.ts";
+import { framedSize, type RecordView } from "./record.ts";
+import { RowRestore } from "./row_restore.ts";
 import { liveRows, RowWalk } from "./row_walk.ts";
-import type { Places, ShelfFile } from "./shelves.ts";
-import { ShelvingJob } from "./shelving_job.ts";
-import { FRESH, SlabPool } from "./slab.ts";
+import type { ShelfFile } from "./shelves.ts";
+import { SlabPool } from "./slab.ts";
 import { StoreState } from "./state.ts";
+import { stubSize, writeStub } from "./stub.ts";
 import {
   type KeyValueHash,
   NO_ROW,
@@ -24,9 +31,9 @@ import {
   type RevisionError,
   type RowObserver,
   type StoreSizes,
+  type ValueCounts,
 } from "./types.ts";
 import { WriteTransaction } from "./write_transaction.ts";
-import { writeVarint } from "../base/varint.ts";
 
 export interface CompactOptions {
   /** Does not wait for pins: jobs below the revision end with "compacted". For `physical=true`. Default false. */
@@ -44,6 +51,7 @@ const DATABASE_ROW_OVERHEAD = 17 + 16 - 2;
 export class Store {
   readonly #state: StoreState;
   readonly #write: WriteTransaction;
+  readonly #restore: RowRestore;
   /** Compactions scheduled and not finished, oldest first. */
   readonly #compactions: CompactionJob[] = [];
 
@@ -51,6 +59,7 @@ export class Store {
   constructor(pool: SlabPool = new SlabPool()) {
     this.#state = new StoreState(pool);
     this.#write = new WriteTransaction(this.#state);
+    this.#restore = new RowRestore(this.#state);
   }
 
   /** Main revision of the last committed transaction; 1 on a fresh store. */
@@ -90,7 +99,7 @@ export class Store {
   /** Bytes that the records held, live and history, need in etcd's database: key, value and element header of each. */
   get storedSize(): number {
     const { slabs, history } = this.#state;
-    return slabs.live + history.shelves.size + history.rowCount * DATABASE_ROW_OVERHEAD;
+    return slabs.live - history.cache.copiedSize + history.shelves.size + history.rowCount * DATABASE_ROW_OVERHEAD;
   }
 
   sizes(): StoreSizes {
@@ -98,7 +107,10 @@ export class Store {
     return {
       slabAllocated: slabs.allocated,
       slabLive: slabs.live,
-      shelved: history.shelves.size,
+      shelved: Math.max(0, history.shelves.size - history.cache.copiedSize),
+      cached: history.cache.size,
+      loaded: history.loads.heldSize,
+      places: history.shelves.placesSize,
       slabDead: slabs.dead,
       history: history.size,
       index: index.size,
@@ -391,26 +403,111 @@ export class Store {
     return removedUpTo > revision ? undefined : pins.add(revision);
   }
 
-  // --- shelves
+  // --- values outside memory
+
+  /** False while every value is in memory: then nothing has to be loaded in this turn. */
+  get hasStubs(): boolean {
+    return this.#state.history.shelves.stubCount > 0;
+  }
+
+  /** Whether a row can be copied without I/O, until a job is stepped or a load released. True of a row that does not exist. */
+  isResident(row: number): boolean {
+    return this.#state.history.loads.isResident(row);
+  }
+
+  /**
+   * Makes the rows resident until the load is released; see loads.ts. Small rows and those that do not exist are ignored.
+   * `onDone` is called only if the load is not done on return, and not after its release. A load pins no revision.
+   */
+  load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
+    return this.#state.history.loads.load(rows, kind, onDone);
+  }
+
+  get valueCounts(): ValueCounts {
+    return this.#state.history.loads.counts;
+  }
+
+  /** Bytes of large records that stay in memory until a checkpoint has written them. */
+  get unplacedSize(): number {
+    return this.#state.history.cache.unplacedSize;
+  }
+
+  /** Rows of which a read has failed. They count until they are compacted, or a new file has them. */
+  get damagedCount(): number {
+    return this.#state.history.shelves.damaged.size;
+  }
 
   get hasShelf(): boolean {
-    return this.#state.history.shelves.places !== undefined;
+    return this.#state.history.shelves.newest !== undefined;
+  }
+
+  /** The large rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
+  get places(): Places | undefined {
+    return this.#state.history.shelves.newest?.places;
+  }
+
+  hasRow(row: number): boolean {
+    return this.#state.history.find(row) >= 0;
+  }
+
+  /** The next large rows of the newest file behind `afterRow`, in file order: about `sizeMax` bytes, and none at its end. */
+  placedRows(afterRow: number, sizeMax: number): number[] {
+    const { places } = this;
+    const { history } = this.#state;
+    const rows: number[] = [];
+    if (places === undefined) return rows;
+    for (let index = places.seek(afterRow + 1), size = 0; index < places.count && size < sizeMax;) {
+      const row = places.rowAt(index);
+      if (!this.hasRow(row)) {
+        index = places.seek(Math.max(history.rowFrom(row), row + 1));
+        continue;
+      }
+      rows.push(row);
+      size += this.recordSize(row, RECORD_FULL);
+      index++;
+    }
+    return rows;
+  }
+
+  /** Bytes of a large row's stub, framed like a record. */
+  stubSize(row: number): number {
+    const { history, view } = this.#state;
+    history.readHead(row, view);
+    return framedSize(stubSize(view));
+  }
+
+  /** Writes that stub, whether or not the value is in memory, and returns the offset after it. `checksum` is its place's. */
+  copyStub(row: number, checksum: number, target: Uint8Array, offset: number): number {
+    const size = this.stubSize(row);
+    writeStub(target, offset, this.#state.view, checksum);
+    return offset + size;
   }
 
   /** See Shelves.add. The store releases the file. */
   addShelf(file: ShelfFile, places: Places, compactRevision: number): void {
-    const { history: { shelves }, finishedCompactRevision } = this.#state;
+    const { history: { shelves, cache }, finishedCompactRevision } = this.#state;
     shelves.add(file, places, compactRevision);
     shelves.prune(finishedCompactRevision);
+    for (const row of shelves.damaged) if (places.indexOf(row) >= 0) shelves.damaged.delete(row);
+    cache.sizeMax = file.cacheSizeMax;
+    cache.onPlaced(places.lastRow);
   }
 
   extendShelf(places: Places): void {
-    this.#state.history.shelves.extend(places);
+    const { shelves, cache } = this.#state.history;
+    shelves.extend(places);
+    cache.onPlaced(places.lastRow);
   }
 
-  /** The job that lets outdated large values leave memory. */
-  shelve(): ShelvingJob {
-    return new ShelvingJob(this.#state);
+  /** Whether `evict` may have something to do. */
+  get isEvictionDue(): boolean {
+    const { cache } = this.#state.history;
+    return cache.size > 0 && (cache.isFull || cache.hasManyOutdated);
+  }
+
+  /** The job that lets large values leave memory. See EvictionJob for the revision. */
+  evict(deliveredRevision: number): EvictionJob {
+    return new EvictionJob(this.#state.history, deliveredRevision);
   }
 
   /**
@@ -431,6 +528,7 @@ export class Store {
   /**
    * Appends a revision from a database, in revision order: `source[start, start + size)` is the KeyValue as etcd's key
    * bucket holds it. Throws WireError where it is not what etcd writes. Then `finishRestore`.
+   * `position`: where the newest shelf has it, or 0. A large value that has one stays in memory only if the cache has space.
    */
   restoreRow(
     main: number,
@@ -439,28 +537,19 @@ export class Store {
     source: Uint8Array,
     start = 0,
     size: number = source.length,
+    position = 0,
   ): number {
-    const { history, index, slabs, view } = this.#state;
-    assert(!this.#write.isOpen && main >= history.lastMain, "revisions are restored in order, outside a transaction");
-    checkKeyValue(source, start, start + size);
-    slabs.reserve(framedSize(size), FRESH);
-    const bytes = slabs.buffers[slabs.slab];
-    bytes[slabs.offset] = 0x12;
-    bytes.set(source.subarray(start, start + size), writeVarint(bytes, slabs.offset + 1, size));
-    view.read(bytes, slabs.offset);
-    const flags = isTombstone ? TOMBSTONE : this.#state.putFlags(view.version, view.lease);
-    const keySize = view.keyEnd - view.keyStart;
-    const entry = index.find(bytes, view.keyStart, keySize);
-    const before = entry < 0 ? -entry : entry;
-    const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
-    const newEntry = isTombstone ? -row : row;
-    if (before === NO_ROW) {
-      index.insertSearched(bytes, view.keyStart, keySize, newEntry);
-    } else {
-      history.end(before, main);
-      index.replaceFound(newEntry);
-    }
-    return row;
+    assert(!this.#write.isOpen, "revisions are restored outside a transaction");
+    return this.#restore.addRow(main, sub, isTombstone, source, start, size, position);
+  }
+
+  /**
+   * As `restoreRow` for a large row without its value, which the newest shelf has at `position`. `source[start, start + size)`
+   * is what `copyStub` wrote, with the frame.
+   */
+  restoreStub(main: number, sub: number, source: Uint8Array, start: number, size: number, position: number): number {
+    assert(!this.#write.isOpen, "revisions are restored outside a transaction");
+    return this.#restore.addStub(main, sub, source, start, size, position);
   }
 
   /** The first row behind `row` that is its key's newest and names a lease; endRow if there is none. */
@@ -480,6 +569,7 @@ export class Store {
 
   /** Gives all memory back; the store must not be used afterwards. */
   close(): void {
+    this.closeShelves();
     this.#state.slabs.releaseAll();
   }
 }

@@ -77,6 +77,12 @@ export interface StoreSizes {
   readonly slabLive: number;
   /** Bytes of records that only the database file has. */
   readonly shelved: number;
+  /** The part of the slabs that counts towards the limit of the value cache. */
+  readonly cached: number;
+  /** Records that loads hold. */
+  readonly loaded: number;
+  /** The positions and checksums of large rows. */
+  readonly places: number;
   /** Records removed by compaction whose slabs are not yet freed. */
   readonly slabDead: number;
   readonly history: number;
@@ -85,6 +91,16 @@ export interface StoreSizes {
   readonly rowCount: number;
   /** Keys in the index, tombstones included. */
   readonly indexedCount: number;
+}
+
+/** Reads of large values. */
+export interface ValueCounts {
+  /** Copied out of the cache. */
+  hits: number;
+  /** Read from the database file. */
+  misses: number;
+  /** The misses that no load preceded, and that blocked the thread. */
+  blockingReads: number;
 }
 
 /** Operations on a store since it was made, replayed ones included, for etcd's metrics. */

@@ -6,11 +6,11 @@
 
 import { assert } from "../base/assert.ts";
 import { compareBytes, isFromKey } from "../base/bytes.ts";
-import { HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
+import { HAS_LEASE, LARGE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
 import { RangeJob } from "./range_job.ts";
 import { framedSize, putSize, tombstoneSize, writePut, writeTombstone } from "./record.ts";
-import { FRESH } from "./slab.ts";
+import { FRESH, FRESH_VALUES } from "./slab.ts";
 import type { StoreState } from "./state.ts";
 import { NO_ROW, type RangeQuery, type RevisionError } from "./types.ts";
 
@@ -80,17 +80,18 @@ export class WriteTransaction {
     let replacedSize = 0;
     if (entry > 0) {
       const view = state.view;
-      history.readRecord(entry, view);
+      history.readHead(entry, view);
       create = view.createRevision;
       version = view.version + 1;
       replacedSize = view.valueSize;
     }
     const size = putSize(key.length, create, main, version, value.length, lease);
-    slabs.reserve(framedSize(size), FRESH);
+    const flags = state.putFlags(version, lease, value.length);
+    slabs.reserve(framedSize(size), (flags & LARGE) === 0 ? FRESH : FRESH_VALUES);
     writePut(slabs.buffers[slabs.slab], slabs.offset, size, key, create, main, version, value, lease);
     const before = entry < 0 ? -entry : entry;
     const sub = history.nextRow - this.firstRow;
-    const row = history.append(main, sub, state.putFlags(version, lease), before, slabs.slab, slabs.offset);
+    const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
     if (before === 0) {
       index.insertSearched(key, 0, key.length, row);
     } else {
@@ -241,9 +242,8 @@ export class DeleteJob {
 
   #writeTombstone(entry: number): number {
     const { history, slabs } = this.#state;
-    const position = history.get(entry);
-    if ((history.chunk.flagsAt(position) & HAS_LEASE) !== 0) this.leasedCount++;
-    history.chunk.setEnds(position, this.#main);
+    if ((history.flagsOf(entry) & HAS_LEASE) !== 0) this.leasedCount++;
+    history.end(entry, this.#main);
     history.locateKey(entry);
     const bytes = history.keyBytes;
     const start = history.keyStart;

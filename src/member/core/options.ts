@@ -142,8 +142,10 @@ export interface MemberOptions extends AccessOptions {
 
   /** The member cannot go on (a failed append, a broken invariant): nothing more may be acknowledged. */
   readonly onFatal: (reason: Error) => void;
-  /** Outdated large values stay in memory, too, so that no read ever waits for the disk. Default: false. */
+  /** All values stay in memory, so that no read ever waits for the disk. Default: false. */
   readonly keepsOldValues?: boolean;
+  /** Bytes of memory for large values that the database file has. Default: no limit; only outdated values leave. */
+  readonly valueCacheSize?: number;
 }
 
 /** How long etcd waits for a proposal or a leader: 5 s, and two elections on top. */

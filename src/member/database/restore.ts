@@ -25,9 +25,6 @@ import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import { Bucket, MetaKey } from "./buckets.ts";
 
-/** Bytes by which memory may grow at least, while a database is loaded, before outdated values leave it. */
-const SHELVING_GROWTH_MIN = 32 * 1024 * 1024;
-
 /** Keys attached to leases in one step. */
 const ATTACHED_PER_STEP = 4096;
 
@@ -50,7 +47,7 @@ export interface RestoreTarget {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
   readonly log: Logger;
-  /** The file that is read, if outdated large values may stay in it. Default: all come into memory. */
+  /** The file that is read, if large values may stay in it. Default: all come into memory. */
   readonly shelf?: ShelfFile;
 }
 
@@ -147,8 +144,7 @@ async function restoreRevisions(
   let lastMain = 0;
   let lastSub = 0;
   let storedSize = 0;
-  const places = new Places();
-  if (shelf !== undefined) store.addShelf(shelf, places, -1);
+  if (shelf !== undefined) store.addShelf(shelf, new Places(), -1);
   const visit: RowVisitor = (bytes, keyStart, keySize, valueStart, valueSize, position) => {
     if (!isRevisionKey(bytes, keyStart, keySize)) throw new WireError("a key that is no revision in the bucket key");
     const main = mainOfKey(bytes, keyStart);
@@ -157,23 +153,14 @@ async function restoreRevisions(
     lastMain = main;
     lastSub = sub;
     storedSize += ELEMENT_SIZE + keySize + valueSize;
-    const row = store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize);
-    if (position !== 0) places.add(row, position, valueSize);
+    store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize, position);
   };
-  // Values are shelved on the way: a member that has run in some amount of memory must be able to start in it.
-  let shelvesAt = SHELVING_GROWTH_MIN;
   while (scan !== undefined && await scan.step(visit)) {
     await turn();
-    if (storedSize < shelvesAt) continue;
-    await shelve(store, turn);
-    shelvesAt = storedSize + Math.max(SHELVING_GROWTH_MIN, store.sizes().slabLive / 4);
+    // Outdated values make space for the newer ones that follow.
+    if (store.isEvictionDue) { for (const job = store.evict(lastMain); !job.step(JOB_STEP_BUDGET);) await turn(); }
   }
-  await shelve(store, turn);
   return { lastMain, storedSize };
-}
-
-async function shelve(store: Store, turn: Turn): Promise<void> {
-  for (const job = store.shelve(); !job.step(JOB_STEP_BUDGET);) await turn();
 }
 
 /** A key belongs to the lease that its newest record names. */

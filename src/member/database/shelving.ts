@@ -1,4 +1,4 @@
-/** Lets the store read outdated large values from the database file (see mvcc/shelves). */
+/** Lets the store read large values from the database file, and keeps its cache within the limit (see mvcc/value_cache). */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type ShelfFile, type Store } from "../../mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
@@ -12,32 +12,42 @@ export function shelfOf(database: Database, options: MemberOptions): ShelfFile |
 }
 
 /** Any database file as a shelf. */
-export function heldShelf(held: HeldFile, path: string, { onFatal }: MemberOptions): ShelfFile {
-  // The member ends, whoever catches the error: it could not apply a transaction that reads this value.
-  const fail = (position: number, reason = "it is not what was written there"): never => {
-    const error = new DataDirectoryError(
-      `cannot read an old value at byte ${position} of ${path}: ${reason}; check the disk, then restore the ` +
-        "data directory from a snapshot, or remove this member and add it again with an empty one",
-    );
-    onFatal(error);
-    throw error;
-  };
+export function heldShelf(held: HeldFile, path: string, { onFatal, valueCacheSize }: MemberOptions): ShelfFile {
   return {
+    cacheSizeMax: valueCacheSize ?? Infinity,
     read(target, position) {
-      let size: number | undefined;
-      try {
-        size = held.readNow(target, position);
-      } catch (error) {
-        fail(position, (error as Error).message);
-      }
-      // The member has stopped while a client was still reading.
-      if (size === undefined) throw new CompactedError();
-      if (size < target.length) fail(position, "the file ends too early");
+      const error = errorOf(held.readNow(target, position), target);
+      if (error !== undefined) throw error;
     },
-    fail,
+    readCached(target, position) {
+      try {
+        return held.readCached(target, position) === target.length;
+      } catch {
+        // The read that follows reports it.
+        return false;
+      }
+    },
+    readLater(target, position, onEnd) {
+      held.readLater(target, position).then((size) => onEnd(errorOf(size, target)), onEnd).catch(onFatal);
+    },
+    // The member ends, whichever caller catches the error: it could not apply a transaction that reads this value.
+    onDamage({ position, reason }) {
+      const error = new DataDirectoryError(
+        `cannot read a value at byte ${position} of ${path}: ${reason}; check the disk, then restore the ` +
+          "data directory from a snapshot, or remove this member and add it again with an empty one",
+      );
+      onFatal(error);
+      return error;
+    },
     // Nothing was written through it, so nothing is lost if it cannot be closed.
     release: () => void held.release().catch(() => {}),
   };
+}
+
+/** `size` is undefined if the member has stopped while a client was still reading. */
+function errorOf(size: number | undefined, target: Uint8Array): Error | undefined {
+  if (size === undefined) return new CompactedError();
+  return size < target.length ? new Error("the file ends too early") : undefined;
 }
 
 export interface ShelvingParts {
@@ -53,6 +63,9 @@ export class Shelving {
   /** Stores that a snapshot or a repair has replaced, in the order in which they are looked at next. */
   readonly #replaced: { readonly tryToClose: () => boolean; readonly lookMs: number }[] = [];
   #isRunning = false;
+  /** The store's revision at the last tick and at the one before. Synced watchers have had the events up to the latter. */
+  #tickRevision = 0;
+  #deliveredRevision = 0;
 
   constructor(parts: ShelvingParts) {
     this.#parts = parts;
@@ -61,31 +74,44 @@ export class Shelving {
 
   /** A checkpoint has made rows durable at these places: in a new file as after this compaction, or else behind the others. */
   onWritten(places: Places, isRewrite: boolean, compactRevision: number): void {
-    const { options, database, replica: { keyspace: { store } }, runJob } = this.#parts;
+    const { options, database, replica: { keyspace: { store } } } = this.#parts;
     if (isRewrite || !store.hasShelf) {
       const file = shelfOf(database, options);
       if (file === undefined) return;
       store.addShelf(file, places, isRewrite ? compactRevision : -1);
     } else store.extendShelf(places);
-    if (this.#isRunning) return;
-    const job = store.shelve();
-    const step = (): JobState => {
-      this.#isRunning = !job.step(JOB_STEP_BUDGET);
-      return this.#isRunning ? "running" : "done";
-    };
-    if (step() === "running") runJob({ step });
+    this.#evict();
   }
 
   /** Reads and watch responses that have begun on the replaced store get time to finish before its files are closed. */
   onStoreReplaced(): void {
     const tryToClose = this.#store.retire();
-    this.#store = this.#parts.replica.keyspace.store;
+    const { store } = this.#parts.replica.keyspace;
+    const { hits, misses, blockingReads } = this.#store.valueCounts;
+    store.valueCounts.hits += hits;
+    store.valueCounts.misses += misses;
+    store.valueCounts.blockingReads += blockingReads;
+    this.#store = store;
     this.#replaced.push({ tryToClose, lookMs: this.#parts.options.clock.monotonicMs() + PIN_LOOK_INTERVAL_MS });
   }
 
   tick(nowMs: number): void {
+    this.#deliveredRevision = this.#tickRevision;
+    this.#tickRevision = this.#store.revision;
+    this.#evict();
     if (this.#replaced.length === 0 || this.#replaced[0].lookMs > nowMs) return;
     const { tryToClose } = this.#replaced.shift()!;
     if (!tryToClose()) this.#replaced.push({ tryToClose, lookMs: nowMs + PIN_LOOK_INTERVAL_MS });
+  }
+
+  #evict(): void {
+    const store = this.#store;
+    if (this.#isRunning || !store.isEvictionDue) return;
+    const job = store.evict(this.#deliveredRevision);
+    const step = (): JobState => {
+      this.#isRunning = store === this.#store && !job.step(JOB_STEP_BUDGET);
+      return this.#isRunning ? "running" : "done";
+    };
+    if (step() === "running") this.#parts.runJob({ step });
   }
 }

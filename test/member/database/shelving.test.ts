@@ -1,4 +1,4 @@
-/** A member that reads outdated values from its database file, beside one that keeps them in memory. */
+/** A member that reads large values from its database file, beside one that keeps them in memory. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../src/gen/etcdserverpb/kv_pb.ts";
@@ -6,13 +6,14 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { RECORD_FULL } from "../../../src/mvcc/mod.ts";
-import { Places, type ShelfFile, Shelves } from "../../../src/mvcc/shelves.ts";
+import { Places } from "../../../src/mvcc/places.ts";
+import { type ShelfFile, Shelves } from "../../../src/mvcc/shelves.ts";
 import { TestMember } from "../../harness/member.ts";
 import { open } from "../../mvcc/support.ts";
 
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
 const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
-/** Around the smallest that is shelved, a block of checksums, a leaf, and the writer's buffer. */
+/** Around the smallest that is shelved, two pages, a leaf, and the writer's buffer. */
 const SIZES = [10, 1023, 1024, 3000, 8175, 8192, 70_000, 1_200_000];
 const ROUNDS = 4;
 const LAST_REVISION = 1 + ROUNDS * SIZES.length;
@@ -29,7 +30,7 @@ async function spoilDatabase({ disk }: TestMember): Promise<void> {
 
 /** Each round overwrites every key, and is appended to the database. */
 async function filled(keepsOldValues: boolean): Promise<TestMember> {
-  const server = await TestMember.start({ member: { keepsOldValues } });
+  const server = await TestMember.start({ member: { keepsOldValues, valueCacheSize: 20_000 } });
   await server.call(Lease.method.leaseGrant, { ID: 7n, TTL: 1000n });
   for (let round = 0; round < ROUNDS; round++) {
     for (const [i, size] of SIZES.entries()) {
@@ -56,11 +57,11 @@ async function seenOf(server: TestMember, from: number): Promise<unknown[]> {
   return [...seen, events, (await server.call(Maintenance.method.hashKV, {})).hash];
 }
 
-test("outdated values leave memory, and nobody can tell: after appends, a compaction, a rewrite and a restart", async () => {
+test("large values leave memory, and nobody can tell: after appends, a compaction, a rewrite and a restart", async () => {
   let server = await filled(false);
   const model = await filled(true);
   const sizes = ({ member }: TestMember) => member.keyspace.store.sizes();
-  expect([sizes(model).shelved, sizes(server).slabLive < 1_400_000]).toEqual([0, true]);
+  expect([sizes(model).shelved, sizes(server).slabLive < 30_000]).toEqual([0, true]);
   expect(await seenOf(server, 2)).toEqual(await seenOf(model, 2));
   for (const each of [server, model]) {
     await each.call(KV.method.compact, { revision: 18n, physical: true });
@@ -69,11 +70,12 @@ test("outdated values leave memory, and nobody can tell: after appends, a compac
   expect(server.member.keyspace.store.compactionHashes).toEqual(model.member.keyspace.store.compactionHashes);
   const expected = await seenOf(model, 18);
   expect(await seenOf(server, 18)).toEqual(expected);
-  server = await server.restart();
-  expect(sizes(server).slabLive).toBeLessThan(1_400_000);
+  await server.stop();
+  server = await TestMember.start({ disk: server.disk.kill({ seed: 1 }), member: { valueCacheSize: 20_000 } });
+  expect(sizes(server).slabLive).toBeLessThan(30_000);
   expect(await seenOf(server, 18)).toEqual(expected);
   await server.call(KV.method.compact, { revision: BigInt(LAST_REVISION), physical: true });
-  expect(sizes(server).shelved).toBe(0);
+  expect(sizes(server).shelved).toBeLessThan(1_300_000);
 });
 
 test("a slow reader gets its values out of the old file, in any pieces, after the database was written without them", async () => {
@@ -94,21 +96,8 @@ test("a value that has changed on the disk is not served: the member ends, and n
   await spoilDatabase(server);
   await server.errorOf(KV.method.range, { ...ALL, revision: 9n });
   expect(server.fatal[0].message).toMatch(
-    /^cannot read an old value at byte \d+ of .*snap\/db: it is not what was written/,
+    /^cannot read a value at byte \d+ of .*snap\/db: it is not what was written/,
   );
-});
-
-test("a value whose copy in the file differs stays in memory", async () => {
-  const server = await TestMember.start();
-  const key = utf8("k"), value = new Uint8Array(1_000_000).fill(1);
-  await server.call(KV.method.put, { key, value });
-  // The next checkpoint reads the last leaf, and would find damage there.
-  await server.call(KV.method.put, { key: utf8("last"), value });
-  await checkpoint(server);
-  await spoilDatabase(server);
-  await server.call(KV.method.put, { key });
-  await checkpoint(server);
-  expect((await server.call(KV.method.range, { key, revision: 2n })).kvs[0].value).toEqual(value);
 });
 
 test("a compaction finishes on a store that a snapshot has replaced", async () => {

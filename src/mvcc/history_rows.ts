@@ -1,0 +1,13 @@
+import type { HistoryChunk } from "./history_chunk.ts";
+import type { RecordView } from "./record.ts";
+import type { Shelves } from "./shelves.ts";
+import type { Slabs } from "./slab.ts";
+
+/** What the value cache and loads use of the History that owns them. */
+export interface HistoryRows {
+  readonly slabs: Slabs;
+  readonly shelves: Shelves;
+  readonly chunk: HistoryChunk;
+  find(row: number): number;
+  readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void;
+}

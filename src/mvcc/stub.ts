@@ -1,0 +1,48 @@
+/**
+ * A row whose value has left memory keeps a *stub*: its record, with three little-endian words in the place of the value.
+ *
+ *     size of the KeyValue (4)  size of the value (4)  CRC-32C of the KeyValue (4)
+ *
+ * So key, revisions, lease, size and the row's part of a hash are known without the disk. Index files store stubs: the
+ * layout is frozen.
+ */
+
+import { type RecordView, sizeWithValue, writeWithValue } from "./record.ts";
+
+export const STUB_VALUE_SIZE = 12;
+
+const value = new Uint8Array(STUB_VALUE_SIZE);
+const words = new DataView(value.buffer);
+
+/** The size of the stub's KeyValue. `head` is a record or its stub, as `History.readHead` reads it. */
+export function stubSize(head: RecordView): number {
+  return sizeWithValue(head, value);
+}
+
+/** Writes the stub, framed. */
+export function writeStub(target: Uint8Array, offset: number, head: RecordView, checksum: number): void {
+  words.setUint32(0, head.size, true);
+  words.setUint32(4, head.valueSize, true);
+  words.setUint32(8, checksum, true);
+  writeWithValue(target, offset, head, value);
+}
+
+/** The size of the KeyValue for which a stub stands. */
+export function shelvedSize(stub: RecordView): number {
+  return wordOf(stub, 0);
+}
+
+/** The size of its value. */
+export function shelvedValueSize(stub: RecordView): number {
+  return wordOf(stub, 1);
+}
+
+/** The checksum of that KeyValue. */
+export function shelvedChecksum(stub: RecordView): number {
+  return wordOf(stub, 2);
+}
+
+function wordOf({ bytes, valueStart }: RecordView, index: number): number {
+  const at = valueStart + 4 * index;
+  return (bytes[at] | bytes[at + 1] << 8 | bytes[at + 2] << 16 | bytes[at + 3] << 24) >>> 0;
+}

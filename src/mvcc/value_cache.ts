@@ -1,0 +1,256 @@
+/**
+ * The large records that are in memory. They have slabs of their own, so a write is not copied again to be cached, and the
+ * garbage collector sees a few objects for each slab and none for a value.
+ *
+ * A large row is in one of three states:
+ *
+ *     whole    its record is in a value slab                        written or restored
+ *     stub     SHELVED: its record is a stub (stub.ts)              evicted, or restored without its value
+ *     copied   SHELVED and COPIED: a value slab has a copy, too     read again by a point load
+ *
+ * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first; then
+ * the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point reads set
+ * HOT or add copies, so a scan evicts nothing. Records that no checkpoint has written cannot leave; they do not count
+ * towards the limit, or a burst of writes would displace every hot value.
+ */
+
+import { COPIED, type HistoryChunk, HOT, SHELVED } from "./history_chunk.ts";
+import type { HistoryRows } from "./history_rows.ts";
+import { framedSize, recordSizeAt, RecordView } from "./record.ts";
+import { KEPT_VALUES, MOVED } from "./slab.ts";
+import { stubSize, writeStub } from "./stub.ts";
+import { ValueSegment } from "./value_segment.ts";
+
+/** Outdated values are rarely read. Above this size, or this share of the limit, they leave even if there is space. */
+const OUTDATED_SIZE_MAX = 32 * 1024 * 1024;
+const OUTDATED_SHARE_MAX = 1 / 4;
+/** Eviction frees this share of the limit for the values that are read until it runs again. */
+const HEADROOM_SHARE = 1 / 16;
+/** A value above this share of the limit is not cached again. */
+const COPY_SHARE_MAX = 1 / 2;
+
+/** Gets a record just before it leaves memory. */
+type EvictionListener = (row: number, record: Uint8Array) => void;
+
+export class ValueCache {
+  /** Bytes of value slabs that count towards the limit, with the dead records between the others. */
+  size = 0;
+  /** Bytes of the records that no checkpoint has written. */
+  unplacedSize = 0;
+  /** Bytes of the copies. */
+  copiedSize = 0;
+  sizeMax = Infinity;
+  readonly #history: HistoryRows;
+  readonly #onEvicting: EvictionListener;
+  /** By slab number. */
+  readonly #segments: (ValueSegment | undefined)[] = [];
+  /** The segments that have unplaced records. */
+  #unplaced: ValueSegment[] = [];
+  #sequence = 0;
+  #currentSize = 0;
+  /** The size of the largest copy for which there was no space since the last eviction. */
+  #wantedSize = 0;
+  readonly #view = new RecordView();
+
+  constructor(history: HistoryRows, onEvicting: EvictionListener) {
+    this.#onEvicting = onEvicting;
+    this.#history = history;
+    history.slabs.onFreed = (slab) => this.#onFreed(slab);
+  }
+
+  /** The sequence number of the next segment. */
+  get sequence(): number {
+    return this.#sequence;
+  }
+
+  /** Whether eviction is near enough that point reads should mark their rows. */
+  get isTracking(): boolean {
+    return 2 * (this.size + this.unplacedSize) > this.sizeMax;
+  }
+
+  get isFull(): boolean {
+    return this.size > this.sizeMax - Math.max(this.sizeMax * HEADROOM_SHARE, this.#wantedSize);
+  }
+
+  get hasManyOutdated(): boolean {
+    const outdatedSize = this.size + this.unplacedSize - this.#currentSize;
+    return outdatedSize > Math.min(OUTDATED_SIZE_MAX, this.sizeMax * OUTDATED_SHARE_MAX);
+  }
+
+  /** Whether a restored record of this size can stay in memory. */
+  fits(size: number): boolean {
+    return this.size + size <= this.sizeMax * (1 - HEADROOM_SHARE);
+  }
+
+  /** A new row's record was appended to a slab of FRESH_VALUES. */
+  onWritten(row: number, slab: number, size: number): void {
+    const segment = this.#segmentOf(slab);
+    if (segment.placed === segment.count) this.#unplaced.push(segment);
+    segment.push(row, size);
+    this.unplacedSize += size;
+    this.#addCurrent(segment, size);
+  }
+
+  /** The newest file has the large rows up to `lastRow`, except those that are compacted. */
+  onPlaced(lastRow: number): void {
+    let keptCount = 0;
+    for (const segment of this.#unplaced) {
+      const first = segment.placed;
+      while (segment.placed < segment.count && segment.rowAt(segment.placed) <= lastRow) segment.placed++;
+      const size = segment.sizeOf(first, segment.placed);
+      this.unplacedSize -= size;
+      this.size += size;
+      if (segment.placed < segment.count) this.#unplaced[keptCount++] = segment;
+    }
+    this.#unplaced.length = keptCount;
+  }
+
+  /** A large row's key was written again. Watchers may still need its value as `prev_kv`. */
+  onOutdated(chunk: HistoryChunk, position: number): void {
+    if (!chunk.isInMemory(position)) return;
+    const slab = chunk.valueSlabAt(position);
+    const size = recordSizeAt(this.#history.slabs.buffers[slab], chunk.valueOffsetAt(position));
+    this.#addCurrent(this.#segments[slab]!, -size);
+    chunk.setFlags(position, chunk.flagsAt(position) | HOT);
+  }
+
+  /** Keeps a copy of a stub's record, which a point load has read, if there is space. It moves no other record. */
+  admit(chunk: HistoryChunk, position: number, bytes: Uint8Array, start: number): void {
+    const size = recordSizeAt(bytes, start);
+    if (chunk.isInMemory(position) || chunk.endsAt(position) !== Infinity) return;
+    if (size > this.sizeMax * COPY_SHARE_MAX) return;
+    if (this.size + size > this.sizeMax) {
+      this.#wantedSize = Math.max(this.#wantedSize, size);
+      return;
+    }
+    const { slabs } = this.#history;
+    this.#keep(chunk, position, bytes.subarray(start, start + size));
+    chunk.setCopyPlace(position, slabs.slab, slabs.offset);
+    chunk.setFlags(position, chunk.flagsAt(position) & ~HOT | COPIED);
+    this.copiedSize += size;
+  }
+
+  /** Moves a large record that is in memory to the newest slab, and returns its size. */
+  move(chunk: HistoryChunk, position: number): number {
+    const { slabs } = this.#history;
+    const from = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
+    const size = recordSizeAt(slabs.buffers[from], start);
+    this.#keep(chunk, position, slabs.buffers[from].subarray(start, start + size));
+    if (chunk.isShelved(position)) chunk.setCopyPlace(position, slabs.slab, slabs.offset);
+    else chunk.setPlace(position, slabs.slab, slabs.offset);
+    this.#drop(chunk, position, from, size);
+    return size;
+  }
+
+  /** Takes a large record out of memory, unless no file has it intact. Returns whether it did. */
+  evict(chunk: HistoryChunk, position: number): boolean {
+    const { slabs, shelves } = this.#history;
+    const row = chunk.rowAt(position);
+    if (shelves.damaged.has(row)) return false;
+    const slab = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
+    const bytes = slabs.buffers[slab];
+    const size = recordSizeAt(bytes, start);
+    if (chunk.isShelved(position)) this.copiedSize -= size;
+    else if (!this.#writeStub(chunk, position, size)) return false;
+    this.#onEvicting(row, bytes.subarray(start, start + size));
+    chunk.setFlags(position, chunk.flagsAt(position) & ~(COPIED | HOT) | SHELVED);
+    this.#drop(chunk, position, slab, size);
+    return true;
+  }
+
+  /** Compaction removes a row that has a copy. */
+  dropCopy(chunk: HistoryChunk, position: number): void {
+    const slab = chunk.valueSlabAt(position);
+    const size = recordSizeAt(this.#history.slabs.buffers[slab], chunk.valueOffsetAt(position));
+    this.copiedSize -= size;
+    this.#drop(chunk, position, slab, size);
+  }
+
+  /** The oldest segment that has something to sweep. */
+  oldest(): ValueSegment | undefined {
+    let oldest: ValueSegment | undefined;
+    for (const segment of this.#segments) {
+      if (segment === undefined || segment.swept === segment.placed) continue;
+      if (oldest === undefined || segment.sequence < oldest.sequence) oldest = segment;
+    }
+    return oldest;
+  }
+
+  /** Of the segments before `sequenceEnd`, the one with the smallest share of current values, if that is below half. */
+  mostOutdated(sequenceEnd: number): ValueSegment | undefined {
+    let best: ValueSegment | undefined;
+    let bestShare = 1 / 2;
+    for (const segment of this.#segments) {
+      if (segment === undefined || segment.swept === segment.placed || segment.sequence >= sequenceEnd) continue;
+      const share = segment.currentSize / segment.sizeOf(segment.swept, segment.count);
+      if (share >= bestShare) continue;
+      best = segment;
+      bestShare = share;
+    }
+    return best;
+  }
+
+  /** Passes a segment's next entry, whose record the caller then evicts or moves. Returns its size. */
+  sweepNext(segment: ValueSegment): number {
+    const size = segment.sizeOf(segment.swept, ++segment.swept);
+    this.size -= size;
+    return size;
+  }
+
+  onEvictionDone(): void {
+    this.#wantedSize = 0;
+  }
+
+  #writeStub(chunk: HistoryChunk, position: number, size: number): boolean {
+    const { slabs, shelves } = this.#history;
+    const { places } = shelves.newest!;
+    const index = places.indexOf(chunk.rowAt(position));
+    if (index < 0) return false;
+    const view = this.#view;
+    this.#history.readHeadAt(chunk, position, view);
+    const keptSize = framedSize(stubSize(view));
+    slabs.reserve(keptSize, MOVED);
+    writeStub(slabs.buffers[slabs.slab], slabs.offset, view, places.checksumAt(index));
+    chunk.setPlace(position, slabs.slab, slabs.offset);
+    shelves.stubCount++;
+    shelves.size += size - keptSize;
+    return true;
+  }
+
+  /** Appends a record to KEPT_VALUES, and leaves its place in `Slabs`. */
+  #keep(chunk: HistoryChunk, position: number, record: Uint8Array): void {
+    const { slabs } = this.#history;
+    slabs.reserve(record.length, KEPT_VALUES);
+    slabs.buffers[slabs.slab].set(record, slabs.offset);
+    const segment = this.#segmentOf(slabs.slab);
+    segment.push(chunk.rowAt(position), record.length);
+    segment.placed++;
+    this.size += record.length;
+    if (chunk.endsAt(position) === Infinity) this.#addCurrent(segment, record.length);
+  }
+
+  #drop(chunk: HistoryChunk, position: number, slab: number, size: number): void {
+    if (chunk.endsAt(position) === Infinity) this.#addCurrent(this.#segments[slab]!, -size);
+    this.#history.slabs.markDead(slab, size);
+  }
+
+  #addCurrent(segment: ValueSegment, size: number): void {
+    segment.currentSize += size;
+    this.#currentSize += size;
+  }
+
+  #segmentOf(slab: number): ValueSegment {
+    while (this.#segments.length <= slab) this.#segments.push(undefined);
+    return this.#segments[slab] ??= new ValueSegment(slab, this.#sequence++);
+  }
+
+  #onFreed(slab: number): void {
+    const segment = this.#segments.at(slab);
+    if (segment === undefined) return;
+    this.#segments[slab] = undefined;
+    this.size -= segment.sizeOf(segment.swept, segment.placed);
+    this.unplacedSize -= segment.sizeOf(segment.placed, segment.count);
+    if (segment.placed < segment.count) this.#unplaced = this.#unplaced.filter((other) => other !== segment);
+    segment.swept = segment.placed = segment.count;
+  }
+}

@@ -1,0 +1,55 @@
+const ENTRIES_MIN = 4;
+
+/**
+ * The large records of one slab, in the order in which they were appended. An entry is stale once its row is removed or
+ * its record has moved.
+ *
+ *     0 ... evicted or moved ... swept ... in a database file ... placed ... in memory only ... count
+ */
+export class ValueSegment {
+  readonly slab: number;
+  /** Ascends with the age of segments: the oldest has the smallest. */
+  readonly sequence: number;
+  count = 0;
+  swept = 0;
+  placed = 0;
+  /** Bytes of the records here that are the newest of their keys. */
+  currentSize = 0;
+  #rows = new Float64Array(ENTRIES_MIN);
+  #offsets = new Uint32Array(ENTRIES_MIN + 1);
+
+  constructor(slab: number, sequence: number) {
+    this.slab = slab;
+    this.sequence = sequence;
+  }
+
+  rowAt(index: number): number {
+    return this.#rows[index];
+  }
+
+  /** Where an entry's record begins; at `count`, where the last one ends. */
+  offsetAt(index: number): number {
+    return this.#offsets[index];
+  }
+
+  /** Bytes of the entries [start, end). */
+  sizeOf(start: number, end: number): number {
+    return this.#offsets[end] - this.#offsets[start];
+  }
+
+  push(row: number, size: number): void {
+    if (this.count === this.#rows.length) this.#grow();
+    this.#rows[this.count] = row;
+    this.#offsets[this.count + 1] = this.#offsets[this.count] + size;
+    this.count++;
+  }
+
+  #grow(): void {
+    const rows = new Float64Array(4 * this.count);
+    const offsets = new Uint32Array(4 * this.count + 1);
+    rows.set(this.#rows);
+    offsets.set(this.#offsets);
+    this.#rows = rows;
+    this.#offsets = offsets;
+  }
+}
