@@ -4,3 +4,11 @@ export interface Compression {
   /** Throws where `data` is damaged, or would become larger than `sizeMax`. */
   decompress(data: Uint8Array, sizeMax: number): Uint8Array;
 }
+
+/** The same on another thread. `data` must not change until the promise settles. */
+export interface BackgroundCompression {
+  /** The result carries a checksum of `data`. */
+  compress(data: Uint8Array): Promise<Uint8Array>;
+  /** Rejects where `data` is damaged, or would become larger than `sizeMax`. Truncated data may give a short result. */
+  decompress(data: Uint8Array, sizeMax: number): Promise<Uint8Array>;
+}

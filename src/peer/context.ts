@@ -1,5 +1,6 @@
 import type { WireWriter } from "../base/varint.ts";
 import type { Clock } from "../io/clock.ts";
+import type { BackgroundCompression } from "../io/compression.ts";
 import type { HttpField } from "../io/net.ts";
 import type { Logger } from "../io/log.ts";
 import type { Complaints } from "./complaints.ts";
@@ -17,6 +18,8 @@ export interface PeerContext {
   readonly log: Logger;
   readonly complaints: Complaints;
   readonly client: HttpClient;
+  /** Undefined: snapshots are neither sent nor accepted compressed. */
+  readonly compression: BackgroundCompression | undefined;
   readonly handler: HandlerGate;
   readonly identity: Identity;
   /** The identity as header fields, which go with every request. */

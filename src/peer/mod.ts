@@ -19,7 +19,8 @@
  * Below: http/ (HTTP/1.1 over byte streams) and codec/ (the bytes of messages and streams).
  *
  * Read: transport; identity, admission, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
- * pipeline, snapshot_post, prober, peer; to those who are not known yet: remotes; the port: routes with bodies, answering,
+ * pipeline, snapshot_encoding, snapshot_post, prober, peer;
+ * to those who are not known yet: remotes; the port: routes with bodies, answering,
  * snapshot_intake and snapshot_pieces; question_call; reports; peer_transport.
  */
 export { PeerTransport, type PeerTransportParts } from "./peer_transport.ts";

@@ -18,6 +18,9 @@ export class PeerFigures {
   /** Why the peer could not be reached the last time; undefined while it is active or has not been tried. */
   lastFailure: string | undefined = undefined;
   disconnectCount = 0;
+  /** Bytes of snapshots on the wire, after compression, as they are transferred; also of transfers that fail. */
+  snapshotWireBytesSent = 0;
+  snapshotWireBytesReceived = 0;
   snapshotsSent = 0;
   snapshotsFailed = 0;
   snapshotsSending = 0;

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { WireWriter } from "../base/varint.ts";
 import type { Clock } from "../io/clock.ts";
+import type { BackgroundCompression } from "../io/compression.ts";
 import type { Logger } from "../io/log.ts";
 import type { ByteStream, HttpExchange, Network, TlsClient } from "../io/net.ts";
 import { idText } from "../membership/mod.ts";
@@ -26,6 +27,8 @@ export interface PeerTransportParts {
   readonly network: Network;
   /** For peers whose URLs begin with "https". */
   readonly tls?: TlsClient;
+  /** Compresses snapshots for peers that can decompress them. Default: none is compressed. */
+  readonly compression?: BackgroundCompression;
   readonly clock: Clock;
   readonly log: Logger;
   /** The URLs that this member advertises to others. */
@@ -89,6 +92,7 @@ export class PeerTransport implements Transport {
       log,
       complaints: new Complaints(clock, log),
       client: this.#client,
+      compression: this.#parts.compression,
       handler: new HandlerGate(handler),
       identity,
       fields: identityFields(identity),

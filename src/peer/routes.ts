@@ -2,6 +2,7 @@
 
 import { utf8 } from "../base/bytes.ts";
 import { PEER_LOGGED_TEXT_MAX, PEER_MESSAGE_SIZE_MAX } from "./limits.ts";
+import type { BackgroundCompression } from "../io/compression.ts";
 import type { HttpExchange, HttpField } from "../io/net.ts";
 import { idFromText, idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
@@ -23,13 +24,18 @@ import type { Peer } from "./peer.ts";
 import { PROBING_PATH } from "./prober.ts";
 import type { Remotes } from "./remotes.ts";
 import { reply, replyText } from "./reply.ts";
+import {
+  COMPRESSED_SNAPSHOT_PATH,
+  SNAPSHOT_ENCODING,
+  SNAPSHOT_ENCODING_FIELD,
+  SNAPSHOT_PATH,
+} from "./snapshot_encoding.ts";
 import { receiveSnapshot } from "./snapshot_intake.ts";
 import { STREAM_KINDS } from "./stream_kind.ts";
 import { timestampOf } from "./timestamp.ts";
 
 const PIPELINE_PATH = "/raft";
 const STREAM_PATH = "/raft/stream/";
-const SNAPSHOT_PATH = "/raft/snapshot";
 
 export interface RoutesParts {
   readonly context: PeerContext;
@@ -58,9 +64,11 @@ export class Routes {
       return replyText(exchange, 403, "the peer port does not serve browsers");
     }
     const path = exchange.path.split("?", 1)[0];
+    const { compression } = this.#context;
     if (path === PIPELINE_PATH) this.#takeMessage(exchange);
     else if (path.startsWith(STREAM_PATH)) this.#openStream(exchange, path);
-    else if (path === SNAPSHOT_PATH) this.#takeSnapshot(exchange);
+    else if (path === SNAPSHOT_PATH) this.#takeSnapshot(exchange, undefined);
+    else if (path === COMPRESSED_SNAPSHOT_PATH && compression !== undefined) this.#takeSnapshot(exchange, compression);
     else if (path === PROBING_PATH) this.#tellTime(exchange);
     else if (path === "*") replyText(exchange, exchange.method === "OPTIONS" ? 200 : 400, "");
     else if (path.startsWith("/raft/")) replyText(exchange, 404, "404 page not found");
@@ -69,7 +77,10 @@ export class Routes {
 
   #tellTime(exchange: HttpExchange): void {
     const body = utf8(`{"OK":true,"Now":"${timestampOf(this.#context.clock.wallMs())}"}\n`);
-    reply(exchange, 200, "text/plain; charset=utf-8", body, []);
+    const decompresses = this.#context.compression !== undefined &&
+      fieldValue(exchange.headers, SNAPSHOT_ENCODING_FIELD) === SNAPSHOT_ENCODING;
+    const fields: HttpField[] = decompresses ? [[SNAPSHOT_ENCODING_FIELD, SNAPSHOT_ENCODING]] : [];
+    reply(exchange, 200, "text/plain; charset=utf-8", body, fields);
   }
 
   #openStream(exchange: HttpExchange, path: string): void {
@@ -132,13 +143,14 @@ export class Routes {
     replyText(exchange, 400, text, this.#fields);
   }
 
-  #takeSnapshot(exchange: HttpExchange): void {
+  #takeSnapshot(exchange: HttpExchange, compression: BackgroundCompression | undefined): void {
     const sender = this.#sender(exchange);
     if (sender === undefined) return;
     receiveSnapshot({
       context: this.#context,
       exchange,
       sender,
+      compression,
       fields: this.#fields,
       isForThisMember: (message) => this.#isForThisMember(exchange, sender, message),
     });

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from "../base/bytes.ts";
+import type { BackgroundCompression } from "../io/compression.ts";
 import type { HttpExchange, HttpField } from "../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
@@ -6,12 +7,15 @@ import { isCredible } from "./admission.ts";
 import { SnapshotBodyDecoder } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { reply, replyText } from "./reply.ts";
+import { decompressedBlocks } from "./snapshot_encoding.ts";
 import { SnapshotPieces } from "./snapshot_pieces.ts";
 
 export interface SnapshotRequest {
   readonly context: PeerContext;
   readonly exchange: HttpExchange;
   readonly sender: bigint;
+  /** Undefined: the database is not compressed. */
+  readonly compression: BackgroundCompression | undefined;
   /** Header fields of the answer. */
   readonly fields: readonly HttpField[];
   /** Returns false after answering the exchange. */
@@ -39,6 +43,7 @@ export function receiveSnapshot(request: SnapshotRequest): void {
 
   exchange.onData((chunk) => {
     if (exchange.isClosed) return;
+    figures.snapshotWireBytesReceived += chunk.length;
     let piece: Uint8Array;
     try {
       piece = decoder.push(chunk);
@@ -59,7 +64,7 @@ export function receiveSnapshot(request: SnapshotRequest): void {
 }
 
 async function take(
-  { context, exchange, sender, fields }: SnapshotRequest,
+  { context, exchange, sender, compression, fields }: SnapshotRequest,
   message: Message,
   pieces: SnapshotPieces,
 ): Promise<void> {
@@ -68,7 +73,10 @@ async function take(
   const startMs = clock.monotonicMs();
   figures.snapshotsReceiving++;
   try {
-    await handler.receiveSnapshot(message, pieces);
+    await handler.receiveSnapshot(
+      message,
+      compression === undefined ? pieces : decompressedBlocks(pieces, compression),
+    );
     figures.snapshotsReceived++;
     figures.receivedBytes += pieces.size;
     figures.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);

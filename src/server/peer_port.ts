@@ -3,7 +3,7 @@
 import { ETCD_VERSION } from "../base/version.ts";
 import { ConnectionLimit, Listener } from "../http/mod.ts";
 import { isSecureScheme } from "../io/net.ts";
-import { descriptorLimit, systemClock, systemNetwork } from "../io/system/mod.ts";
+import { backgroundZstd, descriptorLimit, systemClock, systemNetwork } from "../io/system/mod.ts";
 import type { MemberUrl } from "../membership/mod.ts";
 import { PeerTransport } from "../peer/mod.ts";
 import type { Security } from "../tls/mod.ts";
@@ -59,6 +59,7 @@ export class PeerPort {
     const transport = new PeerTransport({
       network: localAddress ? withLocalAddress(systemNetwork, localAddress) : systemNetwork,
       tls: security.client(),
+      compression: backgroundZstd,
       clock: systemClock,
       log,
       peerUrls: config.initialAdvertisePeerUrls.map((url) => url.text),

@@ -11,7 +11,7 @@
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, cached_read, libc, init_daemon, journal, read_threads, disk, net_address, node_net, bun_net, net, clock, entropy, crypto, threads, password_worker, passwords, faults.
+ * Read: library, cached_read, libc, init_daemon, journal, read_threads, disk, net_address, node_net, bun_net, net, clock, entropy, crypto, threads, password_worker, passwords, faults, zstd.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";
@@ -35,4 +35,5 @@ export { StreamWriter } from "./stream_writer.ts";
 export { systemWaker, threadUrl } from "./threads.ts";
 export { descriptorLimit } from "./descriptor_limit.ts";
 export { ownCommand, typedCommand } from "./own_command.ts";
+export { backgroundZstd } from "./zstd.ts";
 export { requireExecutableMemory } from "./library.ts";

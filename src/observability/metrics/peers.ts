@@ -90,11 +90,24 @@ export function peerMetrics({ memberId, members, statistics }: PeerMetricsParts)
         .map(([id, { disconnectCount }]) => ({ labels: pair(id), value: disconnectCount })),
     ),
   ];
-  for (const [figure, name, label, type, help] of NUMBERS) {
-    const value: Sample[] = peers.filter(([, figures]) => figures[figure] > 0)
+  const samplesOf = (figure: NumberName, label: string): Sample[] =>
+    peers.filter(([, figures]) => figures[figure] > 0)
       .map(([id, figures]) => ({ labels: { [label]: idText(id) }, value: figures[figure] }));
-    metrics.push({ name: `etcd_network_${name}`, type, help, value });
+  for (const [figure, name, label, type, help] of NUMBERS) {
+    metrics.push({ name: `etcd_network_${name}`, type, help, value: samplesOf(figure, label) });
   }
+  metrics.push(
+    counter(
+      "keelson_snapshot_sent_wire_bytes_total",
+      "Bytes of snapshots sent to a peer, after compression, including failed transfers.",
+      samplesOf("snapshotWireBytesSent", "To"),
+    ),
+    counter(
+      "keelson_snapshot_received_wire_bytes_total",
+      "Bytes of snapshots received from a peer, before decompression, including failed transfers.",
+      samplesOf("snapshotWireBytesReceived", "From"),
+    ),
+  );
   for (const [figure, name, label, help] of HISTOGRAMS) {
     const value: HistogramSample[] = peers.filter(([, figures]) => figures[figure].count > 0)
       .map(([id, figures]) => ({ labels: { [label]: idText(id) }, histogram: figures[figure] }));

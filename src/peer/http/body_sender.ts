@@ -4,6 +4,8 @@ import type { Output } from "./output.ts";
 /** Bytes of a request's body that are read at once; two such blocks take turns. */
 export const PEER_HTTP_BLOCK_SIZE = 512 * 1024;
 
+const CHUNK_TAIL_SIZE = 2;
+
 /** Sends a body from its source. It reads one block while the previous one is sent. */
 export class BodySender {
   readonly #source: HttpBodySource;
@@ -21,19 +23,27 @@ export class BodySender {
 
   /** Returns true when the output has the whole body, false if sending was stopped. Rejects if the source does. */
   async run(): Promise<boolean> {
-    const { size } = this.#source;
+    const size = this.#source.size ?? Infinity;
+    const isChunked = size === Infinity;
     for (let turn = 0; this.#position < size; turn ^= 1) {
       const buffer = this.#blocks[turn] ??= new Uint8Array(Math.min(PEER_HTTP_BLOCK_SIZE, size - this.#position));
       const block = buffer.subarray(0, Math.min(buffer.length, size - this.#position));
       const count = await this.#source.read(block, this.#position);
       if (this.#isStopped) return false;
+      if (isChunked && count === 0) {
+        this.#output.lastChunk([]);
+        return true;
+      }
       if (!(count >= 1 && count <= block.length)) {
         throw new Error(`the body ends after ${this.#position} of ${size} bytes`);
       }
       this.#position += count;
+      if (isChunked) this.#output.text(`${count.toString(16)}\r\n`);
       this.#output.give(block.subarray(0, count));
+      if (isChunked) this.#output.text("\r\n");
+      const ownSize = isChunked ? count + CHUNK_TAIL_SIZE : count;
       // The other block is free once only this one is pending.
-      if (this.#output.pendingSize > count) await this.#drain(count);
+      if (this.#output.pendingSize > ownSize) await this.#drain(ownSize);
       if (this.#isStopped) return false;
     }
     return true;

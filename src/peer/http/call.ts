@@ -21,11 +21,12 @@ export interface HttpRequest {
 export type HttpBody = Uint8Array | HttpBodySource;
 
 export interface HttpBodySource {
-  /** Bytes in all. */
-  readonly size: number;
+  /** Bytes in all; undefined: the body is sent in chunks, and ends when `read` returns 0. */
+  readonly size: number | undefined;
   /**
-   * Fills `target` from `position` on and returns the number of bytes, at least 1. Calls come one at a time, with
-   * positions that follow one another. A read may still run when the call is over, because a server may answer early.
+   * Fills `target` from `position` on and returns the number of bytes, at least 1 before the end. Calls come one at a
+   * time, with positions that follow one another.
+   * A read may still run when the call is over, because a server may answer early.
    * If it rejects, the call fails with that error and the connection is dropped, so that the server sees an incomplete
    * body.
    */

@@ -65,10 +65,12 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     const output = this.#output;
     output.stallMs = patience.stallMs;
     const size = body === undefined ? 0 : body instanceof Uint8Array ? body.length : body.size;
-    const length = method === "POST" || size > 0 ? `Content-Length: ${size}\r\n` : "";
+    let length = "";
+    if (size === undefined) length = "Transfer-Encoding: chunked\r\n";
+    else if (method === "POST" || size > 0) length = `Content-Length: ${size}\r\n`;
     output.text(`${method} ${path} HTTP/1.1\r\nHost: ${host}\r\n${fieldLines(headers)}${length}\r\n`);
     if (body === undefined || body instanceof Uint8Array) {
-      if (size > 0) output.give(body!);
+      if (size !== 0) output.give(body!);
       output.awaitDrain(0);
     } else {
       void this.#send(call, new BodySender(body, output));

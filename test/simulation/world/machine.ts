@@ -22,6 +22,7 @@ import {
 import { PeerTransport, urlAsker } from "../../../src/peer/mod.ts";
 import { type Fault, type Operation, SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 import type { SimulatedHost } from "../../harness/simulated_network.ts";
+import { simulatedZstd } from "../../harness/simulated_zstd.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
 import { MemberObserver } from "./observer.ts";
 import { type SimulatedFront, startFront } from "./front.ts";
@@ -326,11 +327,17 @@ export class Machine {
     this.diskState.stalledUntilMs = 0;
   }
 
+  /** Every third machine stands for a release that does not compress snapshots. */
+  get #compresses(): boolean {
+    return this.name.charCodeAt(this.name.length - 1) % 3 !== 0;
+  }
+
   /** Opens the peer ports. Who comes before the member has started is told so. */
   #listen({ host, time }: Process): PeerTransport {
     const { peerTimeoutMs } = this.#world.setup;
     const transport = new PeerTransport({
       network: host,
+      compression: this.#compresses ? simulatedZstd(time) : undefined,
       clock: time,
       log: this.#world.log(this.name),
       peerUrls: [peerUrlOf(this.name)],

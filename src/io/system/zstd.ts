@@ -1,0 +1,32 @@
+/** zstd on the runtime's thread pool. */
+
+import * as zlib from "node:zlib";
+import type { BackgroundCompression } from "../compression.ts";
+
+/** Twice as fast as zstd's default, for output a few percent larger. */
+const LEVEL = 1;
+/** A frame that asks for a window above 8 MiB is refused before the decoder allocates it. */
+const WINDOW_LOG_MAX = 23;
+/** Added to the size of the output buffer, so that a piece takes one hop to the pool. */
+const SLACK_SIZE = 4096;
+
+function compress(data: Uint8Array): Promise<Uint8Array> {
+  const { ZSTD_c_checksumFlag, ZSTD_c_compressionLevel } = zlib.constants;
+  const params = { [ZSTD_c_compressionLevel]: LEVEL, [ZSTD_c_checksumFlag]: 1 };
+  return new Promise((resolve, reject) => {
+    const options = { params, chunkSize: data.length + SLACK_SIZE };
+    zlib.zstdCompress(data, options, (error, result) => error ? reject(error) : resolve(result));
+  });
+}
+
+function decompress(data: Uint8Array, sizeMax: number): Promise<Uint8Array> {
+  const params = { [zlib.constants.ZSTD_d_windowLogMax]: WINDOW_LOG_MAX };
+  return new Promise((resolve, reject) => {
+    const options = { params, chunkSize: sizeMax + SLACK_SIZE, maxOutputLength: Math.max(1, sizeMax) };
+    zlib.zstdDecompress(data, options, (error, result) => error ? reject(error) : resolve(result));
+  });
+}
+
+/** Undefined where the runtime has no zstd, and on Deno, which runs it on the calling thread. */
+export const backgroundZstd: BackgroundCompression | undefined =
+  typeof zlib.zstdCompress === "function" && !("Deno" in globalThis) ? { compress, decompress } : undefined;
