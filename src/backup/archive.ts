@@ -1,6 +1,6 @@
 /** The root of an archive: its timelines, and the check that it is opened with the key that it was written with. */
 
-import { BackupError, DamagedObjectError, unlessDamaged } from "./error.ts";
+import { BackupError, DamagedObjectError, NoBackupError, unlessDamaged } from "./error.ts";
 import { encodeJson, FORMAT, readJson } from "./format.ts";
 import { ARCHIVE_NAME, isManifestName, parseTimelineName } from "./names.ts";
 import { type ArchiveParts, Timeline } from "./timeline.ts";
@@ -20,7 +20,7 @@ export class Archive {
 
   /** For readers. Rejects with BackupError if there is no archive, or if it needs another key or a newer version. */
   async open(): Promise<void> {
-    if (await this.#inspect() === "absent") throw new BackupError(`there is no backup in ${this.address}`);
+    if (await this.#inspect() === "absent") throw new NoBackupError(`there is no backup in ${this.address}`);
   }
 
   /**

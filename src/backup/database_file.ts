@@ -2,7 +2,7 @@
 
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
-import { OfflineState, readMeta } from "../member/mod.ts";
+import { OfflineState, openNameless, readMeta, type StateDigest } from "../member/mod.ts";
 import { mainOfKey } from "../mvcc/mod.ts";
 import { BoltDatabase, BoltError } from "../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../storage/error.ts";
@@ -68,34 +68,58 @@ export async function storePieces(
   return pieces;
 }
 
+/** Shows how far the reads or writes of the watched files are. */
+export interface LoadProgress {
+  watch(file: File): File;
+  reading<T>(what: string, total: number, work: () => Promise<T>): Promise<T>;
+  writing<T>(what: string, total: number, work: () => Promise<T>): Promise<T>;
+}
+
+const NO_PROGRESS: LoadProgress = {
+  watch: (file) => file,
+  reading: (_what, _total, work) => work(),
+  writing: (_what, _total, work) => work(),
+};
+
 export interface LoadParts {
   readonly disk: Disk;
   readonly log: Logger;
-  /** A file that is made, and removed again. Nobody else may know its name before: it may be in a directory that all write to. */
+  /** The name of each temporary file while it is created. It must be unpredictable: all users may write to its directory. */
   readonly temporaryPath: string;
+  /** See SpillPlace. */
+  readonly spillSize?: number;
+  readonly progress?: LoadProgress;
 }
 
-/** The state of a base. Rejects with DamagedObjectError where it is not what its manifest says. */
+/** The state of a base, which the caller closes. Rejects with DamagedObjectError where it is not what its manifest says. */
 export async function loadBase(timeline: Timeline, manifest: Manifest, parts: LoadParts): Promise<OfflineState> {
-  const { disk, log, temporaryPath } = parts;
-  // A file of somebody else would give him every secret of the cluster, and a link would have what it leads to overwritten.
-  const file = await disk.open(temporaryPath, { write: true, create: true, exclusive: true });
+  const { disk, log, temporaryPath: path, spillSize, progress = NO_PROGRESS } = parts;
+  const file = progress.watch(await openNameless(disk, path, manifest.size));
   try {
-    let position = 0;
-    for (const piece of manifest.pieces) {
-      await file.write(await timeline.readPiece(piece), position);
-      position += piece.size;
+    await progress.writing("fetching the base", manifest.size, async () => {
+      let position = 0;
+      for (const piece of manifest.pieces) {
+        await file.write(await timeline.readPiece(piece), position);
+        position += piece.size;
+      }
+    });
+    const database = await BoltDatabase.open(file);
+    const { index, term } = await readMeta(database);
+    if (index !== manifest.index || term !== manifest.term) {
+      throw new BoltError(path, undefined, `it holds the state after entry ${index}`);
     }
-    const state = await OfflineState.load(await BoltDatabase.open(file), log);
-    if (state.index === manifest.index && state.term === manifest.term) return state;
-    throw new BoltError(temporaryPath, undefined, `it holds the state after entry ${state.index}`);
+    const spill = { disk, path, size: spillSize };
+    return await progress.reading("loading the base", database.size, () => OfflineState.adopt(database, log, spill));
   } catch (error) {
+    await file.close();
     if (!(error instanceof BoltError) && !(error instanceof DataDirectoryError)) throw error;
     throw new DamagedObjectError(manifest.name, error.message, { cause: error });
-  } finally {
-    await file.close();
-    await disk.remove(temporaryPath);
   }
+}
+
+/** The digest of the state of a base, and of the entries that were applied to it. */
+export function digestOf(state: OfflineState, base: Manifest, parts: LoadParts): Promise<StateDigest> {
+  return (parts.progress ?? NO_PROGRESS).reading("hashing", base.size, () => Promise.resolve(state.digest()));
 }
 
 async function readFully(file: File, target: Uint8Array, position: number): Promise<void> {

@@ -19,6 +19,9 @@ export class BackupError extends Error {
   }
 }
 
+/** The store can be read, and has no archive at that address. */
+export class NoBackupError extends BackupError {}
+
 export function isDamage(error: unknown): error is Error {
   return error instanceof DamagedObjectError || (error instanceof ObjectsError && error.kind === "damaged");
 }

@@ -17,11 +17,11 @@
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverFigures, type ArchiverOptions } from "./archiver.ts";
 export type { LoadParts } from "./database_file.ts";
-export { BackupError, DamagedObjectError } from "./error.ts";
+export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
 export { type End, highestRevision, type History, readHistories, type Span } from "./history.ts";
 export { caveatOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./source.ts";
 export { completeLog, type StoppedLog } from "./survivor.ts";
 export { exactTimeText, parseMoment, type Target } from "./target.ts";
-export { verifyHistory } from "./verify.ts";
+export { type Finding, verifyHistory } from "./verify.ts";

@@ -25,6 +25,7 @@ export type Goal =
 
 export interface Replayed {
   readonly history: History;
+  /** The caller closes it. */
   readonly state: OfflineState;
   readonly base: Manifest;
   /** By when all of it was applied, in milliseconds since 1970. */
@@ -42,7 +43,7 @@ export interface Replayed {
 /** Called after each chunk with the entry reached. */
 export type OnProgress = (index: number) => void;
 
-/** The state of a cluster at a moment, in memory. Rejects with BackupError if the histories cannot vouch for it. */
+/** The state of a cluster at a moment. Rejects with BackupError if the histories cannot vouch for it. */
 export async function stateAt(
   histories: readonly History[],
   target: Target,
@@ -52,8 +53,13 @@ export async function stateAt(
   const { history, span } = chooseHistory(histories, target);
   const goal: Goal = target.kind === "time" ? { ...target, span: span! } : target;
   const replayed = await replay(history, goal, parts, onProgress);
-  requireGoal(replayed, goal, histories);
-  return replayed;
+  try {
+    requireGoal(replayed, goal, histories);
+    return replayed;
+  } catch (error) {
+    await replayed.state.close();
+    throw error;
+  }
 }
 
 /** Replays from the newest readable base before the goal, as far as the log allows. Rejects with BackupError. */
@@ -73,7 +79,13 @@ export async function replay(
       parts.log.warn("skipped a damaged base; using the previous one and the WAL after it", { "error": message });
       damage.push(message);
     });
-    if (state !== undefined) return await advance(history, base, state, goal, onProgress);
+    if (state === undefined) continue;
+    try {
+      return await advance(history, base, state, goal, onProgress);
+    } catch (error) {
+      await state.close();
+      throw error;
+    }
   }
   throw new BackupError(`no base before this point in timeline ${history.id} can be read:\n${damage.join("\n")}`);
 }
@@ -104,7 +116,7 @@ export async function advance(
       // Notes before the span may be from another clock.
       const isTimed = goal.kind === "time" && entry.index > goal.span.from[0];
       if (isTimed && notes[note][2] > goal.ms) return result(true, notes[note]);
-      state.apply(entry);
+      await state.apply(entry);
       check?.afterEntry(entry.index, state.revision);
       ms = notes[note][2];
       if (isAt(state, goal)) return result(true);

@@ -39,6 +39,7 @@ export interface Archived {
 }
 
 export interface Completed {
+  /** The survivor's, or one from the archive. The caller closes both. */
   readonly state: OfflineState;
   /** The members after the last entry that is known to be committed. */
   readonly members: readonly ClusterMember[];
@@ -58,7 +59,7 @@ export async function completeLog(
   const has = ({ index, term }: WalPosition) =>
     (index === start.index ? start.term : entries[index - start.index - 1]?.term) === term;
   let state = stored;
-  for (const entry of entries) if (entry.index <= commit) state.apply(entry);
+  for (const entry of entries) if (entry.index <= commit) await state.apply(entry);
   let archivedCount = 0;
   const history = archived && newestHistory(archived.histories);
   if (archived !== undefined && history !== undefined) {
@@ -71,7 +72,7 @@ export async function completeLog(
       for await (const stretch of walkLog(history.timeline, history.chunks, own!, onDamage)) {
         for (const entry of stretch.entries) {
           if (!has(entry)) archivedCount++;
-          state.apply(entry);
+          await state.apply(entry);
         }
       }
     } else if (!has(end)) requirePlausible(history, archived, state);
@@ -83,7 +84,7 @@ export async function completeLog(
   }
   const { members } = state;
   const rest = has(state) ? entries.filter(({ index }) => index > state.index) : [];
-  for (const entry of rest) state.apply(entry);
+  for (const entry of rest) await state.apply(entry);
   return { state, members, archivedCount, archiveEnd: history?.end };
 }
 
@@ -126,9 +127,13 @@ async function isProvenAt(history: History, own: Position, state: OfflineState, 
   // Without links, the states themselves are compared.
   if (bases[0].index > own.index) return false;
   const replayed = await replay(history, { kind: "index", index: own.index }, parts);
-  if (!replayed.isReached) return false;
-  if (JSON.stringify(replayed.state.digest()) === JSON.stringify(state.digest())) return true;
-  throw contradiction(history, own.index);
+  try {
+    if (!replayed.isReached) return false;
+    if (JSON.stringify(replayed.state.digest()) === JSON.stringify(state.digest())) return true;
+    throw contradiction(history, own.index);
+  } finally {
+    await replayed.state.close();
+  }
 }
 
 /** The archive's state will replace the survivor's. No entry connects them, so everything else must say that it is later. */

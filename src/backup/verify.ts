@@ -6,11 +6,11 @@
 import { timeText } from "../base/time_text.ts";
 import { ObjectsError } from "../io/objects.ts";
 import type { OfflineState, StateDigest } from "../member/mod.ts";
-import { loadBase, type LoadParts } from "./database_file.ts";
+import { digestOf, loadBase, type LoadParts } from "./database_file.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest } from "./format.ts";
 import type { History } from "./history.ts";
-import { advance } from "./replay.ts";
+import { advance, type OnProgress } from "./replay.ts";
 
 export interface Finding {
   readonly kind: "ok" | "note" | "problem";
@@ -24,6 +24,7 @@ export async function verifyHistory(
   history: History,
   parts: LoadParts,
   onFinding: (finding: Finding) => void,
+  onProgress?: OnProgress,
 ): Promise<boolean> {
   const problems = new Set<string>();
   const report: Report = (kind, text) => {
@@ -42,12 +43,21 @@ export async function verifyHistory(
   let replayed: StateDigest | undefined;
   for (const [i, base] of bases.entries()) {
     const state = await unlessDamaged(loadBase(timeline, base, parts), ({ message }) => report("problem", message));
-    if (state !== undefined && replayed === undefined) report("ok", `${describe(base)} can be read`);
-    if (state !== undefined && replayed !== undefined && agrees(base, state.digest(), replayed, report)) {
-      if (canRecord && !proven.has(base.index)) canRecord = await record(history, base, replayed, report);
+    const expected = replayed;
+    replayed = undefined;
+    if (state === undefined) continue;
+    // Only the digest outlives this iteration, so there are never two states in memory or on the disk.
+    try {
+      if (expected === undefined) report("ok", `${describe(base)} can be read`);
+      else if (agrees(base, await digestOf(state, base, parts), expected, report)) {
+        if (canRecord && !proven.has(base.index)) canRecord = await record(history, base, expected, report);
+      }
+      if (await replayToNext(history, base, state, bases[i + 1], report, onProgress)) {
+        replayed = await digestOf(state, base, parts);
+      }
+    } finally {
+      await state.close();
     }
-    // Only the digest outlives this iteration, so two states never have to fit into memory.
-    replayed = state && await replayToNext(history, base, state, bases[i + 1], report);
   }
   return problems.size === 0;
 }
@@ -72,19 +82,20 @@ async function record({ timeline }: History, base: Manifest, digest: StateDigest
   }
 }
 
-/** The digest of the state at the next base; undefined if there is none, or if the log does not lead there. */
+/** Returns false if there is no next base, or if the log does not lead there. */
 async function replayToNext(
   history: History,
   base: Manifest,
   state: OfflineState,
   next: Manifest | undefined,
   report: Report,
-): Promise<StateDigest | undefined> {
+  onProgress: OnProgress | undefined,
+): Promise<boolean> {
   try {
     const goal = next === undefined ? { kind: "newest" } as const : { kind: "index", index: next.index } as const;
-    const { isReached, ms, damage } = await advance(history, base, state, goal);
+    const { isReached, ms, damage } = await advance(history, base, state, goal, onProgress);
     for (const text of damage) report("problem", text);
-    if (isReached) return state.digest();
+    if (isReached) return true;
     const here = `revision ${state.revision} of ${timeText(ms)}`;
     const missing = `WAL entry ${state.index + 1} is missing or damaged`;
     if (next !== undefined) {
@@ -95,7 +106,7 @@ async function replayToNext(
     if (!(error instanceof BackupError)) throw error;
     report("problem", error.message);
   }
-  return undefined;
+  return false;
 }
 
 function describe({ revision, ms }: Manifest): string {

@@ -68,7 +68,7 @@ export {
   type ReconfigurationSettle,
   shortVersion,
 } from "./cluster/mod.ts";
-export { CorruptionError, type KvHashSettle, QuarantineFile } from "./integrity/mod.ts";
+export { CorruptionError, type KvHashSettle, parseObject, QuarantineFile } from "./integrity/mod.ts";
 export type { TransferError } from "./leadership/mod.ts";
 export {
   Bucket,
@@ -77,6 +77,7 @@ export {
   type MemberDatabase,
   MetaKey,
   OfflineState,
+  openNameless,
   readMeta,
   type StateDigest,
 } from "./database/mod.ts";

@@ -23,6 +23,7 @@ import {
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { openObjects } from "./objects.ts";
 import { PatientObjects } from "./patient_objects.ts";
 
@@ -71,6 +72,7 @@ export async function loadParts(flags: FlagValues, console: Console): Promise<Lo
     disk: systemDisk,
     log: await console.log(),
     temporaryPath: join(directory, `keelson-backup-${randomUUID()}.db`),
+    progress: new FileProgress(console),
   };
 }
 

@@ -113,7 +113,13 @@ const LIST: Command = {
   examples: ["backup list --from s3://bucket/prod"],
   description:
     "Shows the clusters of a backup, their timelines, and the periods in which every moment can be restored.",
-  flags: [FROM, KEY_FILE],
+  flags: [FROM, KEY_FILE, {
+    name: "for-parent",
+    kind: "bool",
+    defaultValue: false,
+    usage: "print the cluster IDs as JSON, for a member that looks for its backup",
+    isHidden: true,
+  }],
   requiredFlags: ["from"],
   run: async (invocation) => (await import("./list.ts")).listBackups(invocation),
 };
@@ -122,7 +128,7 @@ const TEMPORARY: Flag = {
   name: "work-dir",
   kind: "string",
   defaultValue: "",
-  usage: "directory with space for a copy of the database (default: the temporary directory)",
+  usage: "directory with space for a copy of the database and of the WAL after it (default: the temporary directory)",
   completes: "file",
 };
 

@@ -1,6 +1,6 @@
 /** `backup list`: what can be restored. */
 
-import { exactTimeText, type History, type Origin, type Span } from "../../backup/mod.ts";
+import { exactTimeText, type History, NoBackupError, type Origin, type Span } from "../../backup/mod.ts";
 import { formatSize } from "../../base/size.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { asCommandError, historiesAt } from "./clusters.ts";
@@ -15,7 +15,12 @@ const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
 
 export async function listBackups({ flags, console }: Invocation): Promise<number> {
   try {
-    const histories = await historiesAt(flags.string("from"), flags.string("backup-key-file"), console);
+    const reading = historiesAt(flags.string("from"), flags.string("backup-key-file"), console);
+    if (flags.boolean("for-parent")) {
+      console.out(`${JSON.stringify({ clusters: await clustersOf(reading) })}\n`);
+      return ExitCode.SUCCESS;
+    }
+    const histories = await reading;
     if (histories.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
     const clusters = [...Map.groupBy(histories, ({ timeline }) => timeline.name.cluster)];
     const startOf = (own: History[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
@@ -29,6 +34,16 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
     return ExitCode.SUCCESS;
   } catch (error) {
     throw asCommandError(error);
+  }
+}
+
+/** None if there is no backup yet. Any other failure rejects: it says nothing about what the backup holds. */
+async function clustersOf(reading: Promise<History[]>): Promise<string[]> {
+  try {
+    return [...new Set((await reading).map(({ timeline }) => timeline.name.cluster))];
+  } catch (error) {
+    if (error instanceof NoBackupError) return [];
+    throw error;
   }
 }
 

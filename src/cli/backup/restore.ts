@@ -14,6 +14,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { timeText } from "../../base/time_text.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
 import { asCommandError, loadParts, selectedHistories } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
@@ -31,13 +32,16 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   if (!flags.isSet("initial-cluster-token")) flags.set(flags.find("initial-cluster-token")!, randomUUID());
   const beganMs = performance.now();
   const line = new LiveLine(console);
+  let found: Replayed | undefined;
   try {
     const { all, selected } = await selectedHistories(invocation);
     const newest = highestRevision(all);
     const parts = await loadParts(flags, console);
-    let found: Replayed | undefined;
-    const readState = async () => {
-      found = await stateAt(selected, target, parts, (index) => line.show(() => `restoring: entry ${index}`));
+    const readState = async (progress: FileProgress) => {
+      found = await stateAt(selected, target, { ...parts, progress }, (index) => {
+        progress.check();
+        line.show(() => `restoring: entry ${index}`);
+      });
       line.clear();
       return found.state.buckets();
     };
@@ -48,7 +52,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
       return more === 0n ? 0n : BigInt(Math.max(newest, revision) - revision) + more;
     };
     let place = output;
-    if (isDry) await readState();
+    if (isDry) await readState(new FileProgress(console));
     else if (output === "") place = await writeStateDirectory(readState, { flags, console, bump });
     else await writeStateFile(output, readState, { console, bump });
 
@@ -71,6 +75,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     throw asCommandError(error);
   } finally {
     line.clear();
+    await found?.state.close();
   }
 }
 

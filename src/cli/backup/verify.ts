@@ -1,8 +1,9 @@
 /** `backup verify`: restores everything, and compares it with itself. */
 
-import { verifyHistory } from "../../backup/mod.ts";
+import { type Finding, verifyHistory } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { LiveLine } from "../../terminal/output/mod.ts";
 import { asCommandError, loadParts, selectedHistories } from "./clusters.ts";
 
 const LABELS = { ok: "ok      ", note: "note    ", problem: "PROBLEM " };
@@ -10,6 +11,12 @@ const LABELS = { ok: "ok      ", note: "note    ", problem: "PROBLEM " };
 export async function verifyBackup(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   const beganMs = performance.now();
+  const line = new LiveLine(console);
+  const onFinding = ({ kind, text }: Finding): void => {
+    line.clear();
+    console.out(`${LABELS[kind]}${text}\n`);
+  };
+  const onProgress = (index: number): void => line.show(() => `replaying: entry ${index}`);
   try {
     const { selected } = await selectedHistories(invocation);
     if (selected.length === 0) throw new CommandError(ExitCode.ERROR, `${flags.string("from")} has no complete base`);
@@ -17,14 +24,14 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
     let isSound = true;
     for (const history of selected) {
       console.out(`cluster ${history.timeline.name.cluster}, timeline ${history.id}\n`);
-      if (!await verifyHistory(history, parts, ({ kind, text }) => console.out(`${LABELS[kind]}${text}\n`))) {
-        isSound = false;
-      }
+      if (!await verifyHistory(history, parts, onFinding, onProgress)) isSound = false;
     }
     const took = formatDuration(Math.round(performance.now() - beganMs));
     console.out(`${isSound ? "The backup is sound" : "The backup has problems"}; reading all of it took ${took}.\n`);
     return isSound ? ExitCode.SUCCESS : ExitCode.ERROR;
   } catch (error) {
     throw asCommandError(error);
+  } finally {
+    line.clear();
   }
 }

@@ -6,6 +6,7 @@ import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
+import { requireFreeSpace } from "../../storage/required_space.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { TransferProgress } from "../../terminal/output/mod.ts";
 import { existsSync, statSync } from "node:fs";
@@ -111,7 +112,10 @@ async function fetchSnapshot(
   let version: string | undefined;
   try {
     for await (const piece of caller.stream(Maintenance.snapshot, {}, { signal })) {
-      if (version === undefined) (await console.log()).info("fetching snapshot", { endpoint });
+      if (version === undefined) {
+        (await console.log()).info("fetching snapshot", { endpoint });
+        await requireFreeSpace(systemDisk, file.path, piece.blob.length + Number(piece.remaining_bytes));
+      }
       version = piece.version;
       await target.add(piece.blob);
       progress.show(target.size, target.size + Number(piece.remaining_bytes));

@@ -10,6 +10,7 @@ import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { writeLoneMember } from "../utl/mod.ts";
 import { whoAnswers } from "./others.ts";
 import { exchange, finishExchange, placesOf, walDirectoryAt } from "./places.ts";
@@ -33,8 +34,9 @@ export async function recover(invocation: Invocation): Promise<number> {
     const log = await console.log();
     // Held until the directories have changed places, so that no member starts on the old one.
     const directory = await openStopped(dataDirectory, walDirectory, log);
+    let stopped: StoppedMember | undefined;
     try {
-      const stopped = await readStopped(directory, log);
+      stopped = await readStopped(directory, log, new FileProgress(console));
       if (stopped.last.index >= stopped.state.index) {
         return await recoverFrom(stopped, dataDirectory, walDirectory, invocation);
       }
@@ -48,6 +50,7 @@ export async function recover(invocation: Invocation): Promise<number> {
       console.out("Finished the recovery that was interrupted. Start the member as before.\n");
       return ExitCode.SUCCESS;
     } finally {
+      await stopped?.state.close();
       await directory.close();
     }
   } catch (error) {
@@ -92,6 +95,7 @@ async function recoverFrom(
     { dataDirectory: places.lostData, walDirectory: places.lostWal, bump: BigInt(bump) },
     console,
   );
+  if (state !== stopped.state) await state.close();
   await exchange(places);
   if (archive !== undefined) await recordRestoredFrom(dataDirectory, cluster);
   const kept = places.lostWal === "" ? places.lostData : `${places.lostData} and ${places.lostWal}`;

@@ -1,14 +1,16 @@
 /** What is in the data directory of a member that does not run. */
 
+import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import type { StoppedLog } from "../../backup/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemDisk } from "../../io/system/mod.ts";
 import { newestRevisionTime, OfflineState, QuarantineFile, type RevisionTime } from "../../member/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
-import { BoltError } from "../../storage/bolt/mod.ts";
+import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import { findSnapshot, Wal, type WalMetadata } from "../../storage/wal/mod.ts";
+import type { FileProgress } from "../file_progress.ts";
 
 export interface StoppedMember extends StoppedLog, WalMetadata {
   /** The last entry of its log. */
@@ -28,8 +30,12 @@ export async function openStopped(path: string, walPath: string, log: Logger): P
   throw new DataDirectoryError(`there is no WAL in ${directory.walPath}: pass its directory with --wal-dir`);
 }
 
-/** Reads all of it, as a start would. Rejects with DataDirectoryError, WalError and DiskError. */
-export async function readStopped(directory: DataDirectory, log: Logger): Promise<StoppedMember> {
+/** Reads all of it, as a start would. The caller closes the state, before the directory. Rejects with DataDirectoryError, WalError and DiskError. */
+export async function readStopped(
+  directory: DataDirectory,
+  log: Logger,
+  progress: FileProgress,
+): Promise<StoppedMember> {
   const { walPath } = directory;
   const { isOver } = await new QuarantineFile(systemDisk, directory.snapshots).read();
   if (!isOver) {
@@ -39,7 +45,7 @@ export async function readStopped(directory: DataDirectory, log: Logger): Promis
     );
   }
   const snapshot = await findSnapshot(systemDisk, walPath) ?? { index: 0, term: 0 };
-  const state = await readState(directory, log);
+  const state = await readState(directory, log, progress);
   if (state.index < snapshot.index) {
     throw new DataDirectoryError(
       `the member in ${directory.path} has received a snapshot but not installed it yet: start the member once, ` +
@@ -62,10 +68,18 @@ export async function readStopped(directory: DataDirectory, log: Logger): Promis
   return { ...metadata, state, entries, commit: Math.max(hardState.commit, state.index), last, timed };
 }
 
-async function readState({ database }: DataDirectory, log: Logger): Promise<OfflineState> {
+async function readState(
+  { database, path }: DataDirectory,
+  log: Logger,
+  progress: FileProgress,
+): Promise<OfflineState> {
   try {
     const found = await database.read();
-    if (found !== undefined) return await OfflineState.load(found, log);
+    if (found !== undefined) {
+      const watched = await BoltDatabase.open(progress.watch(found.file));
+      const spill = { disk: systemDisk, path: join(path, `recover-${randomUUID()}.tmp`) };
+      return await progress.reading("loading", watched.size, () => OfflineState.load(watched, log, spill));
+    }
   } catch (error) {
     if (!(error instanceof BoltError)) throw error;
     throw new DataDirectoryError(

@@ -24,7 +24,7 @@ export async function exportPrefix(invocation: Invocation): Promise<number> {
       ? await offlineOrigin(invocation, prefix, target)
       : await historyOrigin(session, prefix, target);
     if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
-    return await save(invocation, prefix, origin);
+    return await save(invocation, prefix, origin).finally(origin.close);
   } catch (error) {
     throw await asCommandError(error, session?.settings);
   }

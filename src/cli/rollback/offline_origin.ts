@@ -1,4 +1,4 @@
-/** A state from a backup or a snapshot. It is loaded into memory whole, as `backup restore` loads it. */
+/** A state from a backup or a snapshot. Its large values stay on the disk until a page needs them. */
 
 import { caveatOf, stateAt, type Target } from "../../backup/mod.ts";
 import { successor } from "../../base/bytes.ts";
@@ -25,6 +25,8 @@ export interface Origin {
   /** The flags that select the same state at any later time. */
   readonly words: readonly string[];
   readonly caveat?: string | undefined;
+  /** Releases the files of an offline state. */
+  readonly close?: () => Promise<void>;
 }
 
 export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
@@ -47,6 +49,7 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
         ...["--cluster", history.timeline.name.cluster, "--timeline", history.id, "--to-revision", `${state.revision}`],
       ],
       caveat: caveatOf(found),
+      close: () => state.close(),
     };
   } catch (error) {
     throw asCommandError(error);
@@ -55,14 +58,20 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
   }
 }
 
-export async function snapshotOrigin(path: string, prefix: Uint8Array, target: Target): Promise<Origin> {
+export async function snapshotOrigin(
+  { flags, console }: Invocation,
+  prefix: Uint8Array,
+  target: Target,
+): Promise<Origin> {
+  const path = flags.string("from");
   if (target.kind === "time") {
     throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
   }
-  const state = await loadSnapshot(path);
+  const state = await loadSnapshot(path, console);
   const revision = target.kind === "revision" ? target.revision : state.revision;
   if (revision < state.compactRevision || revision > state.revision) {
     const held = `revisions ${Math.max(1, state.compactRevision)} to ${state.revision}`;
+    await state.close();
     throw new CommandError(ExitCode.ERROR, `${path} does not hold revision ${revision}: it has ${held}`);
   }
   return {
@@ -70,6 +79,7 @@ export async function snapshotOrigin(path: string, prefix: Uint8Array, target: T
     revision,
     description: `revision ${revision} of ${path}`,
     words: ["--from", path, "--to-revision", `${revision}`],
+    close: () => state.close(),
   };
 }
 

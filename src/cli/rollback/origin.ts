@@ -38,7 +38,7 @@ export function originKind(flags: FlagValues): "history" | "backup" | "snapshot"
 export function offlineOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
   return originKind(invocation.flags) === "backup"
     ? backupOrigin(invocation, prefix, target)
-    : snapshotOrigin(invocation.flags.string("from"), prefix, target);
+    : snapshotOrigin(invocation, prefix, target);
 }
 
 export async function historyOrigin(session: Session, prefix: Uint8Array, target: Target): Promise<Origin> {

@@ -18,7 +18,7 @@ export async function rollBack(invocation: Invocation): Promise<number> {
   const options = readWriteOptions(invocation);
   const session = await openCluster(invocation);
   try {
-    const { source, description, words, caveat } = kind === "history"
+    const { source, description, words, caveat, close } = kind === "history"
       ? await historyOrigin(session, prefix, target)
       : await offlineOrigin(invocation, prefix, target);
     if (caveat !== undefined) console.error(`Warning: ${caveat}\n`);
@@ -30,7 +30,7 @@ export async function rollBack(invocation: Invocation): Promise<number> {
       keepsOtherKeys: false,
       words: ["rollback", ...prefixWords(prefix), ...words],
       reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...words],
-    });
+    }).finally(close);
   } catch (error) {
     throw await asCommandError(error, session.settings);
   }

@@ -4,8 +4,10 @@ import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { canonicalPath, copyOwnerAndMode, systemDisk } from "../../io/system/mod.ts";
+import { IndexFile } from "../../storage/index_file.ts";
+import type { FileProgress } from "../file_progress.ts";
 import { asCommandError } from "./database.ts";
-import { type Buckets, writeBuckets } from "./rewrite.ts";
+import type { Buckets } from "./rewrite.ts";
 
 export function databasePath(dataDirectory: string): string {
   return join(dataDirectory, "member", "snap", "db");
@@ -24,12 +26,18 @@ export function randomSuffix(): string {
  * Puts a file of these buckets in the place of `database`, whose lock is held. At every moment one of the two is there.
  * Throws a CommandError, with the old file as it was.
  */
-export async function replaceDatabase(database: BoltDatabase, buckets: Buckets): Promise<{ size: number }> {
+export async function replaceDatabase(
+  database: BoltDatabase,
+  buckets: Buckets,
+  progress: FileProgress,
+): Promise<{ size: number }> {
   const path = await canonicalPath(database.file.path);
   const temporary = `${path}.tmp.${randomSuffix()}`;
   try {
-    const written = await writeBuckets(temporary, buckets);
+    const written = await buckets.write(temporary, progress);
     await copyOwnerAndMode(path, temporary);
+    // It describes the old file, and holds keys that the new one may have lost.
+    await new IndexFile(systemDisk, join(dirname(database.file.path), "..", "..")).remove();
     await systemDisk.rename(temporary, path);
     await systemDisk.syncDirectory(dirname(path));
     return written;

@@ -4,6 +4,7 @@ import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import type { FileProgress } from "../file_progress.ts";
 
 /** Interval between attempts to lock the file, until --timeout expires. */
 const FILE_LOCK_RETRY_MS = 50;
@@ -25,12 +26,13 @@ export async function requireFile(path: string): Promise<void> {
 export async function withDatabase<T>(
   path: string,
   lockTimeoutMs: number,
+  progress: FileProgress,
   work: (database: BoltDatabase) => Promise<T>,
 ): Promise<T> {
   try {
     const file = await openLocked(path, lockTimeoutMs);
     try {
-      return await work(await openDatabase(file));
+      return await work(await openDatabase(progress.watch(file)));
     } finally {
       await file.close();
     }
@@ -39,7 +41,7 @@ export async function withDatabase<T>(
   }
 }
 
-async function openDatabase(file: File): Promise<BoltDatabase> {
+export async function openDatabase(file: File): Promise<BoltDatabase> {
   try {
     return await BoltDatabase.open(file);
   } catch (error) {
@@ -48,7 +50,7 @@ async function openDatabase(file: File): Promise<BoltDatabase> {
   }
 }
 
-async function openLocked(path: string, timeoutMs: number): Promise<File> {
+export async function openLocked(path: string, timeoutMs: number): Promise<File> {
   const file = await openForLock(path);
   if (file === undefined) return await systemDisk.open(path);
   const untilMs = performance.now() + (timeoutMs === 0 ? Infinity : timeoutMs);

@@ -5,6 +5,7 @@ import { equalBytes } from "../../base/bytes.ts";
 import type { File } from "../../io/disk.ts";
 import { systemCrypto } from "../../io/system/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import type { FileProgress } from "../file_progress.ts";
 
 export const DIGEST_SIZE = 32;
 const SECTOR_SIZE = 512;
@@ -14,21 +15,25 @@ export function hasDigest(fileSize: number): boolean {
 }
 
 /** Compares the digest, if there is one. Throws a CommandError with etcdutl's text. */
-export async function checkDigest(file: File): Promise<void> {
+export async function checkDigest(file: File, progress: FileProgress): Promise<void> {
   const size = await file.size();
   if (!hasDigest(size)) return;
   const expected = new Uint8Array(DIGEST_SIZE);
   await file.read(expected, size - DIGEST_SIZE);
+  const found = await progress.reading("checking SHA-256", size, () => digestOf(file, size - DIGEST_SIZE));
+  if (equalBytes(found, expected)) return;
+  throw new CommandError(ExitCode.ERROR, `expected sha256 [${expected.join(" ")}], got [${found.join(" ")}]`);
+}
+
+/** The SHA-256 of the first `size` bytes. */
+export async function digestOf(file: File, size: number): Promise<Uint8Array> {
   const hash = systemCrypto.sha256Stream();
   const block = new Uint8Array(Math.min(FILE_READ_SIZE, size));
-  for (let position = 0; position < size - DIGEST_SIZE;) {
-    const wanted = Math.min(block.length, size - DIGEST_SIZE - position);
-    const count = await file.read(block.subarray(0, wanted), position);
+  for (let position = 0; position < size;) {
+    const count = await file.read(block.subarray(0, Math.min(block.length, size - position)), position);
     if (count === 0) throw new CommandError(ExitCode.ERROR, `${file.path} has become shorter while it was read`);
     hash.update(block.subarray(0, count));
     position += count;
   }
-  const found = hash.digest();
-  if (equalBytes(found, expected)) return;
-  throw new CommandError(ExitCode.ERROR, `expected sha256 [${expected.join(" ")}], got [${found.join(" ")}]`);
+  return hash.digest();
 }

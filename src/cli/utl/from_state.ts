@@ -2,12 +2,13 @@
 
 import { dirname } from "node:path";
 import { DiskError } from "../../io/disk.ts";
-import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
-import { FILE_READ_SIZE } from "../../base/limits.ts";
+import { systemDisk } from "../../io/system/mod.ts";
 import type { InitialMember } from "../../member/mod.ts";
 import type { BucketSource } from "../../storage/bolt/mod.ts";
 import { CommandError, type Console, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
+import type { FileProgress } from "../file_progress.ts";
 import { randomSuffix } from "./data_directory.ts";
+import { digestOf } from "./digest.ts";
 import {
   asRestoreError,
   bumpRevision,
@@ -18,7 +19,9 @@ import {
   requireRoom,
   writeMember,
 } from "./restored_member.ts";
-import { packBuckets, writeBuckets } from "./rewrite.ts";
+import { Buckets } from "./rewrite.ts";
+
+type ReadState = (progress: FileProgress) => Promise<readonly BucketSource[]>;
 
 export interface StateTarget {
   readonly flags: FlagValues;
@@ -29,7 +32,7 @@ export interface StateTarget {
 
 /** Makes the data directory that the flags of `snapshot restore` ask for. Returns its path. Throws a CommandError. */
 export async function writeStateDirectory(
-  readState: () => Promise<readonly BucketSource[]>,
+  readState: ReadState,
   { flags, console, bump }: StateTarget,
 ): Promise<string> {
   const plan = await planMember(flags, 0n);
@@ -37,7 +40,7 @@ export async function writeStateDirectory(
   try {
     // Before anything long begins.
     await requireRoom(plan.dataDirectory, plan.walDirectory);
-    const buckets = packBuckets(await readState());
+    const buckets = Buckets.ofState(await readState(interruption.progress));
     await writeMember({ ...plan, bump: bump() }, buckets, console, interruption);
     return plan.dataDirectory;
   } catch (error) {
@@ -57,7 +60,7 @@ export async function writeLoneMember(
   const interruption = new Interruption(console);
   try {
     await requireRoom(places.dataDirectory, places.walDirectory);
-    await writeMember(planLoneMember(member, randomSuffix(), places), packBuckets(sources), console, interruption);
+    await writeMember(planLoneMember(member, randomSuffix(), places), Buckets.ofState(sources), console, interruption);
   } catch (error) {
     throw asRestoreError(error);
   } finally {
@@ -68,7 +71,7 @@ export async function writeLoneMember(
 /** Writes a snapshot file as members send it, with its digest at the end. Throws a CommandError. */
 export async function writeStateFile(
   path: string,
-  readState: () => Promise<readonly BucketSource[]>,
+  readState: ReadState,
   { console, bump }: Omit<StateTarget, "flags">,
 ): Promise<void> {
   const part = `${path}.part-${randomSuffix()}`;
@@ -78,11 +81,11 @@ export async function writeStateFile(
     if (await systemDisk.stat(dirname(path)) === undefined) {
       throw new CommandError(ExitCode.ERROR, `there is no directory ${dirname(path)}`);
     }
-    const buckets = packBuckets(await readState());
-    if (bump() > 0n) bumpRevision(buckets, bump(), await console.log());
+    const buckets = Buckets.ofState(await readState(interruption.progress));
+    if (bump() > 0n) await bumpRevision(buckets, bump(), await console.log());
     interruption.check();
-    await writeBuckets(part, buckets);
-    await appendDigest(part);
+    await buckets.write(part, interruption.progress);
+    await appendDigest(part, interruption.progress);
     interruption.check();
     await systemDisk.rename(part, path);
     await systemDisk.syncDirectory(dirname(path));
@@ -94,18 +97,12 @@ export async function writeStateFile(
   }
 }
 
-async function appendDigest(path: string): Promise<void> {
+async function appendDigest(path: string, progress: FileProgress): Promise<void> {
   const file = await systemDisk.open(path, { write: true });
   try {
     const size = await file.size();
-    const hash = systemCrypto.sha256Stream();
-    const block = new Uint8Array(FILE_READ_SIZE);
-    for (let position = 0; position < size;) {
-      const count = await file.read(block, position);
-      hash.update(block.subarray(0, count));
-      position += count;
-    }
-    await file.writeDurable(hash.digest(), size);
+    const digest = await progress.reading("hashing", size, () => digestOf(progress.watch(file), size));
+    await file.writeDurable(digest, size);
   } finally {
     await file.close();
   }

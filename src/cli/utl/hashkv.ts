@@ -7,6 +7,7 @@ import { Bucket, MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { type HashKv, printerOf } from "../../terminal/output/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
 import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
 
@@ -17,7 +18,14 @@ export async function hashFile({ flags, arguments: paths, console }: Invocation)
   const printer = printerOf(flags);
   await requireFile(paths[0]);
   const revision = flags.integer("rev");
-  const hash = await withDatabase(paths[0], flags.duration("timeout"), (database) => hashHistory(database, revision));
+  const progress = new FileProgress(console);
+  const hash = await withDatabase(
+    paths[0],
+    flags.duration("timeout"),
+    progress,
+    // The rows are read twice.
+    (database) => progress.reading("hashing", 2 * database.size, () => hashHistory(database, revision)),
+  );
   console.out(printer.hashKv(hash));
   return ExitCode.SUCCESS;
 }

@@ -20,19 +20,15 @@ import {
 import { type Entry, EntryType } from "../../raft/mod.ts";
 import { compareVersions, parseSchemaVersion, type SchemaVersion } from "./schema_version.ts";
 
-/** Undefined where nothing in the entries says so. */
-export function minimalVersion(entries: readonly Entry[]): SchemaVersion | undefined {
-  const newest = new NewestVersion();
-  for (const { type, data } of entries) {
-    if (type === EntryType.CONF_CHANGE) newest.take("3.0");
-    else if (type === EntryType.CONF_CHANGE_V2) newest.take("3.4");
-    else visitRequest(data, newest);
-  }
-  return newest.version;
-}
-
-class NewestVersion {
+export class MinimalVersion {
+  /** Undefined while no entry says so. */
   version: SchemaVersion | undefined;
+
+  add({ type, data }: Entry): void {
+    if (type === EntryType.CONF_CHANGE) this.take("3.0");
+    else if (type === EntryType.CONF_CHANGE_V2) this.take("3.4");
+    else visitRequest(data, this);
+  }
 
   take(text: string): void {
     const version = parseSchemaVersion(text);
@@ -41,14 +37,14 @@ class NewestVersion {
   }
 }
 
-function visitRequest(data: Uint8Array, newest: NewestVersion): void {
+function visitRequest(data: Uint8Array, newest: MinimalVersion): void {
   const request = fromBinary(InternalRaftRequestSchema, data);
   if (request.downgradeVersionTest !== undefined) newest.take(request.downgradeVersionTest.ver);
   visitMessage(reflect(InternalRaftRequestSchema, request), newest);
 }
 
 /** The message, its fields that are set, and what is in those; as etcd, lists are not looked into. */
-function visitMessage(message: ReflectMessage, newest: NewestVersion): void {
+function visitMessage(message: ReflectMessage, newest: MinimalVersion): void {
   newest.take(messageVersion(message.desc));
   for (const field of message.fields) {
     if (!message.isSet(field)) continue;

@@ -5,14 +5,14 @@ import { systemClock, systemDisk } from "../../io/system/mod.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { DiskError } from "../../io/disk.ts";
 import { Bucket, MetaKey } from "../../member/mod.ts";
-import type { Entry } from "../../raft/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { findSnapshot, Wal, WalError } from "../../storage/wal/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { databasePath, replaceDatabase, walPath } from "./data_directory.ts";
 import { requireFile, withDatabase } from "./database.ts";
-import { minimalVersion } from "./log_version.ts";
-import { changeRows, readBuckets } from "./rewrite.ts";
+import { MinimalVersion } from "./log_version.ts";
+import { Buckets } from "./rewrite.ts";
 import { readStorageVersion, readUint64 } from "./schema.ts";
 import { compareVersions, longText, parseSchemaVersion, type SchemaVersion, shortText } from "./schema_version.ts";
 
@@ -26,10 +26,12 @@ export async function migrateDirectory({ flags, console }: Invocation): Promise<
   const directory = flags.string("data-dir");
   const path = databasePath(directory);
   await requireFile(path);
+  const progress = new FileProgress(console);
   await withDatabase(
     path,
     flags.duration("timeout"),
-    (database) => migrate(database, directory, target, flags.boolean("force"), console),
+    progress,
+    (database) => migrate(database, directory, target, flags.boolean("force"), console, progress),
   );
   return ExitCode.SUCCESS;
 }
@@ -57,6 +59,7 @@ async function migrate(
   target: SchemaVersion,
   isForced: boolean,
   console: Console,
+  progress: FileProgress,
 ): Promise<void> {
   const current = await detectVersion(database, console);
   if (compareVersions(current, target) === 0) {
@@ -65,7 +68,7 @@ async function migrate(
   }
   let needed: SchemaVersion | undefined;
   try {
-    needed = minimalVersion(await readEntries(walPath(directory)));
+    needed = await versionOfWal(walPath(directory));
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     (await console.log()).error("Failed to finalize config", { error });
@@ -83,9 +86,9 @@ async function migrate(
     (await console.log()).info("normal migrate failed, trying with force", { error: problem });
   }
   const isNamed = compareVersions(target, FIRST_NAMED) >= 0;
-  const buckets = await readBuckets(database);
-  changeRows(buckets, Bucket.META, [[MetaKey.STORAGE_VERSION, isNamed ? utf8(longText(target)) : undefined]]);
-  await replaceDatabase(database, buckets);
+  const buckets = await Buckets.ofDatabase(database);
+  buckets.change(Bucket.META, [[MetaKey.STORAGE_VERSION, isNamed ? utf8(longText(target)) : undefined]]);
+  await replaceDatabase(database, buckets, progress);
   if (problem === undefined) {
     for (const step of stepsBetween(current, target)) {
       (await console.log()).info("updated storage version", { "new-storage-version": longText(step) });
@@ -139,8 +142,8 @@ function stepsBetween(current: SchemaVersion, target: SchemaVersion): SchemaVers
   }));
 }
 
-/** The entries behind the newest snapshot. */
-async function readEntries(directory: string): Promise<Entry[]> {
+/** The version that the entries after the newest snapshot need. */
+async function versionOfWal(directory: string): Promise<SchemaVersion | undefined> {
   if (await systemDisk.stat(directory) === undefined) {
     throw new CommandError(
       ExitCode.ERROR,
@@ -148,7 +151,7 @@ async function readEntries(directory: string): Promise<Entry[]> {
         `open ${directory}: no such file or directory`,
     );
   }
-  const entries: Entry[] = [];
+  const needed = new MinimalVersion();
   try {
     const snapshot = await findSnapshot(systemDisk, directory);
     const opened = await Wal.open(systemDisk, {
@@ -156,12 +159,12 @@ async function readEntries(directory: string): Promise<Entry[]> {
       from: { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 },
       clock: systemClock,
       log: silentLogger,
-    }, { metadata: () => {}, entry: (entry) => void entries.push({ ...entry, data: entry.data.slice() }) });
-    entries.push(...opened.tail);
+    }, { metadata: () => {}, entry: (entry) => needed.add(entry) });
+    for (const entry of opened.tail) needed.add(entry);
     await opened.wal.close();
   } catch (error) {
     if (!(error instanceof WalError || error instanceof DiskError)) throw error;
     throw new CommandError(ExitCode.ERROR, `failed to open wal: ${error.message}`);
   }
-  return entries;
+  return needed.version;
 }

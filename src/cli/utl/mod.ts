@@ -7,15 +7,18 @@
  * Invariants
  * 1. Only `restore`, `migrate` and `defrag` write. What they write is complete and durable before it gets its name.
  * 2. A file is checked before anything in it is used.
+ * 3. Values are streamed: memory grows at most with the number of keys and revisions.
  *
  * Divergences from etcdutl: `status` compares the SHA-256 of a saved snapshot too and does not wait for ever for a file
  * in use; `hashkv` changes nothing (etcdutl finishes compactions in the file, whose digest is then wrong); a damaged file
  * is an error, where etcdutl may end in a panic.
  *
- * Read in this order: commands, schema, database, digest, packed_rows, rewrite, staging, data_directory; then what the
+ * Read in this order: commands, schema, database, digest, rewrite, staging, data_directory; then what the
  * commands do: snapshot_status, hashkv, initial_cluster, source_wal, snapshot_restore, defrag, schema_version, log_version,
  * migrate; for other commands from_state, snapshot_state.
  */
+
+import type { Console } from "../../terminal/command_line/mod.ts";
 
 export {
   DATA_DIRECTORY_FLAG,
@@ -35,6 +38,7 @@ export const writeStateFile = async (...parameters: Parameters<FromState["writeS
 export const writeLoneMember = async (...parameters: Parameters<FromState["writeLoneMember"]>) =>
   await (await import("./from_state.ts")).writeLoneMember(...parameters);
 
-export const loadSnapshot = async (path: string) => await (await import("./snapshot_state.ts")).loadSnapshot(path);
+export const loadSnapshot = async (path: string, console: Console) =>
+  await (await import("./snapshot_state.ts")).loadSnapshot(path, console);
 
 type FromState = typeof import("./from_state.ts");

@@ -31,9 +31,10 @@ import {
   ExitCode,
   type FlagValues,
 } from "../../terminal/command_line/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { asCommandError } from "./database.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
-import { type Buckets, changeRows, emptyBucket, writeBuckets } from "./rewrite.ts";
+import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey, uint64Bytes } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
 
@@ -81,8 +82,11 @@ export async function planMember(flags: FlagValues, bump: bigint): Promise<Membe
 export class Interruption {
   exitCode: number | undefined;
   readonly release: () => void;
+  /** Its phases end at an interrupt. */
+  readonly progress: FileProgress;
 
   constructor(console: Console) {
+    this.progress = new FileProgress(console, () => this.check());
     this.release = console.onInterrupt((exitCode) => {
       this.exitCode = exitCode;
     });
@@ -147,14 +151,14 @@ export async function writeMember(
   console: Console,
   interruption: Interruption,
 ): Promise<void> {
-  changeBuckets(buckets, plan, await console.log());
+  await changeBuckets(buckets, plan, await console.log());
   const staged: StagedDirectory[] = [];
   try {
     const data = await StagedDirectory.create(plan.dataDirectory);
     staged.push(data);
     const snapDirectory = join(data.path, "member", "snap");
     await systemDisk.makeDirectory(snapDirectory);
-    await writeBuckets(join(snapDirectory, "db"), buckets);
+    await buckets.write(join(snapDirectory, "db"), interruption.progress);
     interruption.check();
     const walName = await walNameOf(plan);
     if (walName === undefined) {
@@ -191,21 +195,20 @@ export function asRestoreError(reason: unknown): unknown {
 }
 
 /** Makes the contents those of the new cluster. */
-function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, log: CommandLog): void {
-  emptyBucket(buckets, Bucket.MEMBERS);
-  emptyBucket(buckets, Bucket.MEMBERS_REMOVED);
-  changeRows(buckets, Bucket.MEMBERS, members.map((member) => [idText(member.id), utf8(memberJson(member))]));
-  changeRows(buckets, Bucket.META, [
+async function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, log: CommandLog): Promise<void> {
+  buckets.empty(Bucket.MEMBERS);
+  buckets.empty(Bucket.MEMBERS_REMOVED);
+  buckets.change(Bucket.MEMBERS, members.map((member) => [idText(member.id), utf8(memberJson(member))]));
+  buckets.change(Bucket.META, [
     [MetaKey.CONSISTENT_INDEX, uint64Bytes(BigInt(members.length))],
     [MetaKey.TERM, uint64Bytes(BigInt(FIRST_TERM))],
   ]);
-  if (bump > 0n) bumpRevision(buckets, bump, log);
+  if (bump > 0n) await bumpRevision(buckets, bump, log);
 }
 
 /** A row without a value at the raised revision, and a compaction scheduled there. */
-export function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): void {
-  const keys = buckets.get(Bucket.KEY) ?? emptyBucket(buckets, Bucket.KEY);
-  const last = keys.lastKey();
+export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): Promise<void> {
+  const last = await buckets.lastRevisionKey();
   const latest = last === undefined ? 0n : mainRevision(last, 0, last.length) ?? 0n;
   const raised = BigInt.asIntN(64, latest + bump);
   if (raised <= latest) {
@@ -216,9 +219,9 @@ export function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): v
     "bump-amount": bump,
     "new-latest-revision": raised,
   });
-  keys.append({ key: revisionKey(raised), value: EMPTY_BYTES });
+  buckets.append(Bucket.KEY, { key: revisionKey(raised), value: EMPTY_BYTES });
   log.info("marking revision compacted", { revision: raised });
-  changeRows(buckets, Bucket.META, [[MetaKey.SCHEDULED_COMPACT_REVISION, revisionKey(raised)]]);
+  buckets.change(Bucket.META, [[MetaKey.SCHEDULED_COMPACT_REVISION, revisionKey(raised)]]);
 }
 
 /** The log of a member that has just begun: its members, committed, and a snapshot of them, as a record and as a file. */

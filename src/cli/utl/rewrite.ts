@@ -1,55 +1,105 @@
-/** A database file written anew from another: complete and durable under its name, or not there at all. */
+/** A new database file whose rows are streamed from another file, or from a state. */
 
+import { setImmediate } from "node:timers/promises";
 import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
-import { type BoltDatabase, BoltWriter, bucketOfRows, type BucketSource } from "../../storage/bolt/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { PackedRows } from "./packed_rows.ts";
+import { Bucket } from "../../member/mod.ts";
+import {
+  ArrayCursor,
+  type BoltDatabase,
+  type BoltRow,
+  BoltWriter,
+  bucketOfRows,
+  type BucketSource,
+  ContinuedCursor,
+} from "../../storage/bolt/mod.ts";
+import { requireFreeSpace } from "../../storage/required_space.ts";
+import type { FileProgress } from "../file_progress.ts";
 
-/** The buckets of a database in memory, by name, to be changed before they are written. */
-export type Buckets = Map<string, PackedRows>;
+/** The buckets of a database, to be changed before they are written. Their source must stay open until then. */
+export class Buckets {
+  /** Bytes of the file from which the rows are read; 0 if their sizes are known without reading. */
+  readonly #sourceSize: number;
+  readonly #sources: Map<string, BucketSource>;
+  /** The greatest key of the bucket `key`. */
+  readonly lastRevisionKey: () => Promise<Uint8Array | undefined>;
 
-/** `onRead` is told how many bytes were taken, again and again. Throws BoltError. */
-export async function readBuckets(database: BoltDatabase, onRead: (size: number) => void = () => {}): Promise<Buckets> {
-  const buckets: Buckets = new Map();
-  for (const name of await database.bucketNames()) {
-    const bucket = await database.bucket(name);
-    if (bucket !== undefined) buckets.set(utf8Text(name), await PackedRows.read(name, bucket, onRead));
+  private constructor(sources: readonly BucketSource[], sourceSize: number, last: Buckets["lastRevisionKey"]) {
+    this.#sources = new Map(sources.map((source) => [utf8Text(source.name), source]));
+    this.#sourceSize = sourceSize;
+    this.lastRevisionKey = last;
   }
-  return buckets;
-}
 
-export function packBuckets(sources: readonly BucketSource[]): Buckets {
-  return new Map(sources.map((source) => [utf8Text(source.name), PackedRows.of(source)]));
-}
+  /** Throws BoltError. */
+  static async ofDatabase(database: BoltDatabase): Promise<Buckets> {
+    const last = async () => await (await database.bucket(utf8(Bucket.KEY)))?.lastKey();
+    return new Buckets(await database.sources(), database.size, last);
+  }
 
-/** A value for a key, or undefined to remove it. */
-export type RowChange = readonly [key: string, value: Uint8Array | undefined];
+  static ofState(sources: readonly BucketSource[]): Buckets {
+    const keys = sources.find(({ name }) => utf8Text(name) === Bucket.KEY);
+    return new Buckets(sources, 0, () => Promise.resolve(keys && lastKeyOf(keys)));
+  }
 
-/** Changes rows of a small bucket; the bucket is made if it is missing. */
-export function changeRows(buckets: Buckets, name: string, changes: readonly RowChange[]): void {
-  const bytes = utf8(name);
-  const isChanged = (key: Uint8Array) => changes.some(([changed]) => equalBytes(utf8(changed), key));
-  const rows = (buckets.get(name)?.rows() ?? []).filter((row) => !isChanged(row.key));
-  for (const [key, value] of changes) if (value !== undefined) rows.push({ key: utf8(key), value });
-  buckets.set(name, PackedRows.of(bucketOfRows(bytes, rows)));
-}
+  /** Sets rows of a small bucket, or removes those without a value. The bucket is created if it is missing. */
+  change(name: string, changes: readonly (readonly [key: string, value: Uint8Array | undefined])[]): void {
+    const isChanged = (key: Uint8Array) => changes.some(([changed]) => equalBytes(utf8(changed), key));
+    const rows = rowsOf(this.#source(name)).filter((row) => !isChanged(row.key));
+    for (const [key, value] of changes) if (value !== undefined) rows.push({ key: utf8(key), value });
+    this.#sources.set(name, bucketOfRows(utf8(name), rows));
+  }
 
-/** Writes a new file at `path`, where nothing is. Durable once this resolves, its name apart. Rejects with DiskError. */
-export async function writeBuckets(path: string, buckets: Buckets): Promise<{ size: number }> {
-  const file = await systemDisk.open(path, { write: true, create: true, exclusive: true });
-  try {
-    const writer = BoltWriter.create(file, [...buckets.values()]);
-    while (!writer.plan());
-    while (!await writer.step());
-    return { size: writer.written.size };
-  } finally {
-    await file.close();
+  empty(name: string): void {
+    this.#sources.set(name, bucketOfRows(utf8(name), []));
+  }
+
+  /** Adds a row whose key is greater than every other. */
+  append(name: string, row: BoltRow): void {
+    const source = this.#source(name);
+    const open = () => new ContinuedCursor(source.open(), new ArrayCursor([row]));
+    this.#sources.set(name, { name: source.name, open });
+  }
+
+  /** Writes a new file at `path`. It is durable once this resolves, but its name is not. Rejects with DiskError and BoltError. */
+  async write(path: string, progress: FileProgress): Promise<{ size: number }> {
+    const file = await systemDisk.open(path, { write: true, create: true, exclusive: true });
+    try {
+      const writer = BoltWriter.create(progress.watch(file), [...this.#sources.values()]);
+      // Reads block, and signals are handled only between iterations of the event loop.
+      await progress.reading("reading", this.#sourceSize, async () => {
+        while (!writer.plan()) await setImmediate();
+      });
+      await requireFreeSpace(systemDisk, path, writer.fileSize);
+      await progress.writing("writing", writer.fileSize, async () => {
+        while (!await writer.step());
+      });
+      return { size: writer.written.size };
+    } finally {
+      await file.close();
+    }
+  }
+
+  #source(name: string): BucketSource {
+    return this.#sources.get(name) ?? bucketOfRows(utf8(name), []);
   }
 }
 
-/** Leaves a bucket without rows, and returns it. */
-export function emptyBucket(buckets: Buckets, name: string): PackedRows {
-  const rows = new PackedRows(utf8(name));
-  buckets.set(name, rows);
+function rowsOf(source: BucketSource): BoltRow[] {
+  const rows: BoltRow[] = [];
+  for (const cursor = source.open(); cursor.next();) {
+    const row = { key: new Uint8Array(cursor.keySize), value: new Uint8Array(cursor.valueSize) };
+    cursor.copyKey(row.key, 0);
+    cursor.copyValue(row.value, 0, 0, row.value.length);
+    rows.push(row);
+  }
   return rows;
+}
+
+function lastKeyOf(source: BucketSource): Uint8Array | undefined {
+  let key: Uint8Array | undefined;
+  for (const cursor = source.open(); cursor.next();) {
+    if (key?.length !== cursor.keySize) key = new Uint8Array(cursor.keySize);
+    cursor.copyKey(key, 0);
+  }
+  return key;
 }

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { systemDisk } from "../../io/system/mod.ts";
+import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import {
   CommandError,
   type Console,
@@ -9,11 +10,17 @@ import {
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
-import { TransferProgress } from "../../terminal/output/mod.ts";
 import { withDatabase } from "./database.ts";
 import { checkDigest, DIGEST_SIZE, hasDigest } from "./digest.ts";
-import { asRestoreError, Interruption, planMember, requireRoom, writeMember } from "./restored_member.ts";
-import { type Buckets, readBuckets } from "./rewrite.ts";
+import {
+  asRestoreError,
+  Interruption,
+  type MemberPlan,
+  planMember,
+  requireRoom,
+  writeMember,
+} from "./restored_member.ts";
+import { Buckets } from "./rewrite.ts";
 import { applySourceWal } from "./source_wal.ts";
 
 export async function restoreSnapshot({ flags, arguments: paths, console }: Invocation): Promise<number> {
@@ -30,8 +37,16 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
   try {
     await requireRoom(plan.dataDirectory, plan.walDirectory);
     (await console.log()).info("restoring snapshot", fields);
-    const buckets = await readSource(source, plan.members.length, flags, console, interruption);
-    await writeMember(plan, buckets, console, interruption);
+    await requireDigest(source, flags.boolean("skip-hash-check"));
+    await withDatabase(
+      source,
+      flags.duration("timeout"),
+      interruption.progress,
+      (database) =>
+        restoreFrom(database, plan, flags, console, interruption).catch((error) => {
+          throw asRestoreError(error);
+        }),
+    );
     (await console.log()).info("restored snapshot", fields);
     return ExitCode.SUCCESS;
   } catch (error) {
@@ -58,34 +73,25 @@ function readSourceFlags(flags: FlagValues, paths: readonly string[]): { source:
   return { source: paths[0], bump };
 }
 
-async function readSource(
-  source: string,
-  memberCount: number,
+async function restoreFrom(
+  database: BoltDatabase,
+  plan: MemberPlan,
   flags: FlagValues,
   console: Console,
   interruption: Interruption,
-): Promise<Buckets> {
-  const skipsDigest = flags.boolean("skip-hash-check");
-  await requireDigest(source, skipsDigest);
-  const progress = new TransferProgress(console, "restoring");
+): Promise<void> {
+  const { progress } = interruption;
+  if (!flags.boolean("skip-hash-check")) await checkDigest(database.file, progress);
+  await progress.reading("verifying", database.size, () => database.verifyAll());
+  // Only a saved snapshot has a digest. Any other file comes from a data directory.
+  const mayHaveWal = !hasDigest(await database.file.size()) || flags.string("source-wal-dir") !== "";
+  const log = await console.log();
+  const state = mayHaveWal ? await applySourceWal(database, { flags, log, interruption, plan }) : undefined;
   try {
-    return await withDatabase(source, flags.duration("timeout"), async (database) => {
-      if (!skipsDigest) await checkDigest(database.file);
-      await database.verifyAll();
-      // Only a saved snapshot has a digest. Any other file comes from a data directory.
-      if (!hasDigest(await database.file.size()) || flags.string("source-wal-dir") !== "") {
-        const applied = await applySourceWal(database, { flags, log: await console.log(), interruption, memberCount });
-        if (applied !== undefined) return applied;
-      }
-      let done = 0;
-      return await readBuckets(database, (size) => {
-        interruption.check();
-        done += size;
-        progress.show(done, database.size);
-      });
-    });
+    const buckets = state === undefined ? await Buckets.ofDatabase(database) : Buckets.ofState(state.buckets());
+    await writeMember(plan, buckets, console, interruption);
   } finally {
-    progress.clear();
+    await state?.close();
   }
 }
 

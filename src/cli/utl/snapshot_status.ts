@@ -7,6 +7,7 @@ import { Bucket } from "../../member/mod.ts";
 import type { BoltDatabase, BoltScan } from "../../storage/bolt/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { printerOf, type SnapshotStatus } from "../../terminal/output/mod.ts";
+import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
 import { checkDigest } from "./digest.ts";
 import { findKey, isTombstoneKey, mainRevision, readStorageVersion } from "./schema.ts";
@@ -17,22 +18,28 @@ export async function showSnapshotStatus({ flags, arguments: paths, console }: I
   }
   await requireFile(paths[0]);
   const printer = printerOf(flags);
-  const status = await withDatabase(paths[0], flags.duration("timeout"), readStatus);
+  const progress = new FileProgress(console);
+  const status = await withDatabase(paths[0], flags.duration("timeout"), progress, async (database) => {
+    await checkFile(database, progress);
+    return await progress.reading("hashing", database.size, () => readStatus(database));
+  });
   console.out(printer.status(status));
   return ExitCode.SUCCESS;
 }
 
-async function readStatus(database: BoltDatabase): Promise<SnapshotStatus> {
-  const problems = await database.check();
+async function checkFile(database: BoltDatabase, progress: FileProgress): Promise<void> {
+  const problems = await progress.reading("checking pages", database.size, () => database.check());
   if (problems.length > 0) {
     throw new CommandError(
       ExitCode.ERROR,
       `snapshot file integrity check failed. ${problems.length} errors found.\n${problems.join("\n")}`,
     );
   }
-  await database.verifyAll();
-  await checkDigest(database.file);
+  await progress.reading("verifying", database.size, () => database.verifyAll());
+  await checkDigest(database.file, progress);
+}
 
+async function readStatus(database: BoltDatabase): Promise<SnapshotStatus> {
   let hash = 0;
   let keys = new KeyCount();
   for (const name of await database.bucketNames()) {

@@ -6,7 +6,7 @@
  */
 
 import * as fs from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { timeText } from "../../base/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
@@ -17,16 +17,15 @@ import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { findSnapshot, readWal, Wal, WalError } from "../../storage/wal/mod.ts";
 import { CommandError, type CommandLog, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
-import type { Interruption } from "./restored_member.ts";
-import { type Buckets, packBuckets } from "./rewrite.ts";
+import { randomSuffix } from "./data_directory.ts";
+import type { Interruption, MemberPlan } from "./restored_member.ts";
 import { readUint64 } from "./schema.ts";
 
 export interface SourceWalOptions {
   readonly flags: FlagValues;
   readonly log: CommandLog;
   readonly interruption: Interruption;
-  /** Members of the new cluster. */
-  readonly memberCount: number;
+  readonly plan: MemberPlan;
 }
 
 /** What a WAL holds beyond a database. */
@@ -38,9 +37,15 @@ interface Remainder {
   readonly problem?: string;
 }
 
-/** The contents of `database` with its WAL applied; undefined if there is nothing to apply. Throws a CommandError. */
-export async function applySourceWal(database: BoltDatabase, options: SourceWalOptions): Promise<Buckets | undefined> {
-  const { flags, log, interruption, memberCount } = options;
+/**
+ * The state of `database` with its WAL applied, which the caller closes; undefined if there is nothing to apply. Throws a
+ * CommandError, or a DiskError if there is no space to work in.
+ */
+export async function applySourceWal(
+  database: BoltDatabase,
+  options: SourceWalOptions,
+): Promise<OfflineState | undefined> {
+  const { flags, log, interruption, plan } = options;
   const { path } = database.file;
   const named = flags.string("source-wal-dir");
   const directory = named || (basename(path) === "db" ? join(dirname(path), "..", "wal") : "");
@@ -53,6 +58,7 @@ export async function applySourceWal(database: BoltDatabase, options: SourceWalO
     });
   };
   if (flags.boolean("skip-wal")) return await skip("--skip-wal is set");
+  let state: OfflineState | undefined;
   try {
     if (directory === "" || !await Wal.exists(systemDisk, directory)) {
       return await skip(
@@ -61,16 +67,22 @@ export async function applySourceWal(database: BoltDatabase, options: SourceWalO
     }
     const { memberId, entries, problem } = await readRemainder(database, directory);
     if (entries.length === 0) return problem === undefined ? undefined : await skip(problem);
-    const state = await OfflineState.load(database, log);
+    const spill = { disk: systemDisk, path: await spillPathFor(plan.dataDirectory) };
+    state = await interruption.progress.reading(
+      "loading",
+      database.size,
+      () => OfflineState.load(database, log, spill),
+    );
     // The database of a member that has just begun lists no members yet.
     if (state.index > 0 && !state.members.some(({ id }) => id === memberId)) {
+      await state.close();
       return await skip(`the WAL belongs to member ${idText(memberId)}, which the database does not list`);
     }
-    if (memberCount > 1 && named === "") throw ambiguousSource(directory, entries.length);
+    if (plan.members.length > 1 && named === "") throw ambiguousSource(directory, entries.length);
     const before = state.revision;
     for (const entry of entries) {
       interruption.check();
-      state.apply(entry);
+      await state.apply(entry);
     }
     const fields = { "source-wal-dir": directory, "file-revision": before, "revision": state.revision };
     if (problem === undefined) log.info("applied the WAL to the database file", fields);
@@ -78,13 +90,21 @@ export async function applySourceWal(database: BoltDatabase, options: SourceWalO
         ...fields,
         reason: problem,
       });}
-    return packBuckets(state.buckets());
+    return state;
   } catch (error) {
-    if (!(error instanceof DiskError || error instanceof DataDirectoryError || error instanceof OldRequestError)) {
-      throw error;
-    }
+    await state?.close();
+    // Once the WAL has been read, a disk that fails is no reason to leave its writes out.
+    const isUnreadable = error instanceof DiskError && state === undefined;
+    if (!(isUnreadable || error instanceof DataDirectoryError || error instanceof OldRequestError)) throw error;
     return await skip(error.message);
   }
+}
+
+/** On the file system of the new data directory: the temporary directory may be read-only, or in memory. */
+async function spillPathFor(dataDirectory: string): Promise<string> {
+  let directory = resolve(dataDirectory);
+  while (await systemDisk.stat(directory) === undefined) directory = dirname(directory);
+  return join(directory, `keelson-restore-${randomSuffix()}.tmp`);
 }
 
 async function readRemainder(database: BoltDatabase, directory: string): Promise<Remainder> {

@@ -5,7 +5,7 @@
  * It knows nothing of peers or leadership.
  *
  * Read: buckets (lease_rows, v2_store), restore, database_start, checkpoint_state, checkpoint_policy, refresh_policy, checkpointer,
- * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state; assemble.
+ * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state (offline_shelf, damaged_value); assemble.
  */
 
 export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storageVersionOf } from "./buckets.ts";
@@ -14,6 +14,7 @@ export { Checkpointer } from "./checkpointer.ts";
 export type { DatabaseSnapshot, MemberDatabase, PositionedSnapshot } from "./database_snapshot.ts";
 export { createDatabase, loadDatabase, type LoadedDatabase } from "./database_start.ts";
 export { LeaseRows } from "./lease_rows.ts";
+export { openNameless } from "./offline_shelf.ts";
 export { OfflineState, type StateDigest } from "./offline_state.ts";
 export { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
 export { heldShelf } from "./shelving.ts";

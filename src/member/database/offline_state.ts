@@ -1,16 +1,23 @@
-/** The state of a cluster without a member: a database, and log entries that are applied to it one after the other. */
+/**
+ * The state of a cluster without a member: a database, and log entries that are applied to it one after the other. Keys and
+ * small values are in memory. Large values are read from files when they are needed (offline_shelf.ts), so every method may
+ * throw DiskError.
+ */
 
+import { rangeOf } from "../../apply/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { type Logger, silentLogger } from "../../io/log.ts";
 import { Keyspace } from "../../keyspace/mod.ts";
 import { type ClusterMember, Membership } from "../../membership/mod.ts";
+import type { File } from "../../io/disk.ts";
 import type { Entry } from "../../raft/mod.ts";
 import type { BoltDatabase, BucketSource } from "../../storage/bolt/mod.ts";
 import { Bucket, captureState, KeyBucket, otherBuckets } from "./buckets.ts";
 import { confStateOf, ReplayedState } from "../core/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
+import { OfflineShelf, type SpillPlace } from "./offline_shelf.ts";
 import { readMeta, restoreState } from "./restore.ts";
 
 /** Checksums that are equal where two states are, whichever program and version wrote their databases. */
@@ -35,10 +42,16 @@ export class OfflineState {
   });
   readonly #membership = new Membership();
   readonly #state: ReplayedState;
+  readonly #shelf: OfflineShelf;
+  /** Closed with the state. */
+  #ownedFile: File | undefined;
+  /** The shelf has the large values up to this revision. */
+  #shelvedRevision = 0;
   #index = 0;
   #term = 0;
 
-  private constructor(log: Logger) {
+  private constructor(log: Logger, shelf: OfflineShelf) {
+    this.#shelf = shelf;
     this.#state = new ReplayedState({
       keyspace: this.#keyspace,
       membership: this.#membership,
@@ -47,15 +60,34 @@ export class OfflineState {
     });
   }
 
-  /** Rejects with BoltError and DataDirectoryError where the database cannot be used. */
-  static async load(database: BoltDatabase, log: Logger): Promise<OfflineState> {
-    const state = new OfflineState(log);
+  /**
+   * The database's file must stay open as long as the state is used. Without `spill`, the values of entries that are applied
+   * stay in memory. Rejects with BoltError and DataDirectoryError where the database cannot be used.
+   */
+  static async load(database: BoltDatabase, log: Logger, spill?: SpillPlace): Promise<OfflineState> {
+    const shelf = new OfflineShelf(database, spill);
+    const state = new OfflineState(log, shelf);
     const meta = await readMeta(database);
-    const target = { keyspace: state.#keyspace, membership: state.#membership, log: silentLogger };
+    const target = { keyspace: state.#keyspace, membership: state.#membership, log: silentLogger, shelf };
     state.#state.compaction = (await restoreState(database, meta, target)).compaction;
     state.#index = meta.index;
     state.#term = meta.term;
+    state.#shelvedRevision = state.revision;
     return state;
+  }
+
+  /** As `load`. Once it resolves, the state owns the database's file. */
+  static async adopt(database: BoltDatabase, log: Logger, spill?: SpillPlace): Promise<OfflineState> {
+    const state = await OfflineState.load(database, log, spill);
+    state.#ownedFile = database.file;
+    return state;
+  }
+
+  /** Frees its memory and its files. Only its position and members can be read afterwards. */
+  async close(): Promise<void> {
+    this.#keyspace.store.close();
+    await this.#shelf.close();
+    await this.#ownedFile?.close();
   }
 
   /** The last entry in it. */
@@ -80,29 +112,20 @@ export class OfflineState {
     return this.#membership.list();
   }
 
-  /** Applies the next entry, as every member has done. Throws OldRequestError for what no version since 3.5 writes. */
-  apply(entry: Entry): void {
+  /** Applies the next entry, as every member has done. Rejects with OldRequestError for what no version since 3.5 writes. */
+  async apply(entry: Entry): Promise<void> {
     this.#state.apply(entry);
     this.#index = entry.index;
     this.#term = entry.term;
+    const { store } = this.#keyspace;
+    if (!this.#shelf.isSpillDue(store)) return;
+    await this.#shelf.spill(store, this.#shelvedRevision);
+    this.#shelvedRevision = store.revision;
   }
 
   /** Up to `limit` keys of a range, encoded as the `kvs` of a RangeResponse. `revision` must be in the history. */
   range(key: Uint8Array, rangeEnd: Uint8Array, revision: number, limit: number): Uint8Array {
-    const job = this.#keyspace.store.openRange({
-      key,
-      rangeEnd,
-      revision,
-      limit,
-      sortOrder: 0,
-      sortTarget: 0,
-      keysOnly: false,
-      countOnly: false,
-      minModRevision: 0,
-      maxModRevision: 0,
-      minCreateRevision: 0,
-      maxCreateRevision: 0,
-    }, false);
+    const job = this.#keyspace.store.openRange({ ...rangeOf(key, rangeEnd), revision, limit }, false);
     if (typeof job === "string") throw new Error(`no range at revision ${revision}: ${job}`);
     try {
       while (job.step(JOB_STEP_BUDGET) !== "done");

@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto";
 import type { BackupState, Plan } from "../../autopilot/mod.ts";
 import type { BackupSettings, Config } from "../../config/mod.ts";
 import { ownCommand, systemDisk as disk } from "../../io/system/mod.ts";
+import { parseObject } from "../../member/mod.ts";
 import { cleanPath, syncParent } from "../../storage/path.ts";
 
 /** How long a look at the backup may take, and how long its result counts. */
@@ -36,14 +37,15 @@ export class BackupLookout {
   refresh(): void {
     if (this.#settings === undefined || this.#look !== undefined || performance.now() < this.#dueMs) return;
     const look = this.#look = new AbortController();
-    void run(["list", ...sourceOf(this.#settings)], LOOK_MS_MAX, look.signal).then(({ output, problem }) => {
-      if (look.signal.aborted) return;
-      this.#look = undefined;
-      this.#dueMs = performance.now() + LOOK_INTERVAL_MS;
-      if (problem === undefined) this.#state = /^cluster /m.test(output) ? "present" : "empty";
-      else this.#state = problem.includes("there is no backup in ") ? "empty" : "unknown";
-      this.#problem = problem?.replace(/^Error: /, "");
-    });
+    void run(["list", "--for-parent", ...sourceOf(this.#settings)], LOOK_MS_MAX, look.signal).then(
+      ({ output, problem }) => {
+        if (look.signal.aborted) return;
+        this.#look = undefined;
+        this.#dueMs = performance.now() + LOOK_INTERVAL_MS;
+        this.#state = problem === undefined ? stateOf(output) : "unknown";
+        this.#problem = problem?.replace(/^Error: /, "");
+      },
+    );
   }
 
   /** A cluster runs, and may be writing to the backup. */
@@ -87,6 +89,13 @@ export async function restoreBackup(config: Config, { token, founders: [own] }: 
   }
   await disk.removeDirectory(`${dataDir}/restoring`);
   return output.split("\n")[0].replace(` to ${staging}/data`, "");
+}
+
+/** Reads the result of `backup list --for-parent`. Only an explicit empty list lets a new cluster be founded. */
+function stateOf(output: string): BackupState {
+  const clusters = parseObject(output)?.clusters;
+  if (!Array.isArray(clusters)) return "unknown";
+  return clusters.length > 0 ? "present" : "empty";
 }
 
 function sourceOf({ address, args }: BackupSettings): string[] {

@@ -10,7 +10,9 @@ import { areaSizeOf, Checksums } from "./checksums.ts";
 import { BoltError } from "./error.ts";
 import { decodeMark, decodeMeta, type Mark, type Meta, PAGE_SIZE_MAX, PAGE_SIZE_MIN } from "./format.ts";
 import { PageReader } from "./pages.ts";
+import type { BucketSource } from "./rows.ts";
 import { BoltSnapshot } from "./snapshot.ts";
+import { StoredRows } from "./stored_rows.ts";
 
 /**
  * "verified": this program wrote the file, and reads are compared with its checksums. "absent": another program wrote
@@ -100,6 +102,16 @@ export class BoltDatabase {
 
   async get(bucket: Uint8Array, key: Uint8Array): Promise<Uint8Array | undefined> {
     return await (await this.root.bucket(bucket))?.get(key);
+  }
+
+  /** All buckets, to be copied into another file while this one is open. Reading them blocks the thread. */
+  async sources(): Promise<BucketSource[]> {
+    const sources: BucketSource[] = [];
+    for (const name of await this.bucketNames()) {
+      const bucket = await this.bucket(name);
+      if (bucket !== undefined) sources.push({ name, open: () => new StoredRows(this, bucket) });
+    }
+    return sources;
   }
 
   snapshot(): BoltSnapshot {

@@ -69,15 +69,12 @@ export class PageReader {
 
   /** Makes the node of this page the present one if that takes no reading. Throws BoltError. */
   tryOpen(page: number): boolean {
-    const { pageSize, highWater } = this.#source;
-    if (page < FIRST_PAGE || page >= highWater) {
-      throw this.#error(page, `there is no such page: the high-water mark is at ${highWater}`);
-    }
-    const position = page * pageSize;
+    requirePage(this.#source, page);
+    const position = page * this.#source.pageSize;
     const run = this.#find(Math.floor(position / this.#blockSize));
     if (run === undefined) return false;
     const start = position - run.block * this.#blockSize;
-    const size = this.#nodeSize(page, run.view, start);
+    const size = nodeSizeAt(this.#source, page, run.view, start);
     if (start + size > run.count * this.#blockSize) return false;
     this.node.set(page, run.bytes, run.view, start, start + size);
     return true;
@@ -89,7 +86,7 @@ export class PageReader {
     const position = page * this.#source.pageSize;
     const block = Math.floor(position / this.#blockSize);
     const run = this.#find(block) ?? await this.#load(block);
-    const size = this.#nodeSize(page, run.view, position - run.block * this.#blockSize);
+    const size = nodeSizeAt(this.#source, page, run.view, position - run.block * this.#blockSize);
     if (this.tryOpen(page)) return;
     if (this.#scratch.length < size) this.#scratch = new Uint8Array(size);
     await this.read(this.#scratch.subarray(0, size), position);
@@ -118,20 +115,6 @@ export class PageReader {
     }
   }
 
-  /** Checks the header of the node at `offset`; returns the node's size. */
-  #nodeSize(page: number, view: DataView, offset: number): number {
-    const { pageSize, highWater } = this.#source;
-    const id = readUint64(view, offset);
-    if (id !== page) throw this.#error(page, `it says that it is page ${id}`);
-    const overflow = view.getUint32(offset + 12, true);
-    if (page + overflow >= highWater) {
-      throw this.#error(page, `it spans ${overflow} pages, beyond the high-water mark at ${highWater}`);
-    }
-    const size = (overflow + 1) * pageSize;
-    if (size > BOLT_NODE_SIZE_MAX) throw this.#error(page, `it spans ${overflow} pages, more than can be read`);
-    return size;
-  }
-
   #find(block: number): Run | undefined {
     const current = this.#current;
     if (current !== undefined && block >= current.block && block < current.block + current.count) return current;
@@ -152,7 +135,7 @@ export class PageReader {
     if (ahead !== undefined) this.#ahead = undefined;
     const run = await (ahead ?? this.#read(block, size));
     if (run instanceof Error) throw run;
-    this.#verify(run);
+    verifyChunks(this.#source, run.bytes, run.block, run.count);
     run.lastUse = ++this.#clock;
     this.#runs.push(run);
     this.#keptSize += run.bytes.length;
@@ -215,21 +198,43 @@ export class PageReader {
     return run;
   }
 
-  #verify(run: Run): void {
-    const { compared, pageSize } = this.#source;
-    if (compared === undefined) return;
-    for (let i = 0; i < run.count; i++) {
-      if (compared.matches(run.block + i, run.bytes, i * this.#blockSize)) continue;
-      const position = (run.block + i) * this.#blockSize;
-      const end = Math.min(position + this.#blockSize, this.#source.size);
-      throw this.#error(
-        Math.max(FIRST_PAGE, position / pageSize),
-        `the checksum of bytes ${position} to ${end} of the file does not match: they have changed since they were written`,
-      );
-    }
-  }
-
   #error(page: number | undefined, found: string): BoltError {
     return new BoltError(this.#source.file.path, page, found);
+  }
+}
+
+/** Throws BoltError unless a node may begin at this page. */
+export function requirePage({ file, highWater }: PageSource, page: number): void {
+  if (page >= FIRST_PAGE && page < highWater) return;
+  throw new BoltError(file.path, page, `there is no such page: the high-water mark is at ${highWater}`);
+}
+
+/** Checks the header of the node at `offset`; returns the node's size. Throws BoltError. */
+export function nodeSizeAt(source: PageSource, page: number, view: DataView, offset: number): number {
+  const { file: { path }, pageSize, highWater } = source;
+  const id = readUint64(view, offset);
+  if (id !== page) throw new BoltError(path, page, `it says that it is page ${id}`);
+  const overflow = view.getUint32(offset + 12, true);
+  if (page + overflow >= highWater) {
+    throw new BoltError(path, page, `it spans ${overflow} pages, beyond the high-water mark at ${highWater}`);
+  }
+  const size = (overflow + 1) * pageSize;
+  if (size > BOLT_NODE_SIZE_MAX) throw new BoltError(path, page, `it spans ${overflow} pages, more than can be read`);
+  return size;
+}
+
+/** Compares `count` chunks, which `bytes` holds from `first` on, with their checksums if there are any. Throws BoltError. */
+export function verifyChunks(source: PageSource, bytes: Uint8Array, first: number, count: number): void {
+  const { file, compared, pageSize, size } = source;
+  if (compared === undefined) return;
+  for (let i = 0; i < count; i++) {
+    if (compared.matches(first + i, bytes, i * CHUNK_SIZE)) continue;
+    const position = (first + i) * CHUNK_SIZE;
+    const end = Math.min(position + CHUNK_SIZE, size);
+    throw new BoltError(
+      file.path,
+      Math.max(FIRST_PAGE, position / pageSize),
+      `the checksum of bytes ${position} to ${end} of the file does not match: they have changed since they were written`,
+    );
   }
 }

@@ -15,12 +15,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { minimalVersion } from "../../../src/cli/utl/log_version.ts";
+import { MinimalVersion } from "../../../src/cli/utl/log_version.ts";
 import { InternalRaftRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { systemClock, systemDisk } from "../../../src/io/system/mod.ts";
 import { memberFromJson } from "../../../src/membership/mod.ts";
-import { EntryType } from "../../../src/raft/mod.ts";
+import { type Entry, EntryType } from "../../../src/raft/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
@@ -220,6 +220,11 @@ test("the version that a log needs is the newest that its messages, fields and v
     data: toBinary(InternalRaftRequestSchema, create(InternalRaftRequestSchema, request)),
   });
   const conf = { term: 1, index: 1, type: EntryType.CONF_CHANGE, data: new Uint8Array(0) };
+  const minimalVersion = (entries: readonly Entry[]) => {
+    const needed = new MinimalVersion();
+    for (const each of entries) needed.add(each);
+    return needed.version;
+  };
   expect(minimalVersion([])).toBeUndefined();
   expect(minimalVersion([conf])).toEqual({ major: 3, minor: 0 });
   expect(minimalVersion([conf, entry({ put: { key: utf8("a") } })])).toEqual({ major: 3, minor: 0 });

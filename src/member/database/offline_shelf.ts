@@ -1,0 +1,124 @@
+/**
+ * Where an `OfflineState` keeps its large values: those of its database stay in that file, and those of later entries are
+ * spilled to a temporary one. To the store both are one shelf, in which the spill file follows the database.
+ */
+
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { type Disk, DiskError, type File } from "../../io/disk.ts";
+import type { ShelfFile, Store, ValueDamage } from "../../mvcc/mod.ts";
+import type { BoltDatabase } from "../../storage/bolt/mod.ts";
+import { requireFreeSpace } from "../../storage/required_space.ts";
+import { damagedValueText } from "./damaged_value.ts";
+
+/** Bytes of values in memory: those that a file has, and those that wait to be spilled. */
+const OFFLINE_CACHE_SIZE = 8 * 1024 * 1024;
+const SPILL_SIZE = 16 * 1024 * 1024;
+/** Bytes per write to the spill file. */
+const SPILL_WRITE_SIZE = 1024 * 1024;
+
+/** The spill file is created only if it is needed. */
+export interface SpillPlace {
+  readonly disk: Disk;
+  /** Must be unpredictable: it may be in a directory that all users write to. */
+  readonly path: string;
+  /** Bytes of values in memory at which they are spilled. Default: SPILL_SIZE. */
+  readonly size?: number | undefined;
+}
+
+export class OfflineShelf implements ShelfFile {
+  readonly cacheSizeMax: number;
+  readonly #database: BoltDatabase;
+  readonly #place: SpillPlace | undefined;
+  #spill: File | undefined;
+  #spilledSize = 0;
+  #buffer = new Uint8Array(0);
+
+  constructor(database: BoltDatabase, place: SpillPlace | undefined) {
+    this.#database = database;
+    this.#place = place;
+    this.cacheSizeMax = Math.min(OFFLINE_CACHE_SIZE, place?.size ?? Infinity);
+  }
+
+  read(target: Uint8Array, position: number): void {
+    const { file, start } = this.#fileAt(position);
+    if (file.readNow(target, position - start) < target.length) throw new Error("the file ends too early");
+  }
+
+  /** Nothing else waits for this thread, so every load is done at once. */
+  readCached(target: Uint8Array, position: number): boolean {
+    try {
+      this.read(target, position);
+      return true;
+    } catch {
+      // The read that follows reports it.
+      return false;
+    }
+  }
+
+  readLater(target: Uint8Array, position: number, onEnd: (error?: Error) => void): void {
+    void Promise.resolve().then(() => this.read(target, position)).then(() => onEnd(), onEnd);
+  }
+
+  onDamage(damage: ValueDamage): Error {
+    const { file, start } = this.#fileAt(damage.position);
+    return new DiskError("EIO", "read", file.path, damagedValueText({ ...damage, position: damage.position - start }));
+  }
+
+  /** The state closes the files. */
+  release(): void {}
+
+  isSpillDue(store: Store): boolean {
+    return this.#place !== undefined && store.unplacedSize >= (this.#place.size ?? SPILL_SIZE);
+  }
+
+  /** Writes the large values after `revision`, the newest one that the files have, and evicts. Rejects with DiskError. */
+  async spill(store: Store, revision: number): Promise<void> {
+    const { disk, path } = this.#place!;
+    const file = this.#spill ??= await openNameless(disk, path);
+    const cursor = store.openRevisions(revision, store.endRow, 0);
+    let filled = 0;
+    const flush = async (): Promise<void> => {
+      await file.write(this.#buffer.subarray(0, filled), this.#spilledSize);
+      this.#spilledSize += filled;
+      filled = 0;
+    };
+    while (cursor.next()) {
+      if (!cursor.needsPlace) continue;
+      const { valueSize } = cursor;
+      if (filled + valueSize > this.#buffer.length) {
+        await flush();
+        if (valueSize > this.#buffer.length) this.#buffer = new Uint8Array(Math.max(valueSize, SPILL_WRITE_SIZE));
+      }
+      cursor.copyValue(this.#buffer, filled, 0, valueSize);
+      cursor.onPlaced(this.#database.size + this.#spilledSize + filled);
+      filled += valueSize;
+    }
+    await flush();
+    store.extendShelf(cursor.places);
+    for (const job = store.evict(store.revision); !job.step(JOB_STEP_BUDGET););
+  }
+
+  async close(): Promise<void> {
+    await this.#spill?.close();
+  }
+
+  #fileAt(position: number): { file: File; start: number } {
+    const { file, size } = this.#database;
+    return position < size ? { file, start: 0 } : { file: this.#spill!, start: size };
+  }
+}
+
+/**
+ * Creates a temporary file with space for `size` bytes, and removes its name: it holds every secret of the cluster, and must
+ * not outlive a process that is killed. A file or link that exists already is refused. Rejects with DiskError.
+ */
+export async function openNameless(disk: Disk, path: string, size = 0): Promise<File> {
+  const file = await disk.open(path, { write: true, create: true, exclusive: true });
+  try {
+    await requireFreeSpace(disk, path, size).finally(() => disk.remove(path));
+    return file;
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
