@@ -3,6 +3,7 @@
  *
  * Slicing by 16: sixteen bytes per round through sixteen tables of 256 entries, kept in one typed array (16 KiB, it
  * stays in the first-level cache): about 1.8 GB/s on Bun and 1.6 GB/s on Deno. Long ranges are read as words: 2.5 and 2.1.
+ * Where the CPU has an instruction for it, io/system installs that with `accelerateCrc32c`. Results are the same.
  */
 
 const POLYNOMIAL = 0x82f63b78;
@@ -34,6 +35,41 @@ function buildTables(): Int32Array {
  * As Go's `crc32.Update`, so `updateCrc32c(updateCrc32c(0, a), b)` is the checksum of a followed by b.
  */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
+  // Machine code checks no bounds.
+  if (accelerator !== undefined && end - start >= accelerator.sizeMin && start >= 0 && end <= bytes.length) {
+    if (end <= ACCELERATED_END_MAX) return ~accelerator.update(~crc, bytes, start, end) >>> 0;
+  }
+  return updateCrc32cByTables(crc, bytes, start, end);
+}
+
+/** A faster implementation. */
+export interface Crc32cAccelerator {
+  /** Takes and returns the inverted checksum, as a signed 32-bit number. The range is within `bytes`. */
+  readonly update: (state: number, bytes: Uint8Array, start: number, end: number) => number;
+  /** For shorter ranges the call costs more than it saves. At least 1. */
+  readonly sizeMin: number;
+}
+
+/** Offsets are passed as signed 32-bit numbers. */
+const ACCELERATED_END_MAX = 2 ** 31 - 1;
+/** Around the sizes at which an implementation changes from bytes to words to blocks. */
+const SELF_TEST_SIZES = [1, 7, 8, 9, 255, 767, 768, 769, 1535, 1536, 2345];
+
+let accelerator: Crc32cAccelerator | undefined;
+
+/** Uses `candidate` in this thread from now on, if it agrees with the tables in a self-test. Returns whether it does. */
+export function accelerateCrc32c(candidate: Crc32cAccelerator): boolean {
+  const bytes = new Uint8Array(TABLES.buffer, 5);
+  const agrees = SELF_TEST_SIZES.every((size, start) => {
+    const state = TABLES[size];
+    return candidate.update(state, bytes, start, start + size) === updateByBytes(state, bytes, start, start + size);
+  });
+  if (agrees) accelerator = candidate;
+  return agrees;
+}
+
+/** `updateCrc32c` without an accelerator. */
+export function updateCrc32cByTables(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
   if (end - start < WORDS_SIZE_MIN || !IS_LITTLE_ENDIAN) return ~updateByBytes(~crc, bytes, start, end) >>> 0;
   const wordsStart = start + (-(bytes.byteOffset + start) & 3);
   const wordsEnd = end - (end - wordsStart) % 16;

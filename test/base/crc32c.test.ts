@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { combineCrc32c, updateCrc32c } from "../../src/base/crc32c.ts";
+import { accelerateCrc32c, combineCrc32c, updateCrc32c, updateCrc32cByTables } from "../../src/base/crc32c.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 
 function bitwiseCrc32c(bytes: Uint8Array): number {
@@ -25,9 +25,9 @@ test("any split of any range gives the checksum of the whole", () => {
     for (const start of [0, 1, 7, 13]) {
       const end = start + length;
       const expected = bitwiseCrc32c(bytes.subarray(start, end));
-      expect(updateCrc32c(0, bytes, start, end)).toBe(expected);
+      expect(updateCrc32cByTables(0, bytes, start, end)).toBe(expected);
       const middle = start + (length * 5 >> 3);
-      expect(updateCrc32c(updateCrc32c(0, bytes, start, middle), bytes, middle, end)).toBe(expected);
+      expect(updateCrc32cByTables(updateCrc32cByTables(0, bytes, start, middle), bytes, middle, end)).toBe(expected);
     }
   }
 });
@@ -39,7 +39,7 @@ test("a long range gives the same wherever in its buffer it lies", () => {
     for (const start of [0, 1, 6, 15]) {
       for (const length of [2047, 2048, 2049, 2063, 4101]) {
         const expected = bitwiseCrc32c(bytes.subarray(start, start + length));
-        expect(updateCrc32c(0, bytes, start, start + length)).toBe(expected);
+        expect(updateCrc32cByTables(0, bytes, start, start + length)).toBe(expected);
       }
     }
   }
@@ -61,4 +61,12 @@ test("combining works for sizes beyond 32 bits", () => {
   for (const count of [1, 2, 3, 15, 4_000_000]) {
     expect(combineCrc32c(0xe3069283, 0x8a9136aa, count * period + 77)).toBe(combineCrc32c(0xe3069283, 0x8a9136aa, 77));
   }
+});
+
+test("an accelerator that is wrong for some sizes is not used", () => {
+  const update = (state: number, bytes: Uint8Array, start: number, end: number) =>
+    ~updateCrc32cByTables(~state, bytes, start, end) ^ (end - start > 1000 ? 1 : 0);
+  expect(accelerateCrc32c({ update, sizeMin: 1 })).toBe(false);
+  const bytes = new Uint8Array(2000).fill(7);
+  expect(updateCrc32c(0, bytes)).toBe(bitwiseCrc32c(bytes));
 });

@@ -20,6 +20,7 @@ import { constants } from "node:os";
 import { dirname } from "node:path";
 import type { Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
+import { installCrc32cInstruction } from "./crc32c.ts";
 import { EAGAIN, EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc } from "./libc.ts";
 import { readThreads } from "./read_threads.ts";
 
@@ -359,7 +360,8 @@ class SystemDisk implements Disk {
   }
 }
 
-export const systemDisk: Disk = new SystemDisk(loadLibc);
+/** Checksums are computed for files, so every thread that opens one gets the fast implementation, and no other pays for it. */
+export const systemDisk: Disk = new SystemDisk(() => installCrc32cInstruction().then(loadLibc));
 
 /** The disk as it is on a system with another libc, or with none that is known. */
 export function diskWith(libc: Libc | undefined): Disk {

@@ -9,7 +9,8 @@ export type Library<Name extends string> = Readonly<Record<Name, (...args: unkno
 
 interface DenoNamespace {
   dlopen(path: string, symbols: Record<string, unknown>): { symbols: Library<string> };
-  UnsafePointer: { of(bytes: Uint8Array): unknown; value(pointer: unknown): bigint };
+  UnsafePointer: { of(bytes: Uint8Array): unknown; value(pointer: unknown): bigint; create(address: bigint): unknown };
+  UnsafeFnPointer: new (pointer: unknown, definition: unknown) => { call(...args: unknown[]): unknown };
   UnsafePointerView: new (pointer: unknown) => { getInt32(): number };
 }
 
@@ -21,15 +22,32 @@ export async function openLibrary<Name extends string>(
   const deno = denoNamespace();
   const entries = Object.entries<Signature>(signatures);
   if (deno !== undefined) {
-    const symbols = entries.map(([name, [args, result]]) => [name, {
-      parameters: args.map((type) => type === "ptr" ? "buffer" : type),
-      result: result === "ptr" ? "pointer" : result,
-    }]);
+    const symbols = entries.map(([name, signature]) => [name, denoDefinition(signature)]);
     return deno.dlopen(path, Object.fromEntries(symbols)).symbols;
   }
   const { dlopen } = await import("bun:ffi");
   const symbols = entries.map(([name, [args, returns]]) => [name, { args: [...args], returns }] as const);
   return dlopen(path, Object.fromEntries(symbols)).symbols as unknown as Library<Name>;
+}
+
+/** The machine code at `address`, as a function of the C calling convention. */
+export async function functionAt(address: bigint, signature: Signature): Promise<(...args: unknown[]) => unknown> {
+  const deno = denoNamespace();
+  if (deno !== undefined) {
+    const pointer = new deno.UnsafeFnPointer(deno.UnsafePointer.create(address), denoDefinition(signature));
+    return (...args) => pointer.call(...args);
+  }
+  const { CFunction } = await import("bun:ffi");
+  const [args, returns] = signature;
+  const ptr = Number(address) as import("bun:ffi").Pointer;
+  return CFunction({ ptr, args: [...args], returns }) as unknown as (...args: unknown[]) => unknown;
+}
+
+function denoDefinition([args, result]: Signature): unknown {
+  return {
+    parameters: args.map((type) => type === "ptr" ? "buffer" : type),
+    result: result === "ptr" ? "pointer" : result,
+  };
 }
 
 /**
