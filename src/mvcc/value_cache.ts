@@ -63,6 +63,11 @@ export class ValueCache {
     return this.#sequence;
   }
 
+  /** Bytes appended to the value slabs that exist, swept ones included. */
+  get usedSize(): number {
+    return this.#segments.reduce((sum, segment) => sum + (segment?.offsetAt(segment.count) ?? 0), 0);
+  }
+
   /** Whether eviction is near enough that point reads should mark their rows. */
   get isTracking(): boolean {
     return 2 * (this.size + this.unplacedSize) > this.sizeMax;
