@@ -14,6 +14,7 @@ import { readAudit } from "./audit_settings.ts";
 import { readAutopilot } from "./autopilot_settings.ts";
 import { readBackup } from "./backup_settings.ts";
 import { readBudget } from "./client_budget.ts";
+import { readValueCacheBytes } from "./value_cache.ts";
 import { configProblem } from "./config_checks.ts";
 import { type Config, ConfigSchema } from "./config_schema.ts";
 import type { TracingOptions } from "../observability/mod.ts";
@@ -206,6 +207,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     tracing: readTracing(settings),
 
     isMemoryLocked: settings.boolean("memory-mlock"),
+    valueCacheBytes: asConfigError(() => readValueCacheBytes(settings)),
     frontThreads: settings.number("front-threads"),
     sharesPorts: settings.boolean("socket-reuse-port"),
     unsafeNoFsync: settings.boolean("unsafe-no-fsync"),

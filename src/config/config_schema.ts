@@ -168,6 +168,8 @@ export const ConfigSchema = v.strictObject({
 
   /** The process is not swapped out. */
   isMemoryLocked: v.boolean(),
+  /** 0: not set. */
+  valueCacheBytes: amount("value-cache-bytes"),
   /** Other processes may listen on the same ports. */
   frontThreads: v.pipe(
     amount("front-threads"),

@@ -33,3 +33,4 @@ export { type Configured, LiveConfig } from "./live_config.ts";
 export { placeMember, UnplacedError } from "./placement.ts";
 export type { PortSecurity } from "./port_security.ts";
 export { openProvider } from "./provider.ts";
+export { chooseValueCacheSize } from "./value_cache.ts";

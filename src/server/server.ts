@@ -9,6 +9,7 @@ import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServ
 import type { Method } from "../rpc/call/mod.ts";
 import {
   descriptorLimit,
+  memoryLimit,
   systemClock,
   systemCrypto,
   systemDisk,
@@ -33,6 +34,7 @@ import { openPilot, type Pilot, type Start } from "./autopilot/mod.ts";
 import { type BackupProcess, startBackup } from "./backup/mod.ts";
 import {
   type BackupSettings,
+  chooseValueCacheSize,
   type Config,
   type LiveConfig,
   tellConnectionRefused,
@@ -282,6 +284,7 @@ interface MemberStart {
 
 function startMember(start: MemberStart): Promise<Member> {
   const { config, live, security, log, transport, figures, onFatal, piloted } = start;
+  const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     clock: systemClock,
@@ -330,7 +333,8 @@ function startMember(start: MemberStart): Promise<Member> {
     clearsSpaceAlarm: config.isQuotaAlarmAutoDisarmed,
     bootstrapDefragThresholdSize: config.bootstrapDefragThresholdMegabytes * 1024 * 1024,
     downgradeCheckMs: config.downgradeCheckTimeMs,
-    keepsOldValues: config.isMemoryLocked,
+    keepsOldValues: valueCacheSize === Infinity,
+    valueCacheSize,
     savesRevisionTimes: true,
     refreshesDatabase: true,
     processFigures: figures,

@@ -94,6 +94,13 @@ add("listen-client-http-urls", "urls", "", "URLs to listen on for client HTTP tr
 add("max-snapshots", "uint", "5", "Snapshot files to keep (0: all). Deprecated by etcd.");
 add("max-wals", "uint", "5", "Released WAL files to keep (0: all).");
 add("memory-mlock", "bool", "false", "Lock the process's memory so that it is never swapped out.");
+add(
+  "value-cache-bytes",
+  "string",
+  "0",
+  "Memory for values of 1 KiB or more, such as 512MiB (0: a quarter of the memory limit; unlimited with --memory-mlock).",
+  { isOwn: true, hasOwnVariable: true },
+);
 add("quota-backend-bytes", "int", "0", "Space quota for keys, history and leases (0: 2 GiB; negative: unlimited).");
 add("quota-alarm-auto-disarm", "bool", "false", "Clear this member's NOSPACE alarm once space is free again.", {
   isOwn: true,

@@ -20,6 +20,7 @@ export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";
 export { dropStartupCode, lockMemory } from "./memory.ts";
+export { memoryLimit } from "./memory_limit.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
 export { bunNetwork, nodeNetwork, systemNetwork } from "./net.ts";
 export {

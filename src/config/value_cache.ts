@@ -1,0 +1,47 @@
+/** The size of the value cache: `--value-cache-bytes`, or else a share of the memory limit. */
+
+import { formatSize, parseSize } from "../base/size.ts";
+import type { Logger } from "../io/log.ts";
+import type { Settings } from "./flags/mod.ts";
+
+/** A member holds two caches while it installs a snapshot, and the rest is for keys, client buffers and the page cache. */
+const DEFAULT_MEMORY_SHARE = 1 / 4;
+/** A smaller setting is probably a number of megabytes. */
+const PLAUSIBLE_SIZE_MIN = 1_000_000;
+
+export interface ValueCacheSettings {
+  /** 0: not set. */
+  readonly valueCacheBytes: number;
+  readonly isMemoryLocked: boolean;
+}
+
+/** Throws an Error for a text that is no size. */
+export function readValueCacheBytes(settings: Settings): number {
+  const text = settings.string("value-cache-bytes");
+  const size = text === "" ? 0 : parseSize(text);
+  if (size !== undefined) return size;
+  throw new Error(
+    `--value-cache-bytes must be a size such as 268435456, 256MiB or 2GB, or 0 for its default; got ${
+      JSON.stringify(text)
+    }`,
+  );
+}
+
+/** Bytes; Infinity if every value is to stay in memory. Logs the result. */
+export function chooseValueCacheSize(
+  { valueCacheBytes, isMemoryLocked }: ValueCacheSettings,
+  memoryLimit: number,
+  log: Logger,
+): number {
+  const size = valueCacheBytes || (isMemoryLocked ? Infinity : Math.floor(memoryLimit * DEFAULT_MEMORY_SHARE));
+  const fields = {
+    "size": size === Infinity ? "unlimited" : formatSize(size),
+    "memory-limit": formatSize(memoryLimit),
+  };
+  if (valueCacheBytes > memoryLimit / 2) {
+    log.warn("--value-cache-bytes exceeds half of the memory limit; the member may run out of memory", fields);
+  } else if (valueCacheBytes > 0 && valueCacheBytes < PLAUSIBLE_SIZE_MIN) {
+    log.warn("--value-cache-bytes is very small; most large values will be read from the disk", fields);
+  } else log.info("sized the value cache", fields);
+  return size;
+}
