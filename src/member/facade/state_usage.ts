@@ -25,6 +25,15 @@ export interface StateUsage {
   readonly slabAllocated: number;
   readonly slabLive: number;
   readonly shelved: number;
+  /** Memory of the store that no cache limit reduces: keys, rows, index and small values. */
+  readonly unevictableSize: number;
+  /** Large values: see StoreSizes and Store.unplacedSize. */
+  readonly values: Readonly<Keyspace["store"]["valueCounts"]> & {
+    readonly cachedSize: number;
+    readonly cacheSizeMax: number;
+    readonly loadedSize: number;
+    readonly unplacedSize: number;
+  };
   /** Bytes that count against the quota: live keys, their history and leases. */
   readonly quotaUsed: number;
   /** As etcd reports it: the setting where there is no bound. */
@@ -32,7 +41,7 @@ export interface StateUsage {
 }
 
 export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): StateUsage {
-  const { slabAllocated, slabLive, shelved } = store.sizes();
+  const { slabAllocated, slabLive, shelved, ...sizes } = store.sizes();
   return {
     keyCount: store.keyCount,
     revision: store.revision,
@@ -51,6 +60,14 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
     slabAllocated,
     slabLive,
     shelved,
+    unevictableSize: sizes.unevictable + sizes.history + sizes.index + sizes.places,
+    values: {
+      ...store.valueCounts,
+      cachedSize: sizes.cached,
+      cacheSizeMax: sizes.cacheMax,
+      loadedSize: sizes.loaded,
+      unplacedSize: store.unplacedSize,
+    },
     quotaUsed: quota.used,
     quotaLimit: quota.limit === Infinity ? quota.setting : quota.limit,
   };

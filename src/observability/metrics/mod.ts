@@ -7,7 +7,7 @@
  * 2. What labels tell apart is bounded (base/limits): no client can make series without end.
  * 3. What never happened has no sample where etcd has none.
  *
- * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own, namespaces.
+ * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
  */
 import type { ApiFigures } from "../../api/mod.ts";
 import type { Budget } from "../../admission/mod.ts";
@@ -19,6 +19,7 @@ import { apiMetrics, callMetrics, operationsMetrics } from "./calls.ts";
 import { diskMetrics } from "./disk.ts";
 import { memberMetrics } from "./member.ts";
 import { ownMetrics } from "./own.ts";
+import { valueMetrics } from "./values.ts";
 import { peerMetrics } from "./peers.ts";
 import type { ProcessMetrics } from "./process.ts";
 import { storeMetrics } from "./store.ts";
@@ -55,6 +56,7 @@ export function allMetrics(sources: MetricsSources): Metric[] {
     ...operationsMetrics(sources.operations),
     ...sources.process.read(),
     ...ownMetrics(member, budget),
+    ...valueMetrics(member),
   ];
 }
 
