@@ -20,6 +20,7 @@ import {
 import { readAutopilots, withAutopilots } from "./autopilot.ts";
 import { dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
 import { measure } from "./measure.ts";
+import { memoryFindings, rewriteFindings } from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 
@@ -36,7 +37,8 @@ export async function examine(invocation: Invocation): Promise<number> {
     for (const finding of findings) console.out(`${findingLines(finding, style).join("\n")}\n`);
   };
   tell([...await clusterFindings(settings), ...ownCertificateFindings(settings)]);
-  tell([...diskFindings(dataDirectory(flags.string("data-dir"))), descriptorFinding()]);
+  const directory = dataDirectory(flags.string("data-dir"));
+  tell([...diskFindings(directory), ...rewriteFindings(directory), descriptorFinding()]);
   const has = (severity: Finding["severity"]) => found.some((finding) => finding.severity === severity);
   const outcome = has("problem")
     ? style.bad("Problems found.")
@@ -55,14 +57,19 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     if (!(error instanceof EtcdError)) throw error;
     return await unreachedFindings(await explain(error, settings), settings);
   }
-  const members = await Promise.all(seen.members.map(async (one) => ({
+  const pages = seen.members.map(() => "");
+  const members = await Promise.all(seen.members.map(async (one, index) => ({
     ...one,
-    measured: one.answer && await measure(one.answer.endpoint, settings),
+    measured: one.answer && await measure(one.answer.endpoint, settings, (text) => pages[index] = text),
   })));
   const { text, isServing } = summaryOf(seen);
   const severity = text.startsWith("Healthy") ? "fine" : "warning";
   const summary: Finding[] = isServing ? [{ severity, about: "cluster", text }] : [];
-  return [...summary, ...findingsOf(withAutopilots({ ...seen, members }, await readAutopilots(seen, settings)))];
+  return [
+    ...summary,
+    ...findingsOf(withAutopilots({ ...seen, members }, await readAutopilots(seen, settings))),
+    ...members.flatMap(({ member }, index) => memoryFindings(member.name, pages[index])),
+  ];
 }
 
 /** The reason, and where this very machine is asked also whether a member could be started. */

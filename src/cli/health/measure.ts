@@ -17,13 +17,19 @@ const DATE_PRECISION_MS = 1000;
 const FSYNCS = "etcd_disk_wal_fsync_duration_seconds";
 const ROUND_TRIPS = "etcd_network_peer_round_trip_time_seconds";
 
-export async function measure(endpoint: string, settings: ClientSettings): Promise<Measurements> {
+/** `onPage` gets the member's metrics, if they can be read. */
+export async function measure(
+  endpoint: string,
+  settings: ClientSettings,
+  onPage: (text: string) => void,
+): Promise<Measurements> {
   const beforeMs = Date.now();
   const page = await readPage(settings, endpoint, "/metrics");
   const afterMs = Date.now();
   const endMs = await certificateEndMs(endpoint, settings);
   const certificate = endMs === undefined ? {} : { certificateRemainingMs: endMs - afterMs };
   if ("problem" in page) return certificate;
+  onPage(page.text);
   const clockOffsetMs = page.dateMs && clockOffsetOf(page.dateMs, DATE_PRECISION_MS, beforeMs, afterMs);
   return {
     ...certificate,

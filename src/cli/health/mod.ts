@@ -4,7 +4,7 @@
  * Invariants
  * 1. Nothing is changed but a small file, which is removed.
  *
- * Read in this order: status, autopilot; machine, measure, doctor.
+ * Read in this order: status, autopilot; machine, measure, sizing, doctor.
  */
 
 import type { Command } from "../../terminal/command_line/mod.ts";
@@ -26,8 +26,8 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   completes: [],
   summary: "Diagnoses the cluster and this machine",
   examples: ["doctor", "doctor --data-dir /var/lib/etcd"],
-  description: "Checks the cluster (members, versions, quota, alarms, clocks, certificates, disks) and\n" +
-    "this machine (disk, open files, ports), and suggests a remedy for each finding.\n" +
+  description: "Checks the cluster (members, versions, quota, memory, alarms, clocks, certificates, disks)\n" +
+    "and this machine (disk, open files, ports), and suggests a remedy for each finding.\n" +
     "The exit code is 1 if there is a problem, and 0 if there are only warnings.",
   flags: [{
     name: "data-dir",

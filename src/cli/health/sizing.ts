@@ -1,0 +1,67 @@
+/** What a member's data needs: memory by the formula of docs/sizing.md, and free disk space for a rewrite. */
+
+import { statfsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { formatSize } from "../../base/size.ts";
+import type { Finding } from "../overview/mod.ts";
+
+/** The runtime, the Raft log in memory, values that no checkpoint has written, and the garbage collector's slack. */
+const BASE_SIZE = 300e6;
+/** Less data says too little about the memory that a full quota would take. */
+const PROJECTED_DATA_SIZE_MIN = 50e6;
+
+/** Bytes, from a member's metrics. */
+interface MemoryUse {
+  readonly limit: number;
+  readonly unevictable: number;
+  readonly cacheMax: number;
+  readonly data: number;
+  readonly quota: number;
+}
+
+/** From a member's page of Prometheus metrics. None for etcd, and for a Keelson without a value cache. */
+export function memoryFindings(about: string, page: string): Finding[] {
+  const valueOf = (name: string) =>
+    Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1].replace("Inf", "Infinity"));
+  const use: MemoryUse = {
+    limit: valueOf("keelson_memory_limit_bytes"),
+    unevictable: valueOf("keelson_unevictable_bytes"),
+    cacheMax: valueOf("keelson_value_cache_limit_bytes"),
+    data: valueOf("keelson_quota_used_bytes"),
+    quota: valueOf("etcd_server_quota_backend_bytes"),
+  };
+  if (Object.values(use).some(Number.isNaN)) return [];
+  const needed = neededMemory(use, 1);
+  const isProjected = use.data >= PROJECTED_DATA_SIZE_MIN && use.quota > use.data;
+  const neededAtQuota = isProjected ? neededMemory(use, use.quota / use.data) : needed;
+  const atQuota = isProjected ? `, and ${formatSize(neededAtQuota)} at its quota of ${formatSize(use.quota)}` : "";
+  const text = `needs up to ${formatSize(needed)} of memory for ${formatSize(use.data)} of data${atQuota}; ` +
+    `its limit is ${formatSize(use.limit)}`;
+  if (neededAtQuota <= use.limit) return [{ severity: "fine", about, text }];
+  const remedy = "raise the memory limit, lower --value-cache-bytes or --quota-backend-bytes, or compact more often";
+  return [{ severity: "warning", about, text, remedy }];
+}
+
+/** For `scale` times the present data. A member holds two states while it installs a snapshot. */
+function neededMemory({ unevictable, cacheMax, data }: MemoryUse, scale: number): number {
+  const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);
+  return BASE_SIZE + 2 * (unevictable * scale + cached);
+}
+
+/** None unless `directory` is a member's data directory that can be read. */
+export function rewriteFindings(directory: string): Finding[] {
+  try {
+    const { size } = statSync(join(directory, "member/snap/db"));
+    const { bavail, bsize } = statfsSync(directory);
+    return [rewriteFinding(`disk of ${directory}`, size, bavail * bsize)];
+  } catch {
+    return [];
+  }
+}
+
+export function rewriteFinding(about: string, databaseSize: number, freeSize: number): Finding {
+  const text = `has ${formatSize(freeSize)} free; a rewrite of the database or a received snapshot needs up to ` +
+    formatSize(databaseSize);
+  if (freeSize >= databaseSize) return { severity: "fine", about, text };
+  return { severity: "warning", about, text, remedy: "free up space, or enlarge the volume" };
+}
