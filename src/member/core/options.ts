@@ -6,6 +6,7 @@ import type { Logger } from "../../io/log.ts";
 import type { PasswordHasher } from "../../io/passwords.ts";
 import type { ProviderTokens, SignedTokens } from "../../io/tokens.ts";
 import type { ClusterMember } from "../../membership/mod.ts";
+import type { ValueDamage } from "../../mvcc/mod.ts";
 import type { Transport } from "../../peer/mod.ts";
 import type { ProcessFigures } from "./process_figures.ts";
 
@@ -121,6 +122,8 @@ export interface MemberOptions extends AccessOptions {
   readonly leaseCheckpointIntervalMs?: number;
   /** How the members are compared with one another. Default: they are not. */
   readonly corruptionChecks?: CorruptionOptions;
+  /** How often the database file is read to find damage (0: never), and how fast. Default: never. */
+  readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number };
 
   /** Bytes that may be stored: 0, the default, for 2 GiB, negative for no bound. */
   readonly quotaBackendBytes?: number;
@@ -142,6 +145,8 @@ export interface MemberOptions extends AccessOptions {
 
   /** The member cannot go on (a failed append, a broken invariant): nothing more may be acknowledged. */
   readonly onFatal: (reason: Error) => void;
+  /** The read of a value has failed. `Member.start` sets this: its files are opened before the part that reacts exists. */
+  readonly onValueDamage?: (damage: ValueDamage) => void;
   /** All values stay in memory, so that no read ever waits for the disk. Default: false. */
   readonly keepsOldValues?: boolean;
   /** Bytes of memory for large values that the database file has. Default: no limit; only outdated values leave. */

@@ -106,6 +106,11 @@ export class Statistics implements WalObserver {
   /** How often this member's data differed from that of the majority, and how often it was rebuilt. */
   quarantineCount = 0;
   rebuildCount = 0;
+  /** Database files in which damage was found. */
+  damagedFileCount = 0;
+  /** Bytes that the scrub has checked, and its complete passes. */
+  scrubbedSize = 0;
+  scrubPassCount = 0;
 
   /** See WalObserver. */
   synced(durationMs: number): void {

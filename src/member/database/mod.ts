@@ -11,6 +11,7 @@
 export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storageVersionOf } from "./buckets.ts";
 export type { CheckpointState } from "./checkpoint_state.ts";
 export { Checkpointer } from "./checkpointer.ts";
+export { damagedValueText, LOST_VALUE_ADVICE, shownKey } from "./damaged_value.ts";
 export type { DatabaseSnapshot, MemberDatabase, PositionedSnapshot } from "./database_snapshot.ts";
 export { createDatabase, loadDatabase, type LoadedDatabase } from "./database_start.ts";
 export { LeaseRows } from "./lease_rows.ts";
