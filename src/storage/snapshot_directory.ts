@@ -2,8 +2,8 @@
 
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
-import { BoltDatabase } from "./bolt/mod.ts";
 import { TEMPORARY_PREFIX } from "./database.ts";
+import { type OnProgress, writeReceived } from "./received_file.ts";
 import {
   encodeSnapshotFile,
   isSnapshotFileName,
@@ -11,9 +11,6 @@ import {
   snapshotFileFault,
   snapshotFileName,
 } from "./snapshot_file.ts";
-
-/** Bytes of a received snapshot gathered for one write. */
-const SNAPSHOT_RECEIVE_BLOCK_SIZE = 1024 * 1024;
 
 const RECEIVED_SUFFIX = ".snap.db";
 /** Where a defragmentation by etcd was interrupted. */
@@ -81,6 +78,7 @@ export class SnapshotDirectory {
     index: number,
     pieces: AsyncIterable<Uint8Array>,
     check: (file: File) => Promise<void>,
+    onProgress?: OnProgress,
   ): Promise<number> {
     const name = receivedName(index);
     const temporary = `${this.path}/${TEMPORARY_PREFIX}-${++this.#receivedCount}-${name}`;
@@ -89,7 +87,7 @@ export class SnapshotDirectory {
       const file = await this.#disk.open(temporary, { write: true, create: true });
       let size: number;
       try {
-        size = await writePieces(file, pieces);
+        size = await writeReceived(this.#disk, file, pieces, onProgress);
         await file.syncData();
         await check(file);
       } finally {
@@ -155,41 +153,6 @@ export class SnapshotDirectory {
     await this.#disk.rename(path, broken);
     this.#log.warn("renamed to a broken snap file", { path, "broken-path": broken });
   }
-}
-
-/**
- * Gathers small pieces into blocks. The first page of a database tells its size. Streams without such a page, or longer
- * than that, are refused before they fill the disk.
- */
-async function writePieces(file: File, pieces: AsyncIterable<Uint8Array>): Promise<number> {
-  const block = new Uint8Array(SNAPSHOT_RECEIVE_BLOCK_SIZE);
-  let used = 0;
-  let size = 0;
-  let sizeMax = 0;
-  for await (const piece of pieces) {
-    for (let at = 0; at < piece.length;) {
-      const count = Math.min(piece.length - at, block.length - used);
-      block.set(piece.subarray(at, at + count), used);
-      used += count;
-      at += count;
-      if (used < block.length) continue;
-      if (size === 0) sizeMax = announcedSize(block);
-      if (size + used > sizeMax) {
-        throw new Error(`the database is larger than the ${sizeMax} bytes that it declares`);
-      }
-      await file.write(block, size);
-      size += used;
-      used = 0;
-    }
-  }
-  if (used > 0) await file.write(block.subarray(0, used), size);
-  return size + used;
-}
-
-function announcedSize(head: Uint8Array): number {
-  const size = BoltDatabase.announcedSize(head);
-  if (typeof size === "string") throw new Error(`what was received is no database: ${size}`);
-  return size;
 }
 
 function receivedName(index: number): string {

@@ -59,6 +59,7 @@ export class Peers implements TransportHandler {
     this.#holds = new LogHolds(parts);
     this.#sender = transport && new SnapshotSender({
       holds: this.#holds,
+      clock,
       log,
       transport,
       openSnapshot,

@@ -6,9 +6,10 @@ import type { Logger } from "../../io/log.ts";
 import { idText } from "../../membership/mod.ts";
 import type { Message } from "../../raft/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
+import { isDiskFull } from "../../storage/free_space.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readMeta } from "../database/mod.ts";
-import type { Statistics } from "../core/mod.ts";
+import { ProgressLog, type Statistics } from "../core/mod.ts";
 
 /** Snapshots being received at once; another one is refused, and its sender tries again. */
 const SNAPSHOT_RECEIVES_MAX = 2;
@@ -47,11 +48,21 @@ export class SnapshotReceiver {
     const fields = { "from": idText(from), "snapshot-index": snapshot.index };
     try {
       log.info("receiving database snapshot", fields);
-      const size = await snapshots.receive(snapshot.index, pieces, (file) => check(file, snapshot.index));
+      const progress = new ProgressLog(this.#parts, "still receiving database snapshot", fields);
+      const size = await snapshots.receive(
+        snapshot.index,
+        pieces,
+        (file) => check(file, snapshot.index),
+        (size, totalSize) => progress.update(size, totalSize),
+      );
       statistics.receivedSaveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       log.info("received and saved database snapshot", { ...fields, "bytes": size, "size": formatSize(size) });
     } catch (error) {
-      log.warn("failed to save received database snapshot", { ...fields, "error": (error as Error).message });
+      log.warn("failed to save received database snapshot", {
+        ...fields,
+        "error": (error as Error).message,
+        ...isDiskFull(error) && { "advice": "free space on the disk of the data directory; the sender retries" },
+      });
       throw error;
     } finally {
       this.#count--;
@@ -60,7 +71,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** Whether the file is a database at all, and the one that belongs to the snapshot. */
+/** Whether the database is the one that belongs to the snapshot. */
 async function check(file: File, index: number): Promise<void> {
   const meta = await readMeta(await BoltDatabase.open(file));
   if (meta.index === index) return;

@@ -1,16 +1,25 @@
 import { formatSize } from "../../base/size.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../membership/mod.ts";
-import type { Transport } from "../../peer/mod.ts";
+import type { SnapshotView, Transport } from "../../peer/mod.ts";
 import { type Message, MessageType, newMessage } from "../../raft/mod.ts";
+import { ProgressLog } from "../core/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { LogHolds } from "./log_holds.ts";
 import { REPAIR_CONTEXT } from "./snapshot_receiver.ts";
 
 /** Snapshots on their way to other members at once (etcd's figure); of another one raft is told that it failed. */
 const SNAPSHOT_SENDS_MAX = 16;
+/**
+ * Raft requests the next snapshot within a heartbeat of a failure, and each one costs a checkpoint. So after this many
+ * failures in a row (a receiver without disk space, for example), it is told only after a delay.
+ */
+const IMMEDIATE_RETRIES_MAX = 3;
+export const SNAPSHOT_RETRY_MS = 5000;
 
 export interface SnapshotSenderParts {
+  readonly clock: Clock;
   readonly holds: LogHolds;
   readonly log: Logger;
   readonly transport: Transport;
@@ -25,6 +34,9 @@ export interface SnapshotSenderParts {
 export class SnapshotSender {
   readonly #parts: SnapshotSenderParts;
   #sendCount = 0;
+  /** Failures in a row, by receiver. */
+  readonly #failureCounts = new Map<bigint, number>();
+  readonly #delayedReports = new Map<bigint, Timer>();
   #isStopped = false;
 
   constructor(parts: SnapshotSenderParts) {
@@ -36,6 +48,7 @@ export class SnapshotSender {
     const { to } = message;
     if (this.#isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return report(to, false);
     this.#sendCount++;
+    this.#delayedReports.get(to)?.cancel();
     // The file may be newer than the snapshot that raft names, but raft continues after its own index until the receiver
     // has responded. If that entry were gone, it would send another snapshot as soon as this one has arrived.
     const { index } = message.snapshot!;
@@ -44,10 +57,22 @@ export class SnapshotSender {
       const hasArrived = sentIndex !== undefined;
       this.#sendCount--;
       if (this.#isStopped) return;
-      if (hasArrived) holds.onArrived(to);
-      else holds.release(to);
-      report(to, hasArrived);
+      if (!hasArrived) return this.#onFailed(to);
+      this.#failureCounts.delete(to);
+      this.#delayedReports.delete(to);
+      holds.onArrived(to);
+      report(to, true);
     });
+  }
+
+  #onFailed(to: bigint): void {
+    const { clock, holds, report } = this.#parts;
+    holds.release(to);
+    const count = (this.#failureCounts.get(to) ?? 0) + 1;
+    this.#failureCounts.set(to, count);
+    if (count <= IMMEDIATE_RETRIES_MAX) return report(to, false);
+    this.#delayedReports.get(to)?.cancel();
+    this.#delayedReports.set(to, clock.after(SNAPSHOT_RETRY_MS, () => report(to, false)));
   }
 
   /**
@@ -64,6 +89,7 @@ export class SnapshotSender {
 
   stop(): void {
     this.#isStopped = true;
+    for (const timer of this.#delayedReports.values()) timer.cancel();
     this.#parts.holds.releaseAll();
   }
 
@@ -78,7 +104,11 @@ export class SnapshotSender {
       const fields = { "snapshot-index": index, "to": idText(message.to), "bytes": size, "size": formatSize(size) };
       log.info("sending database snapshot", fields);
       const snapshot = { index, term, confState, data: v2Store };
-      const hasArrived = await transport.sendSnapshot({ ...message, snapshot }, view);
+      const progress = new ProgressLog(this.#parts, "still sending database snapshot", {
+        "snapshot-index": index,
+        "to": fields.to,
+      });
+      const hasArrived = await transport.sendSnapshot({ ...message, snapshot }, withProgress(view, progress));
       if (hasArrived) log.info("sent database snapshot", fields);
       else log.warn("failed to send database snapshot", fields);
       return hasArrived ? index : undefined;
@@ -92,4 +122,15 @@ export class SnapshotSender {
       await view?.close().catch(() => {});
     }
   }
+}
+
+function withProgress(view: SnapshotView, progress: ProgressLog): SnapshotView {
+  return {
+    size: view.size,
+    read(target, position) {
+      progress.update(position, view.size);
+      return view.read(target, position);
+    },
+    close: () => view.close(),
+  };
 }

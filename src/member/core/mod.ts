@@ -6,7 +6,7 @@
  *
  * Read: options, replica, request_ids, pending_proposals, pending_reads, applied_waits, inbox, jobs (shared_work),
  * turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
- * process_figures); assemble.
+ * process_figures), progress_log; assemble.
  */
 
 export { AppliedWaits } from "./applied_waits.ts";
@@ -28,6 +28,7 @@ export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError, Proposals, type Settle } from "./pending_proposals.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export { type BackupFigures, NO_PROCESS_FIGURES, type ProcessFigures } from "./process_figures.ts";
+export { ProgressLog } from "./progress_log.ts";
 export { ReplayedState } from "./replayed_state.ts";
 export { Replica, StateReplaced } from "./replica.ts";
 export { RequestIds } from "./request_ids.ts";

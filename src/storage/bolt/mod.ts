@@ -12,13 +12,15 @@
  * Absent: changes in place, deletion of single rows, reuse of dead pages (the whole file is written anew instead), locks.
  *
  * Read: format (the file), checksums (what we add to it); to read it: node, pages, bucket, database, snapshot, check,
- * fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer.
+ * fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer, seal.
  */
 export { BoltBucket, type BoltScan, type RowVisitor } from "./bucket.ts";
 export { CHUNK_SIZE } from "./checksums.ts";
 export { BoltDatabase } from "./database.ts";
 export { BoltError } from "./error.ts";
+export { PAGE_SIZE_MIN } from "./format.ts";
 export { descendsFrom, type Fingerprint, fingerprintOf } from "./fingerprint.ts";
 export { ArrayCursor, type BoltRow, bucketOfRows, type BucketSource, ContinuedCursor, type RowCursor } from "./rows.ts";
+export { Seal } from "./seal.ts";
 export { BoltSnapshot } from "./snapshot.ts";
 export { BoltWriter } from "./writer.ts";

@@ -1,0 +1,76 @@
+/**
+ * Sealing gives a file without checksums (a snapshot, or one that another program wrote) our checksums and marks, so that
+ * it can be appended to without a rewrite. No page changes. Three writes, each durable before the next in a file that is
+ * in use:
+ *
+ *   1. the checksum area, behind the high-water mark
+ *   2. the older meta page: the same state, with the mark. The newest meta has none yet, so the file still counts as
+ *      another program's
+ *   3. the newest meta page, with the mark
+ *
+ * Which pages are free is not known without reading the whole tree, so the mark counts all as live.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { updateCrc32c } from "../../base/crc32c.ts";
+import { ChecksumBuilder } from "./checksums.ts";
+import type { BoltDatabase } from "./database.ts";
+import { decodeMeta, encodeMeta, FIRST_PAGE, PAGE_SIZE_MIN } from "./format.ts";
+
+/** bbolt initializes a file with the transaction ids 0 and 1. */
+const TXID_MIN = 2;
+
+export interface SealWrite {
+  readonly bytes: Uint8Array;
+  readonly position: number;
+}
+
+export class Seal {
+  readonly #pageSize: number;
+  readonly #checksums: ChecksumBuilder;
+  /** The meta page that holds the newest transaction. */
+  readonly #newestPage: number;
+  #size = 0;
+
+  /** Whether `database` lacks checksums and can get them. */
+  static isPossible({ checksums, damage, txid }: BoltDatabase): boolean {
+    return checksums === "absent" && damage === undefined && txid >= TXID_MIN;
+  }
+
+  /** `head` holds both meta pages. Undefined if one is not valid. */
+  static begin(head: Uint8Array): Seal | undefined {
+    const first = head.length < PAGE_SIZE_MIN ? "too short" : decodeMeta(head);
+    if (typeof first === "string" || head.length < FIRST_PAGE * first.pageSize) return undefined;
+    const second = decodeMeta(head.subarray(first.pageSize));
+    return typeof second === "string" ? undefined : new Seal(first.pageSize, second.txid > first.txid ? 1 : 0);
+  }
+
+  private constructor(pageSize: number, newestPage: number) {
+    this.#pageSize = pageSize;
+    this.#newestPage = newestPage;
+    this.#checksums = new ChecksumBuilder(pageSize);
+  }
+
+  /** The next bytes of the file, from its first one up to its high-water mark. */
+  add(bytes: Uint8Array): void {
+    this.#checksums.add(bytes, Math.max(0, FIRST_PAGE * this.#pageSize - this.#size), bytes.length);
+    this.#size += bytes.length;
+  }
+
+  /** The three writes, in order. */
+  finish(database: BoltDatabase): readonly [area: SealWrite, older: SealWrite, newest: SealWrite] {
+    const { meta, size, pageSize } = database;
+    assert(Seal.isPossible(database), "the file has no checksums yet");
+    assert(size === this.#size && pageSize === this.#pageSize, "all pages of the file were added");
+    const area = this.#checksums.finish(size).encode(pageSize);
+    const mark = { livePages: meta.highWater - FIRST_PAGE, areaCrc: updateCrc32c(0, area) };
+    const newest = this.#newestPage;
+    // Transaction N is in page N % 2, but a snapshot has its newest in page 0, whatever the id.
+    const txid = meta.txid % 2 === newest ? meta.txid : meta.txid + 1;
+    const metaWrite = (page: number, txid: number): SealWrite => ({
+      bytes: encodeMeta(page, { ...meta, txid }, mark),
+      position: page * pageSize,
+    });
+    return [{ bytes: area, position: size }, metaWrite(1 - newest, txid - 1), metaWrite(newest, txid)];
+  }
+}

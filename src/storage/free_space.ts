@@ -1,0 +1,67 @@
+/** Keeps large files (a rewritten or received database) from taking the space that the WAL needs, or from delaying its syncs. */
+
+import { formatSize } from "../base/size.ts";
+import { type Disk, DiskError, type File } from "../io/disk.ts";
+import { SEGMENT_SIZE } from "./wal/mod.ts";
+
+/** Free space that is left to the WAL and to checkpoints: this share of the file system, up to four segments. */
+const RESERVE_SHARE = 0.1;
+const RESERVE_SIZE_MAX = 4 * SEGMENT_SIZE;
+/** A file up to this size is written without a check: it fails as fast as the check would, and starves nothing. */
+const UNCHECKED_SIZE_MAX = 1024 * 1024;
+/**
+ * Bytes written between two syncs. A file system may write all dirty pages of other files before it completes a sync of
+ * the WAL.
+ */
+export const WRITE_BACK_SIZE = 8 * 1024 * 1024;
+
+/** A file was not written, or was given up midway, because it does not fit beside the reserve. */
+export class NoSpace extends DiskError {
+  constructor(path: string, size: number, freeSize: number, reserveSize: number) {
+    const sizes = `${formatSize(size)} needed, ${formatSize(freeSize)} free, ${
+      formatSize(reserveSize)
+    } reserved for the WAL`;
+    super("ENOSPC", "write", path, `no space left on device (${sizes})`);
+  }
+}
+
+export function isDiskFull(error: unknown): error is DiskError {
+  return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
+}
+
+/** Bytes that a large file may take on the file system of `path`. Infinity if it does not tell: the write will. */
+export async function usableSpace(disk: Disk, path: string): Promise<number> {
+  const { freeSize, reserveSize } = await spaceOf(disk, path);
+  return freeSize - reserveSize;
+}
+
+/** Rejects with NoSpace unless `size` more bytes fit on the file system of `path`, beside the reserve. */
+export async function requireSpace(disk: Disk, path: string, size: number): Promise<void> {
+  if (size <= UNCHECKED_SIZE_MAX) return;
+  const { freeSize, reserveSize } = await spaceOf(disk, path);
+  if (size + reserveSize > freeSize) throw new NoSpace(path, size, freeSize, reserveSize);
+}
+
+async function spaceOf(disk: Disk, path: string): Promise<{ freeSize: number; reserveSize: number }> {
+  const { freeSize, totalSize } = await disk.space(path).catch(() => ({ freeSize: Infinity, totalSize: 0 }));
+  return { freeSize, reserveSize: Math.min(Math.floor(totalSize * RESERVE_SHARE), RESERVE_SIZE_MAX) };
+}
+
+/** Syncs a file while it is written. */
+export class WriteBack {
+  readonly #file: File;
+  #syncedSize = 0;
+
+  constructor(file: File) {
+    this.#file = file;
+  }
+
+  isDue(writtenSize: number): boolean {
+    return writtenSize - this.#syncedSize >= WRITE_BACK_SIZE;
+  }
+
+  async sync(writtenSize: number): Promise<void> {
+    await this.#file.syncData();
+    this.#syncedSize = writtenSize;
+  }
+}
