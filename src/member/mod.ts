@@ -46,6 +46,7 @@ export {
   type MemberOptions,
   type OperationTimes,
   type ProcessFigures,
+  ProgressLog,
   READ_ONLY_TXN,
 } from "./core/mod.ts";
 export {

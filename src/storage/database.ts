@@ -1,25 +1,31 @@
 /**
- * The member's database, `snap/db`: a locked file, the newest state in it, and two ways to a newer one.
+ * The member's database, `snap/db`: a locked file, the newest state in it, and the ways to a newer one.
  *
  *   append    behind what is there; the file stays the same. A crash leaves the old state or the new one.
  *   rewrite   a new file under a temporary name, durable and locked before it takes the place of the old one; then the
  *             directory is synced. A crash leaves one file or the other under the name, and maybe the temporary one,
  *             which the next start removes (etcd removes it too, by its prefix).
+ *   seal      gives a file that another program wrote our checksums, so that it can be appended to (bolt/seal.ts).
+ *
+ * A rewrite that would take the space of the WAL is refused, or given up midway (free_space.ts).
  *
  * Readers of a state keep the file open in which they found it. A replaced file has no name any more, but exists until
  * its last reader closes it.
  */
 
 import { assert } from "../base/assert.ts";
-import { type Disk, DiskError, type File } from "../io/disk.ts";
-import { BoltDatabase, type BoltSnapshot, BoltWriter, type BucketSource } from "./bolt/mod.ts";
+import type { Disk, File } from "../io/disk.ts";
+import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
+import { isDiskFull, requireSpace, WriteBack } from "./free_space.ts";
 import { parentOf } from "./path.ts";
 
 /** etcd removes files with this prefix when it starts. */
 export const TEMPORARY_PREFIX = "tmp";
 const TEMPORARY_NAME = `${TEMPORARY_PREFIX}-db`;
 const NAME = "db";
+/** Bytes that are read at a time for sealing. */
+const SEAL_BLOCK_SIZE = 1024 * 1024;
 
 /** Called between two steps of writing. */
 export interface WritePace {
@@ -27,6 +33,15 @@ export interface WritePace {
   turn(): Promise<void>;
   /** Throws to give up: the old state stays. */
   check(): void;
+  /** Runs the part of a step that takes CPU time. */
+  measure?<Result>(work: () => Result): Result;
+  onProgress?(size: number, totalSize: number): void;
+}
+
+/** A transaction that is appended: `growing` holds only rows behind the last one of its bucket, `others` are written whole. */
+export interface Appendix {
+  readonly growing: BucketSource;
+  readonly others: readonly BucketSource[];
 }
 
 /** Thrown by `WritePace.check` when the new state is not wanted any more. Nothing has failed. */
@@ -88,6 +103,11 @@ export class Database {
       this.#state.damage === undefined;
   }
 
+  /** Whether `seal` would make it appendable. */
+  get isSealable(): boolean {
+    return this.#state !== undefined && !this.#isDoubtful && Seal.isPossible(this.#state);
+  }
+
   /** Reads the newest state; undefined where the file is empty. Rejects with BoltError where it is none. */
   async read(): Promise<BoltDatabase | undefined> {
     const { file } = this.#file;
@@ -117,11 +137,11 @@ export class Database {
     let writer: BoltWriter | undefined;
     try {
       writer = await BoltWriter.append(this.#state!, growing, others);
-      await run(writer, pace);
+      await run(writer, file, pace);
     } catch (error) {
       // If the disk was full or the writing was given up, the old state is intact. After any other failure the contents
       // of the disk are unknown.
-      const isUnchanged = writer?.isCommitting !== true && (isFull(error) || error instanceof WriteGivenUp);
+      const isUnchanged = writer?.isCommitting !== true && (isDiskFull(error) || error instanceof WriteGivenUp);
       if (!isUnchanged) this.#isDoubtful = true;
       else await file.truncate(this.#size).catch(() => void (this.#isDoubtful = true));
       throw error;
@@ -131,16 +151,64 @@ export class Database {
     return { size: writer.writeSize, isRewrite: false };
   }
 
-  /** Writes a whole new file. After a rejection the old state can still be read, and is what a restart finds, or the new one. */
-  async rewrite(buckets: readonly BucketSource[], pace: WritePace): Promise<Written> {
+  /** Reads the whole file once. The state stays the same, also after a rejection or a crash. */
+  async seal(pace: WritePace): Promise<void> {
+    assert(this.isSealable, "only a file without checksums is sealed");
+    const state = this.#state!;
+    const { file } = this.#file;
+    const block = new Uint8Array(SEAL_BLOCK_SIZE);
+    let seal: Seal | undefined;
+    try {
+      for (let position = 0; position < state.size;) {
+        const wanted = block.subarray(0, state.size - position);
+        const count = await file.read(wanted, position);
+        seal ??= Seal.begin(wanted);
+        if (seal === undefined || count < wanted.length) {
+          throw new BoltError(this.path, undefined, "it has changed since it was opened");
+        }
+        seal.add(wanted);
+        position += count;
+        pace.onProgress?.(position, state.size);
+        await pace.turn();
+        pace.check();
+      }
+      const [area, ...metas] = seal!.finish(state);
+      await file.writeDurable(area.bytes, area.position);
+      for (const { bytes, position } of metas) await file.writeDurable(bytes, position);
+      // etcd allocates space ahead.
+      await file.truncate(area.position + area.bytes.length);
+      await this.read();
+    } catch (error) {
+      if (!isDiskFull(error) && !(error instanceof WriteGivenUp)) this.#isDoubtful = true;
+      throw error;
+    }
+  }
+
+  /**
+   * Writes a whole new file, and appends to it for as long as `next` has more. Until `next` has returned undefined, the old
+   * file may be appended to. After a rejection the old state can still be read, and is what a restart finds, or the new one.
+   */
+  async rewrite(
+    buckets: readonly BucketSource[],
+    pace: WritePace,
+    next?: () => Promise<Appendix | undefined>,
+  ): Promise<Written> {
     const path = `${this.#directory}/${TEMPORARY_NAME}`;
     await this.#disk.remove(path);
     const file = await openLocked(this.#disk, path);
+    const checkSpace = (size: number): Promise<void> => requireSpace(this.#disk, path, size);
     try {
-      const writer = BoltWriter.create(file, buckets);
-      await run(writer, pace);
+      let writer = BoltWriter.create(file, buckets);
+      let size = 0;
+      for (;;) {
+        await run(writer, file, pace, checkSpace);
+        size += writer.writeSize;
+        const appendix = await next?.();
+        if (appendix === undefined) break;
+        writer = await BoltWriter.append(writer.written, appendix.growing, appendix.others);
+      }
       await this.#takePlace(path, file, writer.written, writer.fileSize);
-      return { size: writer.writeSize, isRewrite: true };
+      return { size, isRewrite: true };
     } catch (error) {
       if (this.#file.file !== file) {
         await file.close();
@@ -248,14 +316,34 @@ class SharedFile {
   }
 }
 
-async function run(writer: BoltWriter, pace: WritePace): Promise<void> {
-  while (!writer.plan()) {
+/** `checkSpace` rejects unless so many more bytes may be written. */
+async function run(
+  writer: BoltWriter,
+  file: File,
+  pace: WritePace,
+  checkSpace?: (size: number) => Promise<void>,
+): Promise<void> {
+  const measure = <Result>(work: () => Result): Result => pace.measure === undefined ? work() : pace.measure(work);
+  while (!measure(() => writer.plan())) {
     await pace.turn();
     pace.check();
   }
+  await checkSpace?.(writer.writeSize);
+  const writeBack = new WriteBack(file);
   for (;;) {
     if (!writer.isCommitting) pace.check();
-    if (await writer.step()) return;
+    const loading = measure(() => writer.prepare());
+    if (loading !== undefined) {
+      await loading;
+      continue;
+    }
+    if (await measure(() => writer.step())) return;
+    const { flushedSize, writeSize } = writer;
+    pace.onProgress?.(flushedSize, writeSize);
+    if (writeBack.isDue(flushedSize)) {
+      await writeBack.sync(flushedSize);
+      await checkSpace?.(writeSize - flushedSize);
+    }
     await pace.turn();
   }
 }
@@ -278,8 +366,4 @@ async function openLocked(disk: Disk, path: string): Promise<File> {
 /** `<data-dir>/member/snap/db`. */
 function dataDirectoryOf(path: string): string {
   return parentOf(parentOf(parentOf(path)));
-}
-
-function isFull(error: unknown): boolean {
-  return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }

@@ -1,6 +1,7 @@
 /**
  * Maintenance.Snapshot: the database as a stream of messages, from a file that does not change meanwhile. A block of it is
  * read when the client has taken enough of the one before, so that a slow client holds a file and two blocks.
+ * Hashing and copying are throttled while the member is busy.
  *
  *   SnapshotResponse { 10 remaining_bytes  1a size blob  22 size version }     32 KiB of the file in each
  *   ...
@@ -18,7 +19,7 @@ import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
 import { Scheduler } from "../../admission/mod.ts";
 import { Code, RpcError, type StreamCall, tryLater } from "../../rpc/call/mod.ts";
-import type { DatabaseSnapshot, MemberDatabase } from "../../member/mod.ts";
+import { type DatabaseSnapshot, type MemberDatabase, ProgressLog } from "../../member/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
@@ -114,6 +115,7 @@ class SnapshotStream {
     await this.#scheduler.wait(this.#call.budget.time);
     let block = new Uint8Array(Math.min(SNAPSHOT_BLOCK_SIZE, size));
     let spare = new Uint8Array(block.length);
+    const progress = new ProgressLog(this.#options, "still sending database snapshot to client");
     let reading = this.#snapshot.read(block, 0);
     for (let position = 0; position < size;) {
       const count = await reading;
@@ -130,6 +132,7 @@ class SnapshotStream {
         return false;
       }
       position = end;
+      progress.update(position, size);
     }
     return true;
   }
@@ -139,9 +142,13 @@ class SnapshotStream {
     await this.#scheduler.wait(this.#call.budget.time);
     for (let offset = 0; offset < block.length; offset += CHUNK_SIZE) {
       const chunk = block.subarray(offset, offset + CHUNK_SIZE);
-      this.#digest.update(chunk);
-      const isFlowing = this.#send(size - position - offset - chunk.length, chunk);
+      let isFlowing = true;
+      const pause = this.#snapshot.paced(() => {
+        this.#digest.update(chunk);
+        isFlowing = this.#send(size - position - offset - chunk.length, chunk);
+      });
       if (!isFlowing && !this.#call.isClosed) await this.#untilDrained();
+      if (pause !== undefined) await pause;
       if (this.#call.isClosed) return false;
     }
     return true;

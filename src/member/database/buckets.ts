@@ -25,6 +25,7 @@ import { type Places, type RevisionCursor, revisionKey, type Store } from "../..
 import type { ConfState } from "../../raft/mod.ts";
 import { type BoltRow, bucketOfRows, type BucketSource } from "../../storage/bolt/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
+import { ValueWindows } from "./value_windows.ts";
 
 /** Names of the buckets. */
 export const Bucket = {
@@ -139,16 +140,19 @@ export function otherBuckets(
 /** Revisions of a captured state: all that a compaction at the state's leaves, or those behind one that a file has. */
 export class KeyBucket implements BucketSource {
   readonly name = utf8(Bucket.KEY);
+  readonly #store: Store;
   readonly #open: () => RevisionCursor;
   #cursor: RevisionCursor | undefined;
+  #windows: ValueWindows | undefined;
 
-  private constructor(open: () => RevisionCursor) {
+  private constructor(store: Store, open: () => RevisionCursor) {
+    this.#store = store;
     this.#open = open;
   }
 
   /** The caller pins the state's compact revision. */
   static whole(store: Store, { endRow, compactRevision }: CapturedState): KeyBucket {
-    return new KeyBucket(() => store.openRevisions(0, endRow, compactRevision));
+    return new KeyBucket(store, () => store.openRevisions(0, endRow, compactRevision));
   }
 
   /**
@@ -156,11 +160,22 @@ export class KeyBucket implements BucketSource {
    * `afterRevision`.
    */
   static behind(afterRevision: number, store: Store, { endRow }: CapturedState): KeyBucket {
-    return new KeyBucket(() => store.openRevisions(afterRevision, endRow, 0));
+    return new KeyBucket(store, () => store.openRevisions(afterRevision, endRow, 0));
   }
 
   open(): RevisionCursor {
     return this.#cursor = this.#open();
+  }
+
+  /** A writer that calls this calls `release` in the end. */
+  prepare(size: number): Promise<void> | undefined {
+    this.#windows ??= new ValueWindows(this.#store, this.#open());
+    return this.#windows.prepare(this.passedSize, size);
+  }
+
+  /** Releases the values that `prepare` has loaded. */
+  release(): void {
+    this.#windows?.release();
   }
 
   /** Where in the file its rows are, once it is written. */

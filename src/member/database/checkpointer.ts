@@ -15,24 +15,17 @@
  * One is made at a time. A failure of the disk is told and tried again later, while the member goes on serving; what
  * is on the disk until then is enough for a restart. (A failure of the log ends the member, as always.)
  *
- * The database can be appended to only while the store still has every revision that the file lacks. So a compaction
- * beyond the newest revision in the file waits, and brings about a checkpoint. Without that, a member with few writes and
- * regular compactions writes the whole database anew each time.
+ * A long rewrite is interrupted for the checkpoints that become due meanwhile (see checkpoint_file). One for which the disk
+ * has no space is put off, and the checkpoint appends instead.
  */
 
-import { CHECKPOINT_LOG_SIZE } from "./limits.ts";
-import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { formatDuration } from "../../base/duration.ts";
 import { assert } from "../../base/assert.ts";
+import { formatDuration } from "../../base/duration.ts";
 import { idText } from "../../membership/mod.ts";
-import type { Pin } from "../../mvcc/mod.ts";
 import type { ConfState, Snapshot } from "../../raft/mod.ts";
-import { WriteGivenUp, type WritePace, type Written } from "../../storage/database.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
+import { WriteGivenUp } from "../../storage/database.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../storage/wal/mod.ts";
-import { type CapturedState, captureState, KeyBucket, otherBuckets } from "./buckets.ts";
-import type { CheckpointState } from "./checkpoint_state.ts";
-import { type FileSizes, freshSize, isCheckpointDue, isRewriteDue } from "./checkpoint_policy.ts";
 import {
   databaseSizes,
   type MemberOptions,
@@ -41,13 +34,18 @@ import {
   StateReplaced,
   type Statistics,
 } from "../core/mod.ts";
+import { captureState } from "./buckets.ts";
+import { type Capture, CheckpointFile, LEASE_SIZE } from "./checkpoint_file.ts";
+import { isCheckpointDue } from "./checkpoint_policy.ts";
+import type { CheckpointState } from "./checkpoint_state.ts";
+import { CheckpointWriter, RewritePutOff, type Saved } from "./checkpoint_writer.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";
-import { LeaseRows } from "./lease_rows.ts";
+import { CHECKPOINT_LOG_SIZE } from "./limits.ts";
 import { OpenedSnapshot } from "./opened_snapshot.ts";
-import type { Shelving } from "./shelving.ts";
-import { encodeV2Store } from "./v2_store.ts";
 import { RefreshPolicy } from "./refresh_policy.ts";
-import { Scheduler } from "../../admission/mod.ts";
+import type { Shelving } from "./shelving.ts";
+import { Throttle } from "./throttle.ts";
+import { encodeV2Store } from "./v2_store.ts";
 
 /** Wait after a checkpoint that failed; it doubles with each further failure, up to the second figure. */
 const CHECKPOINT_RETRY_MS = 1000;
@@ -72,26 +70,13 @@ export interface CheckpointerParts {
   readonly recordSnapshot: (snapshot: WalSnapshot) => Promise<void>;
 }
 
-interface Capture {
-  readonly state: CapturedState;
-  /** The membership as etcd up to 3.6 reads it. */
-  readonly v2Store: Uint8Array;
-  readonly pin: Pin;
-  /** Bytes written to the log when it was taken. */
-  readonly logSize: number;
-}
-
 /** Why a checkpoint is made: it is due, the file lags, a snapshot was requested, or the file is to be rewritten. */
 type Cause = "due" | "refresh" | "snapshot" | "defragmentation";
 
-/** Bytes of a lease in the database, about. */
-const LEASE_SIZE = 48;
-
 export class Checkpointer {
   readonly #parts: CheckpointerParts;
-  #state: CheckpointState;
-  /** Keeps in the store what the file lacks; undefined: some of it is gone, and the file has to be written anew. */
-  #retained: Pin | undefined;
+  readonly #file: CheckpointFile;
+  readonly #writer: CheckpointWriter;
   #running: Promise<void> | undefined;
   #isStopped = false;
   // Since when, and from where in the log, growth is counted.
@@ -104,14 +89,25 @@ export class Checkpointer {
   #isHurried = false;
   #retryAtMs = 0;
   #failureCount = 0;
+  /** Callers of `openSnapshot` that wait. Each opens the state of the file if that is new enough for it. */
+  readonly #snapshotWaits = new Set<() => void>();
   /** Checkpoints begun so far, and the number of the last one that wrote the whole file anew. */
   #startCount = 0;
   #rewriteNumber = 0;
 
   constructor(parts: CheckpointerParts) {
     this.#parts = parts;
-    this.#state = parts.state;
-    this.#retained = parts.replica.keyspace.store.retainBehind(parts.state.revision);
+    const { database } = parts.directory;
+    this.#file = new CheckpointFile({ ...parts, database });
+    this.#writer = new CheckpointWriter({
+      ...parts,
+      database,
+      file: this.#file,
+      take: () => this.#take(),
+      checkGoesOn: () => this.#checkGoesOn(),
+      isAwaited: () => this.#isHurried,
+      checkpointIfDue: (nowMs) => this.#interrupt(nowMs),
+    });
     this.#sinceMs = parts.options.clock.monotonicMs();
     this.#refresh = new RefreshPolicy(this.#sinceMs);
   }
@@ -123,23 +119,30 @@ export class Checkpointer {
 
   /** Bytes by which the file would be smaller if it were written anew, about. */
   get reclaimableSize(): number {
-    return Math.max(0, this.fileSize - freshSize(this.#fileSizes(), this.#parts.replica.keyspace.store.storedSize));
+    return Math.max(0, this.fileSize - this.#file.freshSize);
   }
 
   /** Begins a checkpoint if one is due. Call it often. `nowMs` is on the monotonic clock. */
   consider(nowMs: number): void {
-    const { options, replica, wal } = this.#parts;
     if (this.#isBusy || this.#isStopped) return;
     if (nowMs < this.#retryAtMs) {
-      // A compaction may be what makes room on the disk.
-      if (this.#isCompactionHeld) this.#letCompact();
+      // A compaction may be what makes room on the disk. But it forces a rewrite, for which a large file has no space then.
+      if (this.#file.isCompactionHeld && !this.#file.isLarge) this.#letCompact();
       return;
     }
+    const cause = this.#dueCause(nowMs, this.#file.isCompactionHeld);
+    // Its failure is told, and it is tried again.
+    if (cause !== undefined) this.#start(cause).catch(() => {});
+  }
+
+  #dueCause(nowMs: number, isCompactionHeld: boolean): Cause | undefined {
+    const { options, replica, wal } = this.#parts;
+    const { index, recordedIndex } = this.#file.state;
     const growth = {
-      entryCount: replica.appliedIndex - this.#state.recordedIndex,
+      entryCount: replica.appliedIndex - recordedIndex,
       logSize: wal.writtenSize - this.#sinceLogSize,
       ageMs: nowMs - this.#sinceMs,
-      isCompactionHeld: this.#isCompactionHeld,
+      isCompactionHeld,
     };
     const wholeSize = replica.keyspace.lessor.leaseCount * LEASE_SIZE;
     const isDue = isCheckpointDue(growth, {
@@ -148,10 +151,10 @@ export class Checkpointer {
       wholeSize,
       tookMs: this.#isHurried ? 0 : this.#tookMs,
     });
-    const isRefreshDue = options.refreshesDatabase === true && replica.appliedIndex > this.#state.index &&
+    if (isDue) return "due";
+    const isRefreshDue = options.refreshesDatabase === true && replica.appliedIndex > index &&
       this.#refresh.isDue(nowMs, replica.appliedIndex, wholeSize);
-    // Its failure is told, and it is tried again.
-    if (isDue || isRefreshDue) this.#start(isDue ? "due" : "refresh").catch(() => {});
+    return isRefreshDue ? "refresh" : undefined;
   }
 
   /** A client waits until a compaction has been carried out: nothing is put off for the sake of the disk. */
@@ -162,11 +165,31 @@ export class Checkpointer {
 
   /** See MemberDatabase. */
   async openSnapshot(): Promise<PositionedSnapshot> {
-    const { options: { clock }, replica, directory, statistics } = this.#parts;
+    const { replica, directory: { database } } = this.#parts;
     const index = replica.appliedIndex;
-    await this.#make("snapshot", () => this.#state.index < index || directory.database.state === undefined);
+    const isNeeded = (): boolean => this.#file.state.index < index || database.state === undefined;
+    let offered: PositionedSnapshot | undefined;
+    const offer = Promise.withResolvers<void>();
+    const wait = (): void => {
+      if (isNeeded()) return;
+      this.#snapshotWaits.delete(wait);
+      offered = this.#open();
+      offer.resolve();
+    };
+    this.#snapshotWaits.add(wait);
+    try {
+      // If a rewrite makes the offer, `#make` ends without a checkpoint when that rewrite does.
+      await Promise.race([offer.promise, this.#make("snapshot", () => offered === undefined && isNeeded())]);
+    } finally {
+      this.#snapshotWaits.delete(wait);
+    }
+    return offered ?? this.#open();
+  }
+
+  #open(): PositionedSnapshot {
+    const { options: { clock }, replica, directory, statistics } = this.#parts;
     const startMs = clock.monotonicMs();
-    return new OpenedSnapshot(directory.database.openView(), this.#state, () => {
+    return new OpenedSnapshot(directory.database.openView(), this.#file.state, new Throttle(clock, replica), () => {
       statistics.databaseReadSeconds.observe((clock.monotonicMs() - startMs) / 1000);
     });
   }
@@ -193,7 +216,7 @@ export class Checkpointer {
   async purge(): Promise<void> {
     const { options, directory, wal, retention } = this.#parts;
     try {
-      await directory.snapshots.purge(options.snapshotsMax, this.#state.recordedIndex);
+      await directory.snapshots.purge(options.snapshotsMax, this.#file.state.recordedIndex);
       await purgeSegments(options.disk, {
         directory: directory.walPath,
         countMax: options.walsMax,
@@ -213,8 +236,7 @@ export class Checkpointer {
 
   /** The database holds this state now. */
   takeState(state: CheckpointState): void {
-    this.#state = state;
-    this.#retain();
+    this.#file.takeState(state);
     this.#sinceMs = this.#parts.options.clock.monotonicMs();
     this.#sinceLogSize = this.#parts.wal.writtenSize;
     this.#retryAtMs = this.#failureCount = 0;
@@ -232,8 +254,7 @@ export class Checkpointer {
    */
   onStateReplaced(): void {
     assert(this.#running === undefined, "nobody reads the state that is replaced");
-    this.#retained?.release();
-    this.#retained = undefined;
+    this.#file.stopRetaining();
   }
 
   /** Writes the whole database anew, from the state as it is now; durable once it resolves. Rejects as `openSnapshot`. */
@@ -250,23 +271,9 @@ export class Checkpointer {
     await this.#running?.catch(() => {});
   }
 
-  /** A compaction waits for the database to have what it is going to remove. */
-  get #isCompactionHeld(): boolean {
-    const { store } = this.#parts.replica.keyspace;
-    return this.#retained !== undefined && store.isCompacting && store.compactRevision > this.#state.revision;
-  }
-
   #letCompact(): void {
-    this.#retained?.release();
-    this.#retained = undefined;
+    this.#file.stopRetaining();
     this.#parts.onReleased();
-  }
-
-  /** Makes the store keep all revisions that the newest state in the file lacks. */
-  #retain(): void {
-    const previous = this.#retained;
-    this.#retained = this.#parts.replica.keyspace.store.retainBehind(this.#state.revision);
-    previous?.release();
   }
 
   /**
@@ -277,15 +284,12 @@ export class Checkpointer {
     const { options, replica } = this.#parts;
     const { clock, log } = options;
     const startMs = clock.monotonicMs();
-    if (replica.appliedIndex === this.#state.index) return;
-    const check = (): void => {
-      if (clock.monotonicMs() >= endMs) throw new WriteGivenUp("it takes too long");
-    };
+    if (replica.appliedIndex === this.#file.state.index) return;
     const capture = this.#take();
     try {
-      const written = await this.#write(capture, !this.#canAppend, { turn: () => this.#turn(), check });
+      const written = await this.#writer.writeLast(capture, endMs);
       log.info("saved the database at shutdown", {
-        "applied-index": this.#state.index,
+        "applied-index": this.#file.state.index,
         "written-bytes": written.size,
         "took": formatDuration(clock.monotonicMs() - startMs),
       });
@@ -316,7 +320,9 @@ export class Checkpointer {
       try {
         return await this.#start(cause);
       } catch (error) {
-        if (!(error instanceof StateReplaced)) throw error;
+        const isPutOff = error instanceof RewritePutOff;
+        if (isPutOff && cause === "defragmentation") throw error.cause;
+        if (!isPutOff && !(error instanceof StateReplaced)) throw error;
       }
     }
   }
@@ -336,43 +342,64 @@ export class Checkpointer {
   }
 
   async #checkpoint(cause: Cause): Promise<void> {
-    const { options } = this.#parts;
-    const { log, clock } = options;
-    const startMs = clock.monotonicMs();
     const number = ++this.#startCount;
     try {
-      const capture = await this.#capture(cause);
-      let written: Written;
-      try {
-        const isRewrite = cause === "defragmentation" || this.#isRewriteDue;
-        written = await this.#write(capture, isRewrite, this.#pace(capture.pin));
-      } finally {
-        capture.pin.release();
-        this.#parts.onReleased();
-      }
-      if (written.isRewrite) this.#rewriteNumber = number;
-      const nowMs = clock.monotonicMs();
-      this.#refresh.onWritten(nowMs, cause === "refresh" && !written.isRewrite ? nowMs - startMs : undefined);
-      if (cause === "refresh") {
-        this.#failureCount = this.#retryAtMs = 0;
-        return log.debug("refreshed the database file", { "written-bytes": written.size });
-      }
-      await this.#record(capture);
-      this.#tookMs = clock.monotonicMs() - startMs;
-      this.#sinceMs = startMs;
-      this.#sinceLogSize = capture.logSize;
-      this.#failureCount = this.#retryAtMs = 0;
-      log.info("saved snapshot to disk", {
-        "snapshot-index": capture.state.index,
-        "written-bytes": written.size,
-        "rewritten": written.isRewrite,
-        "took": formatDuration(this.#tookMs),
+      const write = cause === "defragmentation"
+        ? (capture: Capture) => this.#writer.rewrite(capture)
+        : await this.#writer.choose();
+      await this.#save(cause, async (capture) => {
+        const saved = await write(capture);
+        if (saved.isRewrite) this.#rewriteNumber = number;
+        return saved;
       });
     } catch (error) {
       if (!(error instanceof WriteGivenUp)) this.#tellFailure(error as Error);
       throw error;
     }
+  }
+
+  /** The steps of one checkpoint, with `write` as the second. */
+  async #save(cause: Cause, write: (capture: Capture) => Promise<Saved>): Promise<void> {
+    const { log, clock } = this.#parts.options;
+    const startMs = clock.monotonicMs();
+    const first = await this.#capture(cause);
+    const { capture, size, isRewrite } = await write(first).finally(() => this.#release(first));
+    const nowMs = clock.monotonicMs();
+    this.#refresh.onWritten(nowMs, cause === "refresh" && !isRewrite ? nowMs - startMs : undefined);
+    if (cause === "refresh") {
+      this.#failureCount = this.#retryAtMs = 0;
+      log.debug("refreshed the database file", { "written-bytes": size });
+      return;
+    }
+    await this.#record(capture);
+    this.#tookMs = clock.monotonicMs() - startMs;
+    this.#sinceMs = startMs;
+    this.#sinceLogSize = capture.logSize;
+    this.#failureCount = this.#retryAtMs = 0;
+    log.info("saved snapshot to disk", {
+      "snapshot-index": capture.state.index,
+      "written-bytes": size,
+      "rewritten": isRewrite,
+      "took": formatDuration(this.#tookMs),
+    });
     await this.purge();
+  }
+
+  /** Appends a checkpoint to the old file in the middle of a rewrite, if one is due or awaited. */
+  #interrupt(nowMs: number): Promise<void> | undefined {
+    // The rewrite holds back compactions, so no checkpoint would help them.
+    const cause = this.#snapshotWaits.size > 0 ? "snapshot" : this.#dueCause(nowMs, false);
+    if (cause === undefined) return undefined;
+    const isHurried = this.#isHurried;
+    return this.#save(cause, (capture) => this.#writer.append(capture)).then(() => {
+      this.#isHurried ||= isHurried;
+      for (const wait of this.#snapshotWaits) wait();
+    });
+  }
+
+  #release({ pin }: Capture): void {
+    pin.release();
+    this.#parts.onReleased();
   }
 
   #capture(cause: Cause): Promise<Capture> {
@@ -383,7 +410,7 @@ export class Checkpointer {
       options.log.info("triggering snapshot", {
         "local-member-id": idText(memberId),
         "local-member-applied-index": capture.state.index,
-        "local-member-snapshot-index": this.#state.recordedIndex,
+        "local-member-snapshot-index": this.#file.state.recordedIndex,
         "local-member-snapshot-count": options.snapshotCount,
         "snapshot-forced": cause !== "due",
       });
@@ -400,72 +427,12 @@ export class Checkpointer {
     return { state, v2Store: encodeV2Store(membership), pin, logSize: wal.writtenSize };
   }
 
-  get #canAppend(): boolean {
-    return this.#parts.directory.database.isAppendable && this.#retained?.isValid === true;
-  }
-
-  get #isRewriteDue(): boolean {
-    return !this.#canAppend || isRewriteDue(this.#fileSizes(), this.#parts.replica.keyspace.store.storedSize);
-  }
-
-  async #write({ state, v2Store }: Capture, isRewrite: boolean, pace: WritePace): Promise<Written> {
-    const { replica, directory } = this.#parts;
-    const { database } = directory;
-    const { store } = replica.keyspace;
-    const leases = new LeaseRows(state.leases);
-    while (!leases.prepare(JOB_STEP_BUDGET)) await pace.turn();
-    // Appending leaves in the file what compactions have removed since; whoever loads it carries them out again.
-    const finished = isRewrite ? state.compactRevision : this.#state.finishedCompactRevision;
-    const keys = isRewrite ? KeyBucket.whole(store, state) : KeyBucket.behind(this.#state.revision, store, state);
-    const others = otherBuckets(state, leases, finished);
-    const written = isRewrite
-      ? await database.rewrite([keys, ...others], pace)
-      : await database.append(keys, others, pace);
-    this.#state = {
-      index: state.index,
-      term: state.term,
-      confState: state.confState,
-      v2Store,
-      revision: state.revision,
-      storageVersion: state.storageVersion,
-      finishedCompactRevision: finished,
-      storedSize: keys.passedSize + (isRewrite ? 0 : this.#state.storedSize),
-      recordedIndex: this.#state.recordedIndex,
-    };
-    this.#retain();
-    this.#parts.shelving.onWritten(keys.places, isRewrite, state.compactRevision);
-    return written;
-  }
-
   async #record({ state, v2Store }: Capture): Promise<void> {
     const { saveSnapshot, recordSnapshot } = this.#parts;
     const { index, term, confState } = state;
     await saveSnapshot({ index, term, confState, data: v2Store });
     await recordSnapshot({ index, term, confState });
-    this.#state = { ...this.#state, recordedIndex: index };
-  }
-
-  #turn(): Promise<void> {
-    return Scheduler.of(this.#parts.options.clock).wait(undefined);
-  }
-
-  #pace(pin: Pin): WritePace {
-    return {
-      turn: () => this.#turn(),
-      check: () => {
-        if (this.#isStopped) throw stopped();
-        if (this.#parts.replica.phase === "installing") throw new StateReplaced();
-        if (!pin.isValid) throw new WriteGivenUp("a compaction has passed over the revisions being written");
-      },
-    };
-  }
-
-  #fileSizes(): FileSizes {
-    const { size, state } = this.#parts.directory.database;
-    const { storedSize } = this.#state;
-    const livePages = state?.livePages;
-    // The two meta pages are no part of any tree.
-    return { size, liveSize: livePages === undefined ? size : (livePages + 2) * state!.pageSize, storedSize };
+    this.#file.onRecorded(index);
   }
 
   #tellFailure(error: Error): void {

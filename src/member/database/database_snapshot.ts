@@ -27,6 +27,8 @@ export interface DatabaseSnapshot {
   readonly storageVersion: string;
   /** Fills `target` from `position` on; returns the count, less than asked for only at the end. Rejects if the file is damaged. */
   read(target: Uint8Array, position: number): Promise<number>;
+  /** Runs CPU-heavy work on what was read. If requests need the thread, returns the pause to take before more of it. */
+  readonly paced: (work: () => void) => Promise<void> | undefined;
   /** Lets go of the file; until then it takes its space on the disk, even if it has been replaced. */
   close(): Promise<void>;
 }

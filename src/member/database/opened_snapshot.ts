@@ -2,6 +2,7 @@ import type { ConfState } from "../../raft/mod.ts";
 import type { DatabaseView } from "../../storage/database.ts";
 import type { CheckpointState } from "./checkpoint_state.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";
+import type { Throttle } from "./throttle.ts";
 
 /** The state of a checkpoint in the database file, for one reader. */
 export class OpenedSnapshot implements PositionedSnapshot {
@@ -13,12 +14,14 @@ export class OpenedSnapshot implements PositionedSnapshot {
   readonly v2Store: Uint8Array;
   readonly storageVersion: string;
   readonly #view: DatabaseView;
+  readonly #throttle: Throttle;
   #onRead: (() => void) | undefined;
   #wasRead = false;
 
   /** `onRead` is called when the reader is done, if anything was read. */
-  constructor(view: DatabaseView, state: CheckpointState, onRead: () => void) {
+  constructor(view: DatabaseView, state: CheckpointState, throttle: Throttle, onRead: () => void) {
     this.#view = view;
+    this.#throttle = throttle;
     this.#onRead = onRead;
     this.size = view.size;
     this.revision = state.revision;
@@ -33,6 +36,11 @@ export class OpenedSnapshot implements PositionedSnapshot {
     this.#wasRead = true;
     return this.#view.read(target, position);
   }
+
+  readonly paced = (work: () => void): Promise<void> | undefined => {
+    this.#throttle.measure(work);
+    return this.#throttle.pause();
+  };
 
   close(): Promise<void> {
     if (this.#wasRead) this.#onRead?.();

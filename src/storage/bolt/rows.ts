@@ -22,6 +22,11 @@ export interface RowCursor {
 export interface BucketSource {
   readonly name: Uint8Array;
   open(): RowCursor;
+  /**
+   * In the second pass: makes sure that the present row, and those that begin in the next `size` bytes, can be copied
+   * without blocking. Undefined: they can, in this turn. Else it is called again when the promise has resolved.
+   */
+  prepare?(size: number): Promise<void> | undefined;
 }
 
 export interface BoltRow {

@@ -65,6 +65,8 @@ export interface TreeOptions {
   /** Whether a small one is written into its parent. */
   readonly mayBeInline: boolean;
   open(): RowCursor;
+  /** See BucketSource. */
+  prepare?(size: number): Promise<void> | undefined;
   /** The right edge of the tree that it continues, made anew for each pass. */
   levels(): Branch[];
   /** Of the rows that are there already; empty if there are none. */
@@ -165,6 +167,12 @@ export class Tree implements BranchWriter {
     if (this.isInline) return;
     if (this.#count > 0 || isOnlyLeaf) this.#closeLeaf();
     this.#branches.finish();
+  }
+
+  /** As `BucketSource.prepare`, for the rows that the next `write` may copy. */
+  prepare(output: Output): Promise<void> | undefined {
+    if (this.#output === undefined) this.#rewind(output);
+    return this.#options.prepare?.(BOLT_STEP_SIZE + SHARED_LEAF_SIZE_MAX);
   }
 
   /** A step of the second pass: DONE at the end, FULL if the output has no room. */

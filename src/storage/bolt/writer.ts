@@ -181,6 +181,17 @@ export class BoltWriter {
     return this.#base.txid === FIRST_TXID;
   }
 
+  /** Bytes of pages that the second pass has given to the file so far. */
+  get flushedSize(): number {
+    return this.#output === undefined ? 0 : this.#output.positionOf(0) - this.#base.position;
+  }
+
+  /** As `BucketSource.prepare`, for the next `step`. Without it, copying a row may block. */
+  prepare(): Promise<void> | undefined {
+    const part = this.#parts.at(this.#written);
+    return part === undefined || isUnchanged(part) ? undefined : part.tree.prepare(this.#openOutput());
+  }
+
   /** One step of the second pass; true when the new state is durable. */
   async step(): Promise<boolean> {
     assert(this.#highWater > 0, "the first pass is done");
@@ -190,9 +201,14 @@ export class BoltWriter {
     return this.#database !== undefined;
   }
 
-  async #writeTrees(): Promise<void> {
+  #openOutput(): Output {
     const { file, pageSize, position, checksums } = this.#base;
-    const output = this.#output ??= new Output(file, pageSize, position, checksums);
+    return this.#output ??= new Output(file, pageSize, position, checksums);
+  }
+
+  async #writeTrees(): Promise<void> {
+    const { pageSize } = this.#base;
+    const output = this.#openOutput();
     const part = this.#parts[this.#written];
     const isRoot = part === undefined;
     if (!isRoot && isUnchanged(part)) {
@@ -256,6 +272,7 @@ function newPart(bucket: BucketSource, pageSize: number): Part {
       elementFlags: 0,
       mayBeInline: true,
       open: () => bucket.open(),
+      prepare: (size) => bucket.prepare?.(size),
       levels: () => [],
       lastKey: NO_SPINE.lastKey,
     }),
@@ -278,6 +295,7 @@ async function growingPart(database: BoltDatabase, growing: BucketSource, livePa
       elementFlags: 0,
       mayBeInline: true,
       open: () => new ContinuedCursor(new ArrayCursor(spine.rows), growing.open()),
+      prepare: (size) => growing.prepare?.(size),
       levels: () => branchesOf(spine),
       lastKey: spine.lastKey,
     }),

@@ -42,6 +42,7 @@ class Database {
         this.readSize += piece.length;
         return piece.length;
       },
+      paced: (work: () => void) => void work(),
       close: async () => void this.closed++,
     };
   }

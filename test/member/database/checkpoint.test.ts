@@ -293,7 +293,7 @@ describe("a checkpoint", () => {
     const names = [...disk.contents().keys()];
     await expect(clock.run(server.member.defragment())).rejects.toThrow(/no space left|ENOSPC/);
     expect([...disk.contents().keys()]).toEqual(names);
-    expect(told.some((line) => line.startsWith("error: cannot write a checkpoint"))).toBe(true);
+    expect(told.some((line) => line.startsWith("warn: put off rewriting the database"))).toBe(true);
     await put(server, "key", "still served");
     disk.capacity = Infinity;
     await clock.run(server.member.defragment());
