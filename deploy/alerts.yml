@@ -200,8 +200,15 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} is quarantined: its data differs from the other members'"
+          summary: "{{ $labels.instance }} is quarantined: its data is damaged or differs from the other members'"
           description: "The member serves no clients. It rebuilds its data once all other members are up. If keelson_quarantine is 2, replace the machine."
+
+      - alert: KeelsonDatabaseDamaged
+        expr: increase(keelson_damaged_files_total[1h]) > 0 or keelson_data_damaged > keelson_quarantine
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} found damage in its database file"
+          description: "The server log names it. The member repairs the file by itself, but the disk may be failing."
 
       # Requires --backup-to.
       - alert: KeelsonBackupLate

@@ -154,6 +154,8 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
 
     corruptCheckTimeMs: settings.number("corrupt-check-time"),
     compactHashCheckTimeMs: settings.number("compact-hash-check-time"),
+    scrubIntervalMs: settings.number("scrub-interval"),
+    scrubBytesPerSecond: settings.number("scrub-bytes-per-second"),
     hasSelfRepair: settings.boolean("self-repair"),
     hasCompactHashCheck: gates.get("CompactHashCheck")!,
     peerLocalAddress: gates.get("SetMemberLocalAddr")! ? ownAddress(initialAdvertisePeerUrls) : undefined,

@@ -16,6 +16,9 @@ import type { ProviderSettings } from "./provider.ts";
 /** Most of `--front-threads`. The core thread is busy long before so many are. */
 const FRONT_THREADS_MAX = 64;
 
+/** Bytes per second. A smaller setting is probably a number of megabytes. */
+const SCRUB_RATE_MIN = 65_536;
+
 /** A number of milliseconds or of things, set by the flag of this name. */
 function amount(flagName: string) {
   return v.pipe(v.number(), v.finite(), v.minValue(0, `--${flagName} must not be negative`));
@@ -91,6 +94,15 @@ export const ConfigSchema = v.strictObject({
   compactHashCheckTimeMs: v.number(),
   hasCompactHashCheck: v.boolean(),
   hasSelfRepair: v.boolean(),
+  /** 0: never. */
+  scrubIntervalMs: amount("scrub-interval"),
+  scrubBytesPerSecond: v.pipe(
+    v.number(),
+    v.minValue(
+      SCRUB_RATE_MIN,
+      `--scrub-bytes-per-second must be at least ${SCRUB_RATE_MIN}; --scrub-interval=0 turns the scrub off`,
+    ),
+  ),
   /** Where connections to other members come from. Undefined, and empty where no address fits: the system chooses. */
   peerLocalAddress: v.optional(v.string()),
   /** A member that differs from the others does not start. */

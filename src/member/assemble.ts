@@ -87,6 +87,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     fetchDatabase: (from) => cluster.questions.database(from),
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),
+    onFatal,
     onInstalled: () => {
       onInstalled(undefined);
       // The only voter keeps leading. Its leases restart their TTLs, as under a new leader.
@@ -136,6 +137,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
 
   const figures: Figures = new Figures({
     ...core,
+    isDamaged: () => integrity.hasKnownDamage(),
     host: options.processFigures ?? (() => NO_PROCESS_FIGURES),
     sources: () => ({
       usage: facade.usage,

@@ -187,6 +187,8 @@ export class Lifecycle {
     const { figures, bootstrapped } = this.#parts;
     const { checks: corruptionChecks } = this.#parts.integrity;
     this.#parts.integrity.quarantine.start();
+    this.#parts.integrity.damage.start();
+    this.#parts.integrity.scrub?.start();
     const { compaction } = bootstrapped;
     duties.start();
     space.start();
@@ -204,7 +206,7 @@ export class Lifecycle {
     const { figures } = this.#parts;
     const { versions } = this.#parts.cluster;
     const { transfer: leaderTransfer } = this.#parts.leading;
-    const { checks: corruptionChecks, firstContact, agreement } = this.#parts.integrity;
+    const { checks: corruptionChecks, firstContact, agreement, damage, scrub } = this.#parts.integrity;
     this.#ticks?.cancel();
     duties.stop();
     space.stop();
@@ -215,6 +217,8 @@ export class Lifecycle {
     corruptionChecks.stop();
     firstContact.stop();
     agreement?.stop();
+    damage.stop();
+    scrub?.stop();
   }
 
   async #stop({ transfersLeadership = false, endMs }: StopOptions): Promise<void> {

@@ -82,10 +82,17 @@ export class Member implements MemberDatabase {
     const keyspace = newKeyspace(options);
     const applier = new Applier(keyspace, membership);
     const statistics = new Statistics();
-    const measured = { ...options, disk: measuredDisk(options.disk, options.clock, statistics) };
+    // Until there is a member, the error of the read ends the start.
+    let started: Member | undefined = undefined;
+    const measured: MemberOptions = {
+      ...options,
+      disk: measuredDisk(options.disk, options.clock, statistics),
+      onValueDamage: (damage) => started && started.#parts.integrity.damage.onValue(damage),
+    };
     const bootstrapped = await bootstrap(measured, { applier, keyspace, membership, walObserver: statistics });
     logQuota(options.log, options.quotaBackendBytes ?? 0);
     const member = new Member({ options: measured, bootstrapped, applier, keyspace, membership, statistics });
+    started = member;
     await member.#lifecycle.begin();
     return member;
   }
@@ -152,7 +159,12 @@ export class Member implements MemberDatabase {
     this.#parts.leading.leadership.onLost(listener);
   }
 
-  /** This member's data differs from that of the majority: nobody may be served from it. */
+  /** This member is in quarantine, or its database file is damaged and has not been rewritten yet. */
+  get hasKnownDamage(): boolean {
+    return this.#parts.integrity.hasKnownDamage();
+  }
+
+  /** This member's data differs from that of the majority, or a value of it is lost: it serves no clients. */
   get isInQuarantine(): boolean {
     return this.#parts.integrity.quarantine.isOn;
   }

@@ -33,6 +33,8 @@ export interface MemberHealth {
     /** Bytes; a quota of 0: not known, or no bound. */
     readonly dataSize: number;
     readonly quotaSize: number;
+    /** Its data is known to be damaged, or to differ from that of the others. */
+    readonly isDamaged?: boolean;
     /** How long the answer took. */
     readonly tookMs: number;
   } | undefined;
@@ -74,6 +76,9 @@ const ROUND_TRIP_MS_MAX = 100;
 /** HTTP responses tell the time to the second. */
 const CLOCK_OFFSET_MS_MAX = 2000;
 
+/** Among the errors in the Status response of a member with known damage. */
+export const DAMAGED_STATUS_TEXT = "keelson: this member's data is damaged";
+
 const ALARM_REMEDIES: Readonly<Record<string, string>> = {
   NOSPACE: "delete keys, run `compaction` (on etcd also `defrag`), then `alarm disarm`",
   CORRUPT: "compare `endpoint hashkv --cluster`, replace the member that differs, then `alarm disarm`",
@@ -106,6 +111,10 @@ export function summaryOf({ members, alarms }: ClusterHealth): { readonly text: 
   // The others may be unreachable only from here, or the leader may be about to step down.
   if (spare < 0) return { isServing: true, text: `Unconfirmed: a leader is reported, but only ${counts}` };
   if (alarms.length > 0) return { isServing: true, text: `Unhealthy: alarm ${alarms[0].name} is raised, ${counts}` };
+  const damaged = members.filter(({ answer }) => answer?.isDamaged).map(nameOf);
+  if (damaged.length > 0) {
+    return { isServing: true, text: `Unhealthy: damaged data on ${damaged.join(", ")}, ${counts}` };
+  }
   if (voters.length === 1) return { isServing: true, text: "Healthy: single member, no fault tolerance" };
   const left = followCount - quorumOf(voters.length);
   const tolerance = left <= 0 ? "no fault tolerance" : `tolerates ${left} failure${left === 1 ? "" : "s"}`;
@@ -181,6 +190,10 @@ function memberFindings(member: MemberHealth, isServing: boolean, newest: number
   const behind = newest - appliedIndex;
   if (leader === 0n && isServing) {
     findings.push({ severity: "problem", about, text: "has no leader", remedy: "check its connection to its peers" });
+  }
+  if (answer.isDamaged === true) {
+    const remedy = "check its disk; its log names the damage, and says whether it repairs itself";
+    findings.push({ severity: "problem", about, text: "has damaged data", remedy });
   }
   if (behind > ENTRIES_BEHIND_MAX) warn(`is ${behind} entries behind`, "its disk or network may be too slow");
   if (tookMs > ANSWER_MS_MAX) {

@@ -19,6 +19,7 @@ export {
   certificateFinding,
   clockOffsetOf,
   type ClusterHealth,
+  DAMAGED_STATUS_TEXT,
   type Finding,
   findingsOf,
   lostQuorumText,

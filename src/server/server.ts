@@ -328,6 +328,7 @@ function startMember(start: MemberStart): Promise<Member> {
       alarmsAtCompactions: config.hasCompactHashCheck,
       repairsItself: config.hasSelfRepair,
     },
+    scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     leaseCheckpointIntervalMs: config.hasLeaseCheckpoint ? LEASE_CHECKPOINT_INTERVAL_MS : Infinity,
     quotaBackendBytes: config.quotaBackendBytes,
     clearsSpaceAlarm: config.isQuotaAlarmAutoDisarmed,

@@ -219,6 +219,7 @@ function healthOf(seen: readonly Seen[], alarms: ClusterHealth["alarms"]): Clust
         version: state.version,
         dataSize: Number(state.dataSize),
         quotaSize: Number(state.quotaSize),
+        isDamaged: state.isDamaged,
         tookMs,
       },
     })),

@@ -2,6 +2,7 @@
 
 import {
   type ClusterHealth,
+  DAMAGED_STATUS_TEXT,
   type Finding,
   findingsOf as findingsOfCluster,
   summaryOf as summaryOfCluster,
@@ -41,6 +42,7 @@ function healthOf({ members, alarms }: Survey): ClusterHealth {
         version: answer.status.version,
         dataSize: Number(answer.status.dbSizeInUse),
         quotaSize: Number(answer.status.dbSizeQuota),
+        isDamaged: answer.status.errors.includes(DAMAGED_STATUS_TEXT),
         tookMs: answer.tookMs,
       },
     })),

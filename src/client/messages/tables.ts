@@ -623,6 +623,7 @@ export const MemberState = schema("MemberState", () => ({
   now_ms: int64(23),
   peer_latencies: repeated(message(24, () => PeerLatency)),
   autopilot: message(25, () => Autopilot),
+  is_damaged: bool(26),
 }));
 export type MemberState = Of<typeof MemberState>;
 

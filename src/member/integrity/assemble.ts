@@ -1,10 +1,13 @@
 /** Assembles corruption checks, quarantine and self-repair. */
 
+import { DiskError } from "../../io/disk.ts";
 import type { Store } from "../../mvcc/mod.ts";
+import { BoltError } from "../../storage/bolt/mod.ts";
 import { type Core, newKeyspace, newMembership } from "../core/mod.ts";
 import type { Checkpointer, PositionedSnapshot } from "../database/mod.ts";
 import { Agreement } from "./agreement.ts";
 import { CorruptionChecks, type CorruptionParts, NO_CORRUPTION_CHECKS } from "./corruption.ts";
+import { Damage } from "./damage.ts";
 import { Evidence } from "./evidence.ts";
 import { FirstContact, type FirstContactParts } from "./first_contact.ts";
 import { hashKv, type KvHashSettle } from "./kv_hash.ts";
@@ -13,6 +16,7 @@ import { Majority, type MajorityParts } from "./majority.ts";
 import { type Position, positioned, type PositionedStore } from "./position.ts";
 import { Quarantine, type QuarantineParts } from "./quarantine.ts";
 import { QuarantineFile } from "./quarantine_record.ts";
+import { Scrub } from "./scrub.ts";
 import { StateRebuild, type StateRebuildParts } from "./state_rebuild.ts";
 
 export interface IntegrityLinks
@@ -21,7 +25,7 @@ export interface IntegrityLinks
     Pick<MajorityParts, "askHashRows" | "askPosition">,
     Pick<FirstContactParts, "askOrigin">,
     Pick<StateRebuildParts, "fetchDatabase" | "isActive" | "onInstalled">,
-    Pick<QuarantineParts, "handOver"> {
+    Pick<QuarantineParts, "handOver" | "onFatal"> {
   readonly checkpointer: Checkpointer;
   /** Asks a peer to repair itself. */
   readonly askToRepair: CorruptionParts["repair"];
@@ -35,6 +39,10 @@ export interface IntegritySubsystem {
   readonly agreement: Agreement | undefined;
   readonly quarantine: Quarantine;
   readonly rebuild: StateRebuild;
+  readonly damage: Damage;
+  readonly scrub: Scrub | undefined;
+  /** See Member.hasKnownDamage. */
+  readonly hasKnownDamage: () => boolean;
   /** Computes etcd's HashKV in the background. */
   readonly hashKv: (revision: number, settle: KvHashSettle, isCancelled?: () => boolean) => void;
   /** See Store.hashRows. */
@@ -46,7 +54,7 @@ export interface IntegritySubsystem {
 }
 
 export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegritySubsystem {
-  const { options, keyspace, memberId, replica, raft, directory } = core;
+  const { options, keyspace, membership, memberId, replica, raft, directory } = core;
   const settings = options.corruptionChecks ?? NO_CORRUPTION_CHECKS;
   const hashKeys: IntegritySubsystem["hashKv"] = (revision, settle, isCancelled = () => false) =>
     hashKv({ ...core, store: keyspace.store }, revision, isCancelled, settle);
@@ -81,8 +89,21 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
     newMembership: () => newMembership(options),
     judge: (prepare) => majority.judge(prepare),
   });
+  const { database } = directory;
+  const damage: Damage = new Damage({
+    ...core,
+    database,
+    rewrite: () => links.checkpointer.writeAnew(),
+    isInQuarantine: () => quarantine.isOn,
+    onLost: (value) => void quarantine.onLost(value),
+  });
   const quarantine = new Quarantine({
     ...core,
+    damage,
+    isUnreadable: () => keyspace.store.damagedCount > 0,
+    others: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
+    isActive: links.isActive,
+    onFatal: links.onFatal,
     file: new QuarantineFile(options.disk, directory.snapshots),
     rebuild,
     evidence: new Evidence(options.disk, directory.snapshots.path, directory.database.path),
@@ -112,9 +133,16 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
     position,
     quarantine,
     rebuild,
+    damage,
+    scrub: options.scrub && new Scrub({ ...core, entropy: options.entropy, database, damage, settings: options.scrub }),
+    hasKnownDamage: () => damage.isKnown || quarantine.isOn,
     hashKv: hashKeys,
     hashRows: (revision, settle) => hashRows(keyspace.store, revision, settle),
-    openSnapshot: () => openUnlessQuarantined(links.checkpointer, quarantine),
+    openSnapshot: async () => {
+      const snapshot = await openUnlessQuarantined(links.checkpointer, quarantine);
+      const { file } = database.state!;
+      return reportingDamage(snapshot, (error) => damage.onFile(file, error.message));
+    },
   };
 }
 
@@ -126,4 +154,17 @@ async function openUnlessQuarantined(checkpointer: Checkpointer, quarantine: Qua
     await snapshot.close();
   }
   throw new Error("this member is in quarantine");
+}
+
+/** The snapshot fails, as it must; the report has the file healed, so that the next one succeeds. */
+function reportingDamage(snapshot: PositionedSnapshot, onDamage: (error: Error) => void): PositionedSnapshot {
+  return {
+    ...snapshot,
+    read: (target, position) =>
+      snapshot.read(target, position).catch((error) => {
+        if (error instanceof BoltError || (error instanceof DiskError && error.code === "EIO")) onDamage(error);
+        throw error;
+      }),
+    close: () => snapshot.close(),
+  };
 }

@@ -3,12 +3,21 @@ import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../membership/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
+import { DataDirectoryError } from "../../storage/error.ts";
+import { LOST_VALUE_ADVICE } from "../database/mod.ts";
 import type { RepairAnswer } from "./corruption.ts";
+import type { Damage } from "./damage.ts";
 import { DIVERGED_COPIES_MAX, type Evidence } from "./evidence.ts";
 import type { Difference, Judgement } from "./majority.ts";
 import type { PositionedStore } from "./position.ts";
-import { NO_QUARANTINE, type QuarantineFile, type QuarantineRecord } from "./quarantine_record.ts";
-import { type StateRebuild, StillDifferentError } from "./state_rebuild.ts";
+import {
+  LOST_VALUES_MAX,
+  type LostValue,
+  NO_QUARANTINE,
+  type QuarantineFile,
+  type QuarantineRecord,
+} from "./quarantine_record.ts";
+import { NotOwnStateError, type StateRebuild, StillDifferentError } from "./state_rebuild.ts";
 import type { Statistics } from "../core/mod.ts";
 
 /** Whoever reaches the peer port can have a member compare all that it holds with the others: not again within so long. */
@@ -29,7 +38,7 @@ export const QUARANTINE_HOLD_TEXTS: Readonly<Record<QuarantineHold, string>> = {
     "its data was never seen to match that of the other members, so it may be the only correct copy. If it " +
     `is, restore every member from this member's member/snap/db; otherwise ${REPLACE}`,
   repair_disabled: `--self-repair is off. Restart it with --self-repair, or ${REPLACE}`,
-  repeated: `its data differs again soon after a repair. Check the memory and disk of this machine, then ${REPLACE}`,
+  repeated: `its data is wrong again soon after a repair. Check the memory and disk of this machine, then ${REPLACE}`,
 };
 
 export interface QuarantineParts {
@@ -40,6 +49,14 @@ export interface QuarantineParts {
   readonly file: QuarantineFile;
   readonly rebuild: Pick<StateRebuild, "run" | "save" | "stop">;
   readonly evidence: Evidence;
+  readonly damage: Pick<Damage, "stillLost">;
+  /** Whether a read of a value has failed, so that the state cannot be hashed. */
+  readonly isUnreadable: () => boolean;
+  /** The other members, and whether one can be reached now. */
+  readonly others: () => readonly bigint[];
+  readonly isActive: (id: bigint) => boolean;
+  /** Ends the member. */
+  readonly onFatal: (reason: Error) => void;
   /** See CorruptionOptions. */
   readonly repairsItself: boolean;
   /** See OriginReport. */
@@ -61,6 +78,9 @@ export interface QuarantineParts {
 /**
  * A member whose data differs from that of the majority: it serves no client, votes, leaves it to others to lead, and rebuilds
  * its data unless a QuarantineHold forbids that. The other members continue.
+ *
+ * So does a member that has lost a value to damage on its disk. If there is no other member, it stops. The record makes every
+ * later start read that value again before it serves, which a start otherwise does not do.
  */
 export class Quarantine {
   readonly #parts: QuarantineParts;
@@ -71,6 +91,7 @@ export class Quarantine {
   #isUnsaved = false;
   /** This process has seen the difference, and not only read of it in the record. */
   #isProven = false;
+  #isStarted = false;
   #isStopped = false;
   /** What this member finds, for all who ask meanwhile. */
   #finding: Promise<RepairAnswer> | undefined;
@@ -91,10 +112,10 @@ export class Quarantine {
 
   /** Why this member stays in quarantine until an operator acts; undefined if it does not. */
   get hold(): QuarantineHold | undefined {
-    const { foundMs, previousMs } = this.#record;
+    const { foundMs, previousMs, lost } = this.#record;
     if (!this.#isOn) return undefined;
     if (previousMs > 0 && Math.abs(foundMs - previousMs) < QUARANTINE_REPEATED_MS) return "repeated";
-    if (!this.#parts.hasAgreed()) return "never_agreed";
+    if (lost === undefined && !this.#parts.hasAgreed()) return "never_agreed";
     return this.#parts.repairsItself ? undefined : "repair_disabled";
   }
 
@@ -115,6 +136,7 @@ export class Quarantine {
 
   /** Goes on with what was begun in an earlier life. The other members can be asked now. */
   start(): void {
+    this.#isStarted = true;
     if (this.#isOn) void this.#mend();
   }
 
@@ -178,6 +200,26 @@ export class Quarantine {
     void this.#mend();
   }
 
+  /** Stops serving, because a value that the state needs cannot be read. */
+  async onLost(value: LostValue): Promise<void> {
+    const { clock, log, statistics } = this.#parts;
+    if (this.#isStopped) return;
+    if (this.#isOn) {
+      const { lost } = this.#record;
+      if (lost === undefined || lost.length === LOST_VALUES_MAX) return;
+      if (lost.some(({ main, sub }) => main === value.main && sub === value.sub)) return;
+      this.#record = { ...this.#record, lost: [...lost, value] };
+      return await this.#write();
+    }
+    log.error("this member cannot read a value from its disk; it is in quarantine and serves no clients");
+    statistics.quarantineCount++;
+    const foundMs = Math.round(clock.wallMs());
+    this.#record = { foundMs, previousMs: this.#record.foundMs, isOver: false, copy: 0, lost: [value] };
+    this.#begin();
+    await this.#write();
+    if (this.#isStarted) void this.#mend();
+  }
+
   #begin(): void {
     this.#isOn = true;
     this.#parts.raft.isReluctant = true;
@@ -190,17 +232,21 @@ export class Quarantine {
     if (this.#isUnsaved) await rebuild.save();
     this.#isUnsaved = false;
     this.#checkGoesOn();
-    this.#record = { ...this.#record, isOver: true };
+    const { lost } = this.#record;
+    this.#record = { ...this.#record, isOver: true, lost: undefined };
     await this.#write();
     this.#isOn = false;
     raft.isReluctant = false;
-    log.info("this member's data matches that of the majority; it serves again");
+    const finding = lost === undefined ? "matches that of the majority" : "can be read again";
+    log.info(`this member's data ${finding}; it serves again`);
   }
 
   /** A disk that cannot be written to changes nothing about what is right now. */
   async #write(): Promise<void> {
     const { file, log } = this.#parts;
-    this.#writing = file.write(this.#record).catch((error: Error) => {
+    const write = (): Promise<void> => file.write(this.#record);
+    // Two writes at once would share the temporary file.
+    this.#writing = (this.#writing?.then(write) ?? write()).catch((error: Error) => {
       log.warn("cannot record the quarantine state; after a restart it is found by the next comparison", {
         "error": error.message,
       });
@@ -241,6 +287,7 @@ export class Quarantine {
   /** Rejects where it has to be tried again. */
   async #try(count: number): Promise<void> {
     const { handOver, rebuild, statistics } = this.#parts;
+    if (this.#record.lost !== undefined) return await this.#tryToRecover(this.#record.lost, count);
     const { hold } = this;
     if (hold === "repeated" || (hold !== undefined && this.#isProven)) return await this.#stay(hold);
     // Before the comparison, which is too expensive to repeat while an operator is awaited.
@@ -249,7 +296,9 @@ export class Quarantine {
         `${DIVERGED_COPIES_MAX} diverged databases are kept in member/snap; delete one to allow the repair`,
       );
     }
-    const judgement = await this.#judge();
+    const judgement: Judgement = this.#parts.isUnreadable()
+      ? { kind: "unknown", reason: "this member's data cannot be read, and so not compared", members: this.#sources }
+      : await this.#judge();
     if (judgement.kind === "same") return await this.#end();
     if (hold !== undefined) {
       if (judgement.kind !== "different") throw new Error(judgement.reason);
@@ -263,10 +312,49 @@ export class Quarantine {
     await handOver();
     if (!this.#isUnsaved) await this.#keepDatabase();
     const { members } = judgement;
-    await rebuild.run(members[count % members.length]);
+    await rebuild.run(members[count % members.length], "majority");
     this.#isUnsaved = true;
     statistics.rebuildCount++;
     await this.#end();
+  }
+
+  /** Rejects where it has to be tried again. That includes every hold: a compaction may remove the lost revisions. */
+  async #tryToRecover(lost: readonly LostValue[], count: number): Promise<void> {
+    const { log, damage, others, onFatal, handOver, rebuild, statistics } = this.#parts;
+    const problem = await damage.stillLost(lost);
+    this.#checkGoesOn();
+    if (problem === undefined) {
+      // Nothing was repaired, so the next finding is no repetition.
+      if (!this.#isUnsaved) this.#record = { ...this.#record, foundMs: this.#record.previousMs };
+      return await this.#end();
+    }
+    if (others().length === 0) {
+      await this.#writing;
+      return onFatal(
+        new DataDirectoryError(`${problem}; there is no other member to repair it from. ${LOST_VALUE_ADVICE}`),
+      );
+    }
+    await handOver();
+    const { hold } = this;
+    if (hold !== undefined) throw new Error(`${problem}; ${QUARANTINE_HOLD_TEXTS[hold]}`);
+    const sources = this.#sources;
+    if (sources.length === 0) throw new Error(`${problem}; no other member can be reached`);
+    try {
+      await rebuild.run(sources[count % sources.length], "own");
+    } catch (error) {
+      if (!(error instanceof NotOwnStateError)) throw error;
+      log.error("this member's data is damaged, and also differs from another member's; the majority must decide");
+      this.#record = { ...this.#record, lost: undefined };
+      await this.#write();
+      throw error;
+    }
+    this.#isUnsaved = true;
+    statistics.rebuildCount++;
+    await this.#end();
+  }
+
+  get #sources(): bigint[] {
+    return this.#parts.others().filter((id) => this.#parts.isActive(id));
   }
 
   async #stay(hold: QuarantineHold): Promise<void> {

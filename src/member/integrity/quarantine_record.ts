@@ -2,10 +2,22 @@
  * What a member remembers of its quarantine, in `snap/db.quarantine`: one line of JSON, in milliseconds since 1970.
  *
  *     {"foundMs":1766602707000,"previousMs":0,"isOver":false,"copy":1}
+ *
+ * A quarantine for damage adds `"lost":[{"main":7,"sub":0,"checksum":3735928559}]`.
  */
 import type { Disk } from "../../io/disk.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readJsonFile, writeJsonFile } from "./json_file.ts";
+
+/** A value that could not be read: its revision, and the checksum with which it was written. */
+export interface LostValue {
+  readonly main: number;
+  readonly sub: number;
+  readonly checksum: number;
+}
+
+/** Lost values that a record lists. Others are found again by the next read or rewrite. */
+export const LOST_VALUES_MAX = 48;
 
 export interface QuarantineRecord {
   /** When the member's data was found to differ; 0: never. */
@@ -16,6 +28,8 @@ export interface QuarantineRecord {
   readonly isOver: boolean;
   /** The number under which the database of this quarantine is kept (see Evidence); 0: none is chosen yet. */
   readonly copy: number;
+  /** Present if the state is not known to differ from that of the others, but these values of it cannot be read. */
+  readonly lost?: readonly LostValue[] | undefined;
 }
 
 export const NO_QUARANTINE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: true, copy: 0 };
@@ -37,14 +51,19 @@ export class QuarantineFile {
   /** As it was when the process started. Rejects with DiskError. */
   async read(): Promise<QuarantineRecord> {
     if (!this.#directory.hadAtStart(NAME)) return NO_QUARANTINE;
-    const { foundMs, previousMs, isOver, copy = 0 } =
+    const { foundMs, previousMs, isOver, copy = 0, lost } =
       await readJsonFile(this.#disk, `${this.#directory.path}/${NAME}`) ?? {};
-    const isSound = [foundMs, previousMs, copy].every(Number.isFinite) && typeof isOver === "boolean";
-    return isSound ? { foundMs, previousMs, isOver, copy } as QuarantineRecord : UNREADABLE;
+    const isSound = [foundMs, previousMs, copy].every(Number.isFinite) && typeof isOver === "boolean" &&
+      (lost === undefined || (Array.isArray(lost) && lost.every(isLostValue)));
+    return isSound ? { foundMs, previousMs, isOver, copy, lost } as QuarantineRecord : UNREADABLE;
   }
 
   /** Durable once it resolves. Rejects with DiskError; the file is then as it was, or as it was to be. */
   write(record: QuarantineRecord): Promise<void> {
     return writeJsonFile(this.#disk, this.#directory.path, NAME, record);
   }
+}
+
+function isLostValue(value: Partial<LostValue> | null): boolean {
+  return [value?.main, value?.sub, value?.checksum].every(Number.isFinite);
 }

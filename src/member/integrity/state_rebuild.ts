@@ -12,6 +12,7 @@ import type { DataDirectory } from "../../storage/data_directory.ts";
 import { type Checkpointer, heldShelf, readMeta, restoreState } from "../database/mod.ts";
 import type { Judgement } from "./majority.ts";
 import { positioned, type PositionedStore } from "./position.ts";
+import { digestRows } from "./row_digest.ts";
 import { type MemberOptions, ReplayedState, type Replica } from "../core/mod.ts";
 
 /** Entries that a member applies to the data it rebuilds, before it lets others run. */
@@ -57,11 +58,20 @@ interface Built {
 /** The rebuilt state differs from the majority's, too: what is wrong is not the old state but this machine. */
 export class StillDifferentError extends Error {}
 
+/** The rebuilt state is not the one that this member had before its file was damaged: it or the sender has diverged. */
+export class NotOwnStateError extends Error {}
+
+/**
+ * What a rebuilt state must equal. "own": this member's state is right, but some of its values cannot be read. Their
+ * checksums are still known, so one peer is enough, and the others may be down or damaged themselves.
+ */
+export type Reference = "majority" | "own";
+
 /**
  * Builds this member's state anew, from the database of another member and from this member's own log, which is sound.
  *
  *   1. the database arrives under a name of its own, `<index>.snap.db`
- *   2. it is read into a second state, which follows the log to where this member is, and is compared with the majority
+ *   2. it is read into a second state, which follows the log to where this member is, and is compared with its `Reference`
  *   3. the second state takes the place of the first within one turn, in which both are after the same entry
  *   4. the database is rewritten from it
  *
@@ -84,25 +94,21 @@ export class StateRebuild {
   }
 
   /** Steps 1 to 3. Rejects if it came to nothing: this member's state is as it was. */
-  async run(from: bigint): Promise<void> {
-    const { clock, log, replica, judge } = this.#parts;
+  async run(from: bigint, reference: Reference): Promise<void> {
+    const { clock, log, replica } = this.#parts;
     const startMs = clock.monotonicMs();
     this.#isRunning = true;
     let store: Store | undefined;
     try {
-      log.info("fetching the database of a member that agrees with the majority", { "from": idText(from) });
+      log.info(`fetching the database of a member${reference === "own" ? "" : " that agrees with the majority"}`, {
+        "from": idText(from),
+      });
       const index = await this.#fetch(from);
       this.#checkGoesOn();
       if (index === undefined) throw new Error(`the database of member ${idText(from)} did not arrive`);
       const built = await this.#load(index);
       store = built.keyspace.store;
-      const judgement = await judge(async () => {
-        await this.#follow(built, () => true);
-        return positioned(built.keyspace.store, built.index);
-      });
-      this.#checkGoesOn();
-      if (judgement.kind === "different") throw new StillDifferentError("the rebuilt data differs, too");
-      if (judgement.kind !== "same") throw new Error(`the rebuilt data cannot be compared: ${judgement.reason}`);
+      await (reference === "own" ? this.#compareWithOwn(built) : this.#compareWithMajority(built));
       await this.#follow(built, () => this.#install(built));
       log.info("rebuilt this member's data", {
         "from": idText(from),
@@ -123,6 +129,27 @@ export class StateRebuild {
   /** What runs gives up at its next step. */
   stop(): void {
     this.#isStopped = true;
+  }
+
+  async #compareWithMajority(built: Built): Promise<void> {
+    const judgement = await this.#parts.judge(async () => {
+      await this.#follow(built, () => true);
+      return positioned(built.keyspace.store, built.index);
+    });
+    this.#checkGoesOn();
+    if (judgement.kind === "different") throw new StillDifferentError("the rebuilt data differs, too");
+    if (judgement.kind !== "same") throw new Error(`the rebuilt data cannot be compared: ${judgement.reason}`);
+  }
+
+  async #compareWithOwn(built: Built): Promise<void> {
+    let digests: Promise<string[]> | undefined;
+    await this.#follow(built, () => {
+      const stores = [this.#parts.replica.keyspace.store, built.keyspace.store];
+      digests = Promise.all(stores.map((store) => digestRows(store, () => this.#turn())));
+      return true;
+    });
+    const [own, rebuilt] = await digests!;
+    if (own !== rebuilt) throw new NotOwnStateError("the other member's data is not what this member had written");
   }
 
   /** A large database takes long. So it is not the time that counts, but whether its sender is still there. */

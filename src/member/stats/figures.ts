@@ -10,6 +10,8 @@ import { READING_NAMES, Readings, type Sources } from "./readings.ts";
 import { Series } from "./series.ts";
 
 export interface FiguresParts {
+  /** See Member.hasKnownDamage. */
+  readonly isDamaged: () => boolean;
   readonly clock: Clock;
   readonly raft: Raft;
   readonly memberId: bigint;
@@ -61,6 +63,7 @@ export class Figures {
       role: isLearner ? Role.LEARNER : ROLES[raft.role],
       isUp: true,
       isLearner,
+      isDamaged: this.#parts.isDamaged(),
       clientUrls: [...member?.clientUrls ?? []],
       version: ETCD_VERSION,
       isKeelson: true,

@@ -69,7 +69,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     ),
     gauge(
       "keelson_quarantine",
-      "1 while this member is in quarantine because its data differs from its peers'; 2 if it will not repair itself.",
+      "1 while this member is in quarantine because its data differs from its peers' or is damaged; 2 if it will not repair itself.",
       member.quarantineAdvice !== undefined ? 2 : member.isInQuarantine ? 1 : 0,
     ),
     counter(
@@ -82,6 +82,22 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
       "Number of times this member rebuilt its data from a peer's.",
       statistics.rebuildCount,
     ),
+    gauge(
+      "keelson_data_damaged",
+      "1 while this member knows of damage in its database file, or is in quarantine.",
+      member.hasKnownDamage ? 1 : 0,
+    ),
+    counter(
+      "keelson_damaged_files_total",
+      "Number of database files in which damage was found, whether or not they have been healed.",
+      statistics.damagedFileCount,
+    ),
+    counter(
+      "keelson_scrub_bytes_total",
+      "Bytes of the database file that the scrub has read.",
+      statistics.scrubbedSize,
+    ),
+    counter("keelson_scrub_passes_total", "Number of complete passes of the scrub.", statistics.scrubPassCount),
     ...budgetMetrics(budget),
   ];
 }

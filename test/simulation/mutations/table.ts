@@ -281,7 +281,7 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "repair-member-that-never-agreed",
     replacements: [{
       file: "src/member/integrity/quarantine.ts",
-      before: '    if (!this.#parts.hasAgreed()) return "never_agreed";\n',
+      before: '    if (lost === undefined && !this.#parts.hasAgreed()) return "never_agreed";\n',
       after: "",
     }],
   },

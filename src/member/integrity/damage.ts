@@ -1,0 +1,210 @@
+import { formatDuration } from "../../base/duration.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { File } from "../../io/disk.ts";
+import type { Logger } from "../../io/log.ts";
+import type { Keyspace } from "../../keyspace/mod.ts";
+import type { Places, Store, ValueDamage } from "../../mvcc/mod.ts";
+import type { Database } from "../../storage/database.ts";
+import type { Statistics } from "../core/mod.ts";
+import { damagedValueText, shownKey } from "../database/mod.ts";
+import type { LostValue } from "./quarantine_record.ts";
+
+/** Pause after a rewrite that failed. It doubles with each further failure, up to the maximum. */
+const HEAL_RETRY_MS = 10_000;
+const HEAL_RETRY_MS_MAX = 600_000;
+/** Findings that are logged for one file: a disk that has failed would otherwise fill the server log. */
+const LOGGED_FINDINGS_MAX = 100;
+
+export interface DamageParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly keyspace: Keyspace;
+  readonly statistics: Statistics;
+  readonly database: Database;
+  /** See Checkpointer.writeAnew. */
+  readonly rewrite: () => Promise<void>;
+  readonly isInQuarantine: () => boolean;
+  /** A value that the state needs is neither in memory nor in the file. */
+  readonly onLost: (value: LostValue) => void;
+}
+
+/**
+ * What this member knows of damage in its database file, whichever read found it.
+ *
+ * A rewrite heals the file unless a value is lost: it copies only what the state needs, from memory where it can, and verifies
+ * the rest. A lost value is a case for `Quarantine`.
+ */
+export class Damage {
+  readonly #parts: DamageParts;
+  /** The file in which damage was found last, and what has been logged about it. */
+  #file: File | undefined;
+  readonly #findings = new Set<string>();
+  /** Counts the reads that found a value lost, and describes the last one. */
+  #lossCount = 0;
+  #lossText = "";
+  #timer: Timer | undefined;
+  #isHealing = false;
+  #isStarted = false;
+
+  constructor(parts: DamageParts) {
+    this.#parts = parts;
+  }
+
+  /** The present file is known to be damaged. */
+  get isKnown(): boolean {
+    return this.#file !== undefined && this.#file === this.#parts.database.state?.file;
+  }
+
+  start(): void {
+    this.#isStarted = true;
+    this.#heal(0);
+  }
+
+  stop(): void {
+    this.#isStarted = false;
+    this.#timer?.cancel();
+  }
+
+  /** The read of a value has failed. This is called within that read, so all that touches the store is deferred. */
+  onValue(damage: ValueDamage): void {
+    const { clock, log, keyspace: { store }, database, onLost } = this.#parts;
+    const { row, key, main, sub, position, reason, hasCopy } = damage;
+    const { places } = store;
+    const index = places?.indexOf(row) ?? -1;
+    // The read may have been of a replaced state, of a replaced file, or of a state that is still being built.
+    if (store.damagedCount === 0 || index < 0 || places!.positionAt(index) !== position) return;
+    if (this.#isNews(`value ${position} ${hasCopy}`)) {
+      log.error(`a value in the database file is damaged${hasCopy ? "; its copy in memory is intact" : ""}`, {
+        "key": shownKey(key),
+        "revision": main,
+        "path": database.path,
+        "position": position,
+        "error": reason,
+      });
+    }
+    this.#heal(0);
+    if (hasCopy) return;
+    this.#lossCount++;
+    this.#lossText = `${database.path}: ${damagedValueText(damage)}`;
+    const checksum = places!.checksumAt(index);
+    clock.defer(() => onLost({ main, sub, checksum }));
+  }
+
+  /** A read of `file` has failed, or its bytes do not match their checksum. */
+  onFile(file: File, error: string): void {
+    const { log, database } = this.#parts;
+    if (file !== database.state?.file) return;
+    if (this.#isNews(error)) log.error("the database file is damaged", { "path": database.path, error });
+    this.#heal(0);
+  }
+
+  /** Reads the values that overlap these bytes of the present file. That names the damaged ones, and keeps their copies in memory. */
+  async verifyBetween(start: number, end: number): Promise<void> {
+    const { store } = this.#parts.keyspace;
+    const { places } = store;
+    if (places === undefined) return;
+    const rows: number[] = [];
+    for (let i = lastPlaceUpTo(places, start); i < places.count && places.positionAt(i) < end; i++) {
+      rows.push(places.rowAt(i));
+    }
+    await verifyRows(store, rows);
+  }
+
+  /**
+   * Reads these values again. Returns what is wrong with the first one that is still lost, or undefined if none is: a read
+   * error may pass, and a compaction may have removed the revision.
+   */
+  async stillLost(values: readonly LostValue[]): Promise<string | undefined> {
+    const { keyspace, database } = this.#parts;
+    for (const { main, sub, checksum } of values) {
+      const { store } = keyspace;
+      const row = rowOf(store, main, sub);
+      const index = row === undefined ? -1 : store.places?.indexOf(row) ?? -1;
+      if (row === undefined || index < 0) continue;
+      // In a file that etcd wrote, nothing but this record shows that a start has read other bytes than were written.
+      if (store.places!.checksumAt(index) !== checksum) {
+        const damage = { key: store.key(row), main, position: store.places!.positionAt(index) };
+        return `${database.path}: ${damagedValueText({ ...damage, reason: "it has changed since it was written" })}`;
+      }
+      const lossCount = this.#lossCount;
+      await verifyRows(store, [row]);
+      if (this.#lossCount > lossCount) return this.#lossText;
+    }
+    return undefined;
+  }
+
+  /** Notes a finding about the present file. Returns whether it is to be logged. */
+  #isNews(finding: string): boolean {
+    const { database, statistics } = this.#parts;
+    if (!this.isKnown) {
+      this.#file = database.state?.file;
+      this.#findings.clear();
+      statistics.damagedFileCount++;
+    }
+    if (this.#findings.has(finding) || this.#findings.size === LOGGED_FINDINGS_MAX) return false;
+    this.#findings.add(finding);
+    return true;
+  }
+
+  #heal(pauseMs: number): void {
+    if (this.#isHealing || !this.#isStarted || !this.isKnown) return;
+    this.#isHealing = true;
+    this.#timer = this.#parts.clock.after(pauseMs, async () => {
+      const nextMs = await this.#rewrite(pauseMs);
+      this.#isHealing = false;
+      this.#heal(nextMs);
+    });
+  }
+
+  /** Returns the pause before the next try, if one is needed. */
+  async #rewrite(pausedMs: number): Promise<number> {
+    const { log, database, rewrite, isInQuarantine } = this.#parts;
+    if (!this.isKnown || isInQuarantine()) return HEAL_RETRY_MS;
+    try {
+      await rewrite();
+      log.info("healed the database file by rewriting it; check the disk", { "path": database.path });
+      return HEAL_RETRY_MS;
+    } catch (error) {
+      const retryMs = Math.min(Math.max(2 * pausedMs, HEAL_RETRY_MS), HEAL_RETRY_MS_MAX);
+      if (this.#isStarted) {
+        log.warn("cannot heal the database file yet", {
+          "error": (error as Error).message,
+          "retry-in": formatDuration(retryMs),
+        });
+      }
+      return retryMs;
+    }
+  }
+}
+
+/** Reads these rows from the disk. The store reports those that are damaged. Returns their size. */
+export async function verifyRows(store: Store, rows: readonly number[]): Promise<number> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const load = store.load(rows, "verify", resolve);
+  if (!load.isDone) await promise;
+  load.release();
+  return load.size;
+}
+
+/** Undefined if a compaction removes that revision. */
+function rowOf(store: Store, main: number, sub: number): number | undefined {
+  for (
+    let row = store.rowAtOrAfter(main);
+    row < store.endRow && store.rowMain(row) === main;
+    row = store.nextRow(row)
+  ) {
+    if (store.rowSub(row) === sub) return row;
+  }
+  return undefined;
+}
+
+/** The index of the last place at or before `position`; 0 if there is none. Positions ascend in a file that we wrote. */
+function lastPlaceUpTo(places: Places, position: number): number {
+  let low = 0;
+  for (let high = places.count - 1; low < high;) {
+    const middle = (low + high + 1) >>> 1;
+    if (places.positionAt(middle) <= position) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}

@@ -1,0 +1,179 @@
+import { formatDuration } from "../../base/duration.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import { DiskError } from "../../io/disk.ts";
+import type { Entropy } from "../../io/entropy.ts";
+import type { Logger } from "../../io/log.ts";
+import type { Keyspace } from "../../keyspace/mod.ts";
+import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
+import type { Database } from "../../storage/database.ts";
+import type { MemberOptions, Statistics } from "../core/mod.ts";
+import { type Damage, verifyRows } from "./damage.ts";
+
+/** The first pass begins this long after the start, when the member has caught up and its clients have filled the cache. */
+const FIRST_PASS_DELAY_MS = 30_000;
+/** Bytes per read, a multiple of CHUNK_SIZE. */
+const SCRUB_READ_SIZE = 1024 * 1024;
+/** Pause before the meta pages are read again, if a checkpoint was writing them. */
+const META_RETRY_MS = 100;
+
+export interface ScrubParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly entropy: Entropy;
+  readonly keyspace: Keyspace;
+  readonly statistics: Statistics;
+  readonly database: Database;
+  readonly damage: Pick<Damage, "onFile" | "verifyBetween" | "isKnown">;
+  readonly settings: NonNullable<MemberOptions["scrub"]>;
+}
+
+/**
+ * Reads the whole database file slowly, in the background, to find damage before a client or a restart does. It bypasses the
+ * value cache.
+ *
+ * A pass begins at a random position and wraps around. So a member that always restarts before a pass ends still checks every
+ * part of the file in time, and needs no record of where it was.
+ */
+export class Scrub {
+  readonly #parts: ScrubParts;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(parts: ScrubParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    if (this.#parts.settings.intervalMs > 0) void this.#run();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, log, statistics, database, damage, settings: { intervalMs } } = this.#parts;
+    const delayMs = Math.min(FIRST_PASS_DELAY_MS, intervalMs);
+    for (let pauseMs = delayMs;;) {
+      await this.#pause(pauseMs);
+      const { state } = database;
+      const startMs = clock.monotonicMs();
+      pauseMs = delayMs;
+      if (state === undefined) continue;
+      if (state.compared === undefined) await this.#checkValues(state);
+      else await this.#checkPages(state);
+      await this.#checkMetas(state);
+      // A rewrite or a snapshot has replaced the file, so the pass begins again with the new one.
+      if (!this.#isPresent(state)) continue;
+      const tookMs = clock.monotonicMs() - startMs;
+      statistics.scrubPassCount++;
+      log.info("scrubbed the database file", {
+        "size-bytes": state.size,
+        "damaged": damage.isKnown,
+        "took": formatDuration(tookMs),
+      });
+      pauseMs = Math.max(delayMs, intervalMs - tookMs);
+    }
+  }
+
+  /** A file that we wrote has a checksum for every byte after its meta pages. */
+  async #checkPages(state: BoltDatabase): Promise<void> {
+    const buffer = new Uint8Array(Math.min(SCRUB_READ_SIZE, state.size));
+    const count = Math.ceil(state.size / SCRUB_READ_SIZE);
+    const first = this.#randomBelow(count);
+    for (let i = 0; i < count && this.#isPresent(state); i++) {
+      const position = (first + i) % count * SCRUB_READ_SIZE;
+      const bytes = buffer.subarray(0, Math.min(SCRUB_READ_SIZE, state.size - position));
+      const problem = await this.#read(bytes, position);
+      if (problem !== undefined) await this.#report(state, position, position + bytes.length, problem);
+      for (let offset = 0; problem === undefined && offset < bytes.length; offset += CHUNK_SIZE) {
+        if (state.compared!.matches((position + offset) / CHUNK_SIZE, bytes, offset)) continue;
+        const end = position + Math.min(offset + CHUNK_SIZE, bytes.length);
+        await this.#report(state, position + offset, end, "they do not match their checksum");
+      }
+      await this.#pace(bytes.length);
+    }
+  }
+
+  /** A file that etcd wrote, or that arrived as a snapshot, has no checksums. The store has those of its large values. */
+  async #checkValues(state: BoltDatabase): Promise<void> {
+    const { store } = this.#parts.keyspace;
+    const { places } = store;
+    if (places === undefined || places.count === 0) return;
+    const middleRow = places.rowAt(this.#randomBelow(places.count)) - 1;
+    for (const [firstRow, lastRow] of [[middleRow, Infinity], [0, middleRow]]) {
+      for (let row = firstRow; row < lastRow && this.#isPresent(state);) {
+        const rows = store.placedRows(row, SCRUB_READ_SIZE);
+        if (rows.length === 0) break;
+        row = rows.at(-1)!;
+        await this.#pace(await verifyRows(store, rows));
+      }
+    }
+  }
+
+  /** Reads the meta pages and the checksums themselves, as a start would. */
+  async #checkMetas({ file }: BoltDatabase): Promise<void> {
+    const { database, damage } = this.#parts;
+    // A checkpoint that commits between two of these reads looks like damage, so only a finding that is repeated counts.
+    let suspected: BoltDatabase | undefined;
+    for (;;) {
+      const { state } = database;
+      if (state?.file !== file || this.#isStopped) return;
+      const problem = await BoltDatabase.open(file).then((found) => {
+        const isLost = found.txid < state.txid || found.checksums !== state.checksums;
+        return found.damage?.message ?? (isLost ? "its newest meta page is not what was written" : undefined);
+      }, messageOf);
+      if (problem === undefined) return;
+      if (suspected === database.state) return damage.onFile(file, problem);
+      suspected = state;
+      await this.#pause(META_RETRY_MS);
+    }
+  }
+
+  /** Returns why the bytes could not be read. The file is held only meanwhile, or a replaced one would keep its disk space. */
+  async #read(target: Uint8Array, position: number): Promise<string | undefined> {
+    const held = this.#parts.database.hold();
+    try {
+      return await held.readLater(target, position) === target.length ? undefined : "the file ends too early";
+    } catch (error) {
+      return messageOf(error);
+    } finally {
+      // Nothing was written through it, so nothing is lost if it cannot be closed.
+      await held.release().catch(() => {});
+    }
+  }
+
+  async #report(state: BoltDatabase, start: number, end: number, problem: string): Promise<void> {
+    const { damage } = this.#parts;
+    // The values come first: a rewrite that this report starts could evict the only good copy of one.
+    if (this.#isPresent(state)) await damage.verifyBetween(start, end);
+    if (this.#isPresent(state)) damage.onFile(state.file, `bytes ${start} to ${end}: ${problem}`);
+  }
+
+  #isPresent({ file }: BoltDatabase): boolean {
+    return !this.#isStopped && this.#parts.database.state?.file === file;
+  }
+
+  #pace(size: number): Promise<void> {
+    const { statistics, settings } = this.#parts;
+    statistics.scrubbedSize += size;
+    return this.#pause(1000 * size / settings.bytesPerSecond);
+  }
+
+  /** Never resolves after `stop`. */
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (!this.#isStopped) this.#timer = this.#parts.clock.after(ms, resolve);
+    });
+  }
+
+  #randomBelow(count: number): number {
+    return new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getUint32(0) % count;
+  }
+}
+
+function messageOf(error: unknown): string {
+  if (error instanceof DiskError || error instanceof BoltError) return error.message;
+  throw error;
+}
