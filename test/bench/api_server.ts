@@ -4,7 +4,7 @@ import { totalmem } from "node:os";
 import { type ExecuteOptions, executeOrThrow, type Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import type { Scale } from "./definitions.ts";
-import { cpuMicroseconds, memory } from "./measure.ts";
+import { cpuMicroseconds, memory, printProgress } from "./measure.ts";
 
 /** A Kubernetes cluster. Each node renews a lease object of 500 B every 10 s, and an event has 2 KB. */
 export interface Profile {
@@ -15,8 +15,8 @@ export interface Profile {
   /** Pod updates and events per second. */
   readonly podRate: number;
   readonly eventRate: number;
-  /** How often each pod is written before the run. Default: once. */
-  readonly versions?: number;
+  /** The history that the store holds at a compaction. Default: that of two intervals, as in Kubernetes. */
+  readonly historySeconds?: number;
 }
 
 /** Where the load goes, and the servers that are measured. */
@@ -32,6 +32,8 @@ export interface RunOptions {
   /** Between compactions, and between full lists. Default: there are none. */
   readonly compactionSeconds?: number;
   readonly listSeconds?: number;
+  /** The revision of the first compaction. Default: the one at the start. */
+  readonly compactTo?: number;
   /** Updates pods in a closed loop with so many writers, instead of at the profile's rate. */
   readonly writers?: number;
   /** Runs beside the load, from its start. */
@@ -63,12 +65,16 @@ export interface RunResult {
   readonly anonymousMegabytes: number;
 }
 
-const TIMEOUT_SECONDS = 3600;
+/** A run that ends with its `during` takes at most this long. */
+const DURING_SECONDS_MAX = 600;
+/** Time limits allow this much for the lists and checks around a run, and loading at this many bytes per second. */
+const OVERHEAD_SECONDS_MAX = 300;
+const LOADING_RATE_MIN = 10e6;
 const MEMORY_POLL_MS = 250;
 /** A server that takes more of the machine's memory fails its row, before the kernel kills some other process. */
 const MEMORY_SHARE_MAX = 0.75;
-/** Disk space per byte of data: the database file, its history and the WAL. */
-const DISK_FACTOR = 2;
+/** Disk space per byte of data: the database file, its rewritten copy and the WAL. */
+const DISK_FACTOR = 1.7;
 
 /** The profile at the size of this run. */
 export function scaled(profile: Profile, { kubernetesShare: share }: Scale): Profile {
@@ -77,20 +83,40 @@ export function scaled(profile: Profile, { kubernetesShare: share }: Scale): Pro
   return { ...profile, nodes: part(nodes), pods: part(pods), podRate: part(podRate), eventRate: part(eventRate) };
 }
 
+/** Creates the pods and the nodes' leases. */
 export async function fill(store: Store, profile: Profile): Promise<void> {
-  const { pods, podSize, versions = 1 } = profile;
-  const needed = pods * podSize * versions * store.servers.length * DISK_FACTOR;
-  const { bavail, bsize } = statfsSync(store.servers[0]!.dataDirectory);
+  await write("fill", store, profile, profile.pods * profile.podSize, []);
+}
+
+/** Writes the history that so many seconds of the profile leave, as fast as possible. Returns the last revision. */
+export function age(store: Store, profile: Profile, seconds: number): Promise<number> {
+  return write("age", store, profile, seconds * profile.podRate * profile.podSize, [`--duration=${seconds}s`]);
+}
+
+/** Throws unless the disk has space for the profile's pods and so many seconds of their history. */
+export function requireSpace({ servers }: Store, { pods, podRate, podSize }: Profile, historySeconds: number): void {
+  const needed = (pods + podRate * historySeconds) * podSize * servers.length * DISK_FACTOR;
+  const { bavail, bsize } = statfsSync(servers[0]!.dataDirectory);
   if (bavail * bsize < needed) throw new Error(`this row needs ${Math.ceil(needed / 1e9)} GB of free disk space`);
-  await withMemory(store, (signal) => apiServer("fill", store, profile, [`--versions=${versions}`], { signal }));
+}
+
+async function write(command: string, store: Store, profile: Profile, size: number, flags: string[]): Promise<number> {
+  const seconds = size * store.servers.length / LOADING_RATE_MIN;
+  const [output, megabytes] = await withMemory(
+    store,
+    (signal) => apiServer(command, store, profile, flags, seconds, { signal }),
+  );
+  const result: { seconds: number; revision: number } = JSON.parse(output);
+  printProgress(command, { megabytes: size / 1e6, seconds: result.seconds, anonymous: megabytes });
+  return result.revision;
 }
 
 /** Throws if a write fails for good, or if a watcher misses an event. */
 export async function run(store: Store, profile: Profile, options: RunOptions): Promise<RunResult> {
-  const { seconds = TIMEOUT_SECONDS, compactionSeconds = 0, listSeconds = 0, writers = 0, during } = options;
+  const { seconds = DURING_SECONDS_MAX, compactionSeconds = 0, listSeconds = 0, writers = 0, during } = options;
   const flags = [
     ...[`--duration=${seconds}s`, `--compaction-interval=${compactionSeconds}s`, `--list-interval=${listSeconds}s`],
-    ...[`--pod-rate=${profile.podRate}`, `--event-rate=${profile.eventRate}`, `--writers=${writers}`],
+    ...[`--compact-to=${options.compactTo ?? 0}`, `--writers=${writers}`],
   ];
   const cpuSoFar = () => store.servers.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0) / 1e6;
   let cpuSeconds = 0;
@@ -108,7 +134,10 @@ export async function run(store: Store, profile: Profile, options: RunOptions): 
     store,
     // A server that has died has no CPU time to read; the load then fails by itself.
     (signal) =>
-      apiServer("run", store, profile, flags, { signal, onLine: (line) => onLine(line).catch(() => undefined) }),
+      apiServer("run", store, profile, flags, seconds, {
+        signal,
+        onLine: (line) => onLine(line).catch(() => undefined),
+      }),
   );
   await beside;
   return { ...JSON.parse(result), cpuSeconds, anonymousMegabytes };
@@ -118,28 +147,35 @@ export async function run(store: Store, profile: Profile, options: RunOptions): 
 export async function compareHashes(members: readonly Server[]): Promise<void> {
   const endpoints = members.map(({ endpoint }) => endpoint).join(",");
   await executeOrThrow(programPath("apiserver"), ["hash", "--endpoints", endpoints], {
-    timeoutMs: TIMEOUT_SECONDS * 1000,
+    timeoutMs: OVERHEAD_SECONDS_MAX * 1000,
   });
 }
 
-/** Returns the last line of its output. */
+/** Returns the last line of its output. `seconds`: how long its work may take. */
 async function apiServer(
   command: string,
   store: Store,
-  { nodes, pods, podSize }: Profile,
+  { nodes, pods, podSize, podRate, eventRate }: Profile,
   flags: string[],
+  seconds: number,
   options: ExecuteOptions,
 ): Promise<string> {
-  const args = [command, ...store.flags, `--nodes=${nodes}`, `--pods=${pods}`, `--pod-size=${podSize}`, ...flags];
+  const args = [
+    ...[command, ...store.flags, `--nodes=${nodes}`, `--pods=${pods}`, `--pod-size=${podSize}`],
+    ...[`--pod-rate=${podRate}`, `--event-rate=${eventRate}`, ...flags],
+  ];
   const { stdout } = await executeOrThrow(programPath("apiserver"), args, {
     ...options,
-    timeoutMs: 2 * TIMEOUT_SECONDS * 1000,
+    timeoutMs: (seconds + OVERHEAD_SECONDS_MAX) * 1000,
   });
   return stdout.trimEnd().split("\n").at(-1)!;
 }
 
 /** Also returns the most anonymous memory that one server had meanwhile, in MB. */
-async function withMemory<T>({ servers }: Store, work: (signal: AbortSignal) => Promise<T>): Promise<[T, number]> {
+export async function withMemory<T>(
+  { servers }: Store,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<[T, number]> {
   const abort = new AbortController();
   let peak = 0;
   const poll = setInterval(() => {

@@ -31,7 +31,7 @@ export interface Scale {
   /** How often a leader is killed: rounds, and kills in each. */
   readonly killRounds: number;
   readonly killsPerRound: number;
-  /** Seconds of a Kubernetes profile, and the share of its objects and rates. */
+  /** Seconds of a Kubernetes profile, which are one interval between compactions, and the share of its objects and rates. */
   readonly kubernetesSeconds: number;
   readonly kubernetesShare: number;
   /** How long a follower is down. */
@@ -57,7 +57,7 @@ export const FULL: Scale = {
   snapshotSaves: 3,
   killRounds: 5,
   killsPerRound: 4,
-  kubernetesSeconds: 660,
+  kubernetesSeconds: 300,
   kubernetesShare: 1,
   awaySeconds: 60,
 };
@@ -146,6 +146,10 @@ export interface Group {
   readonly isOursAlone?: true;
   /** Go programs besides those that all groups have. */
   readonly needs?: readonly Program[];
+  /** Variables for the server. etcd ignores Keelson's own. */
+  environment?(scale: Scale): Record<string, string>;
+  /** The server runs in a cgroup with this memory limit in bytes, which includes its page cache. */
+  readonly memoryLimit?: number;
   /** More flags for the server, whose client port is `port`; files for it go into `directory`. */
   flags?(directory: string, port: number): Promise<string[]>;
   run(server: Server, scale: Scale, wanted: (row: string) => boolean): Promise<Record<string, Figures>>;

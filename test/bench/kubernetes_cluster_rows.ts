@@ -1,12 +1,21 @@
 /** The rows of three members with mTLS under Kubernetes' large profile, disturbed in one way at a time. */
 import { rmSync } from "node:fs";
 import { delay, type Server } from "../interop/process.ts";
-import { compareHashes, fill, type Profile, run, type RunResult, scaled, type Store } from "./api_server.ts";
+import {
+  compareHashes,
+  fill,
+  type Profile,
+  requireSpace,
+  run,
+  type RunResult,
+  scaled,
+  type Store,
+} from "./api_server.ts";
 import type { Cluster } from "./cluster.ts";
 import { atLeast, bound, type ClusterGroup, latency, type Row, type Scale } from "./definitions.ts";
 import { compact, etcdctl } from "./etcdctl.ts";
 import { figure, LARGE, PROFILE_FIGURES, QUOTA_FLAGS, runProfile } from "./kubernetes_rows.ts";
-import { type Figures, load } from "./measure.ts";
+import { type Figures, load, printProgress } from "./measure.ts";
 
 const WRITES: Row["figures"] = { p99: latency("write p99"), longest: latency("longest write") };
 const snapshots = (most: number) => figure("snapshots sent", "", 0, bound(most));
@@ -33,7 +42,12 @@ export const KUBERNETES_CLUSTER_ROWS: Row[] = [
   {
     name: "kubernetes-join",
     title: "the same while a new member joins",
-    figures: { ...WRITES, time: figure("until it has caught up", "s", 2), snapshots: snapshots(1) },
+    figures: {
+      ...WRITES,
+      time: figure("until it has caught up", "s", 2),
+      snapshots: snapshots(1),
+      wire: figure("on the wire, of the pods' size", "%", 0, bound(100 / 3)),
+    },
   },
 ];
 
@@ -63,12 +77,14 @@ export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
   rounds: () => 1,
   async runOnCluster(cluster, scale, wanted) {
     const profile = scaled(LARGE, scale);
+    requireSpace(storeOf(cluster), profile, wanted("kubernetes-large") ? 2 * scale.kubernetesSeconds : 0);
     await fill(storeOf(cluster), profile);
     const figures: Record<string, Figures> = {};
     for (const [row, measure] of Object.entries(MEASURES)) {
       if (!wanted(row)) continue;
       await compact(await cluster.leader());
       figures[row] = await measure({ cluster, profile, scale });
+      printProgress("before the hashes", figures[row]);
       await compareHashes(cluster.members);
     }
     return figures;
@@ -95,7 +111,8 @@ async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures>
   const attempt = async (podRate: number) => {
     const isFirst = met === 0 && missed === Infinity;
     if (!isFirst) await compact(await cluster.leader());
-    const { writes } = await run(storeOf(cluster), { ...profile, podRate }, { seconds: scale.besideSeconds });
+    const { writes } = await run(storeOf(cluster), { ...profile, podRate }, { seconds: scale.besideSeconds / 2 });
+    printProgress("attempt", { rate: podRate, p99: writes.p99! });
     if (writes.p99! < WRITE_P99_MS_MAX) met = podRate;
     else missed = podRate;
   };
@@ -156,18 +173,28 @@ async function killLeader({ cluster, profile }: Bench): Promise<Figures> {
 
 /** A member is added only when all have been connected for 5 s. */
 const CONNECTED_MS = 6000;
+const WIRE_BYTES = "keelson_snapshot_sent_wire_bytes_total";
 
 async function addMember({ cluster, profile }: Bench): Promise<Figures> {
   await delay(CONNECTED_MS);
   const leader = await cluster.leader();
+  // The rows before this one have left free pages, which a snapshot would include.
+  await etcdctl(leader, ["defrag"]);
+  const fileSize = await metricSum(leader, "etcd_mvcc_db_total_size_in_bytes");
   let figures: Figures = {};
   const during = async () => {
+    const before = await metricSum(leader, WIRE_BYTES);
     figures = await catchUp(await cluster.add(), leader);
+    // etcd sends its database file as it is.
+    const size = leader.kind === "etcd"
+      ? fileSize * figures["snapshots"]!
+      : await metricSum(leader, WIRE_BYTES) - before;
+    figures["wire"] = 100 * size / (profile.pods * profile.podSize);
   };
   return { ...writesOf(await run(storeOf(cluster), profile, { during })), ...figures };
 }
 
-const CATCH_UP_SECONDS_MAX = 300;
+const CATCH_UP_SECONDS_MAX = 180;
 
 /** Starts a member, and waits until it serves what the leader had a moment before. */
 async function catchUp(member: Server, leader: Server): Promise<Figures> {
@@ -180,10 +207,17 @@ async function catchUp(member: Server, leader: Server): Promise<Figures> {
   return { time: (readyUnixMs! - startMs) / 1000, snapshots: await snapshotsSent(leader) - before };
 }
 
-async function snapshotsSent(leader: Server): Promise<number> {
-  const metrics = await (await fetch(`${leader.url}/metrics`)).text();
-  const counts = metrics.matchAll(/^etcd_network_snapshot_send_(?:success|failures)\{[^}]*\} (\d+)$/gm);
-  return [...counts].reduce((sum, found) => sum + Number(found[1]), 0);
+function snapshotsSent(leader: Server): Promise<number> {
+  return metricSum(leader, "etcd_network_snapshot_send_(?:success|failures)");
+}
+
+const METRICS_TIMEOUT_MS = 60_000;
+
+/** Over all labels of the metrics whose names match a regular expression. */
+async function metricSum(server: Server, name: string): Promise<number> {
+  const response = await fetch(`${server.url}/metrics`, { signal: AbortSignal.timeout(METRICS_TIMEOUT_MS) });
+  const samples = (await response.text()).matchAll(new RegExp(`^${name}(?:\\{[^}]*\\})? (\\S+)$`, "gm"));
+  return [...samples].reduce((sum, found) => sum + Number(found[1]), 0);
 }
 
 async function secondsOf(work: () => Promise<unknown>): Promise<number> {

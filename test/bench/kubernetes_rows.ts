@@ -1,6 +1,6 @@
 /** The rows of one member under what kube-apiserver sends. Every run also checks that no watcher misses an event. */
-import type { Server } from "../interop/process.ts";
-import { fill, type Profile, run, type RunResult, scaled, type Store } from "./api_server.ts";
+import { delay, type Server } from "../interop/process.ts";
+import { age, fill, type Profile, requireSpace, run, scaled, type Store, withMemory } from "./api_server.ts";
 import {
   atLeast,
   atMost,
@@ -12,33 +12,34 @@ import {
   type Row,
   type Scale,
 } from "./definitions.ts";
-import { compact, etcdctl } from "./etcdctl.ts";
-import type { Figures } from "./measure.ts";
+import { compact, endpointStatus, etcdctl } from "./etcdctl.ts";
+import { cpuMicroseconds, type Figures, printProgress } from "./measure.ts";
 
 const SMALL: Profile = { nodes: 100, pods: 10_000, podSize: 10_000, podRate: 100, eventRate: 20 };
 /** Kubernetes' supported limit. */
 export const LARGE: Profile = { nodes: 5000, pods: 150_000, podSize: 10_000, podRate: 1000, eventRate: 250 };
 /** 15 GB, and as much history. */
-const HUGE: Profile = { nodes: 5000, pods: 1_000_000, podSize: 15_000, podRate: 500, eventRate: 250, versions: 2 };
+const HUGE: Profile = { ...LARGE, pods: 1_000_000, podSize: 15_000, podRate: 500, historySeconds: 2000 };
+const HUGE_MEMORY_LIMIT = 4e9;
 
 /** Objects of 4 KB and nothing else. */
 function objects(megabytes: number): Profile {
   return { nodes: 0, pods: megabytes * 250, podSize: 4000, podRate: 1000, eventRate: 0 };
 }
 
-/** Kubernetes compacts this often. A run that is too short for two such intervals shortens them. */
+/** Kubernetes compacts this often. A shorter run has a shorter interval. */
 const COMPACTION_SECONDS = 300;
-/** The first compaction removes nothing, and the second needs time to show its effect. */
-const INTERVALS_PER_RUN = 2.2;
 const FREQUENT_COMPACTION_SECONDS = 10;
 const CLOSED_LOOP_WRITERS = 64;
+/** The load runs for this share of a measurement before it. */
+const WARM_UP_SHARE = 0.25;
 export const QUOTA_FLAGS = [`--quota-backend-bytes=${64 * 2 ** 30}`];
 
 export const figure = (title: string, unit: string, digits: number, bar?: Bar): FigureDefinition => ({
   ...{ title, unit, digits },
   ...(bar && { bar }),
 });
-const restart = (bar: Bar) => figure("restart after kill -9", "s", 2, bar);
+const restart = (bar: Bar) => figure("restart after kill -9 in load", "s", 2, bar);
 const anonymous = (bar?: Bar) => figure("peak of RssAnon", "MB", 0, bar);
 
 export const PROFILE_FIGURES: Row["figures"] = {
@@ -58,7 +59,11 @@ export const KUBERNETES_ROWS: Row[] = [
   {
     name: "kubernetes-cpu",
     title: "100 MB of 4 KB objects, 1,000 updates/s, 3 watchers",
-    figures: { cpu: figure("CPU time per second", "s", 3, atMost(0.4)), p99: latency("write p99") },
+    figures: {
+      cpu: figure("CPU time per second", "s", 3, atMost(0.4)),
+      cold: figure("the same while warming up", "s", 3),
+      p99: latency("write p99"),
+    },
   },
   {
     name: "kubernetes-1gb",
@@ -72,8 +77,13 @@ export const KUBERNETES_ROWS: Row[] = [
     },
   },
   {
+    name: "kubernetes-uncached",
+    title: "the same with a value cache of 32 MB",
+    figures: { quiet: figure("updates, no compaction", "/s", 0, atLeast(2)), anonymous: anonymous() },
+  },
+  {
     name: "kubernetes-8gb",
-    title: "8 GB of 4 KB objects, 64 writers, 3 watchers",
+    title: "the same with 8 GB and a value cache of 256 MB",
     isOptIn: true,
     figures: {
       quiet: figure("updates, no compaction", "/s", 0, atLeast(2)),
@@ -83,78 +93,114 @@ export const KUBERNETES_ROWS: Row[] = [
   },
   {
     name: "kubernetes-huge",
-    title: "Kubernetes: 5,000 nodes, 1,000,000 pods, 30 GB",
+    title: "1,000,000 pods, 30 GB in a cgroup of 4 GB",
     isOptIn: true,
     figures: {
       ...PROFILE_FIGURES,
       p99: latency("write p99", bound(100)),
-      anonymous: anonymous(bound(4096)),
+      anonymous: anonymous(bound(HUGE_MEMORY_LIMIT / 2 ** 20)),
       restart: restart(bound(15)),
     },
   },
 ];
 
 export const KUBERNETES_GROUPS: Group[] = [
-  group("kubernetes-small", SMALL, false, runProfile),
-  group("kubernetes-cpu", objects(100), false, async (store, profile, scale) => {
-    const result = await run(store, profile, { seconds: scale.besideSeconds });
-    return { cpu: result.cpuSeconds / result.seconds, p99: result.writes.p99! };
-  }),
-  group("kubernetes-1gb", objects(1000), true, async (store, profile, scale) => {
-    const server = store.servers[0]!;
-    const closed = { writers: CLOSED_LOOP_WRITERS };
-    const quiet = await run(store, profile, { ...closed, seconds: scale.besideSeconds });
-    const rewriting = await run(store, profile, { ...closed, during: () => compactAndRewrite(server) });
-    const seconds = 2 * scale.besideSeconds;
-    const compactionSeconds = Math.min(FREQUENT_COMPACTION_SECONDS, seconds / 4);
-    const compacting = await run(store, profile, { ...closed, seconds, compactionSeconds });
-    return {
-      quiet: rateOf(quiet),
-      rewriting: 100 * rateOf(rewriting) / rateOf(quiet),
-      compacting: rateOf(compacting),
-      anonymous: quiet.anonymousMegabytes,
-      restart: await restartSeconds(server),
-    };
-  }),
-  group("kubernetes-8gb", objects(8000), true, async (store, profile, scale) => {
-    const quiet = await run(store, profile, { writers: CLOSED_LOOP_WRITERS, seconds: scale.besideSeconds });
-    const restart = await restartSeconds(store.servers[0]!);
-    return { quiet: rateOf(quiet), anonymous: quiet.anonymousMegabytes, restart };
-  }),
-  group("kubernetes-huge", HUGE, true, async (store, profile, scale) => ({
-    ...await runProfile(store, profile, scale),
-    restart: await restartSeconds(store.servers[0]!),
-  })),
+  group("kubernetes-small", SMALL, runProfile),
+  group("kubernetes-cpu", objects(100), cpuAtFixedRate),
+  {
+    ...group("kubernetes-1gb", objects(1000), async (store, profile, scale) => {
+      const quiet = await inClosedLoop(store, profile, 0, async (server) => {
+        const figures = await quietRate(store, scale);
+        const rewriting = await rateDuring(server, () => compactAndRewrite(server));
+        return { ...figures, rewriting: 100 * rewriting / figures.quiet };
+      });
+      const compactionSeconds = Math.min(FREQUENT_COMPACTION_SECONDS, scale.besideSeconds / 2);
+      const compacting = await inClosedLoop(store, profile, compactionSeconds, async (server) => ({
+        compacting: await rateDuring(server, () => delay(3 * compactionSeconds * 1000)),
+        restart: await restartSeconds(server),
+      }));
+      return { ...quiet, ...compacting };
+    }),
+    once: true,
+  },
+  {
+    ...group(
+      "kubernetes-uncached",
+      objects(1000),
+      (store, profile, scale) => inClosedLoop(store, profile, 0, () => quietRate(store, scale)),
+    ),
+    once: true,
+    environment: valueCache(32e6),
+  },
+  {
+    ...group(
+      "kubernetes-8gb",
+      objects(8000),
+      (store, profile, scale) =>
+        inClosedLoop(store, profile, 0, async (server) => ({
+          ...await quietRate(store, scale),
+          restart: await restartSeconds(server),
+        })),
+    ),
+    once: true,
+    environment: valueCache(256e6),
+  },
+  {
+    ...group("kubernetes-huge", HUGE, async (store, profile, scale) => {
+      const figures = await runProfile(store, profile, scale);
+      printProgress("before the restart", figures);
+      const during = async () => {
+        await delay(scale.besideSeconds * WARM_UP_SHARE * 1000);
+        figures["restart"] = await restartSeconds(store.servers[0]!);
+      };
+      await run(store, profile, { during });
+      return figures;
+    }),
+    once: true,
+    memoryLimit: HUGE_MEMORY_LIMIT,
+  },
 ];
 
 /** One row, on a member that was filled for it. */
 function group(
   row: string,
   whole: Profile,
-  once: boolean,
   measure: (store: Store, profile: Profile, scale: Scale) => Promise<Figures>,
 ): Group {
   return {
     rows: [row],
-    once,
+    once: false,
     needs: ["apiserver"],
     flags: () => Promise.resolve(QUOTA_FLAGS),
     async run(server, scale) {
       const store = { servers: [server], flags: ["--endpoints", server.endpoint] };
       const profile = scaled(whole, scale);
+      requireSpace(store, profile, profile.historySeconds ?? 0);
       await fill(store, profile);
       return { [row]: await measure(store, profile, scale) };
     },
   };
 }
 
-/** The whole load of a profile, with compactions and lists. See PROFILE_FIGURES. */
+/** The cache shrinks with the data of a short run. */
+function valueCache(size: number): (scale: Scale) => Record<string, string> {
+  return ({ kubernetesShare }) => ({ KEELSON_VALUE_CACHE_BYTES: String(Math.ceil(size * kubernetesShare)) });
+}
+
+/**
+ * The whole load of a profile in its steady state. The store first gets the history that it would hold at a compaction.
+ * A run of one interval then has one compaction, which removes an interval's history, and one list of all pods. See
+ * PROFILE_FIGURES.
+ */
 export async function runProfile(store: Store, profile: Profile, { kubernetesSeconds }: Scale): Promise<Figures> {
-  const interval = Math.min(COMPACTION_SECONDS, kubernetesSeconds / INTERVALS_PER_RUN);
+  const interval = Math.min(COMPACTION_SECONDS, kubernetesSeconds);
+  const compactTo = await age(store, profile, interval);
+  await age(store, profile, (profile.historySeconds ?? 2 * interval) - interval);
   const result = await run(store, profile, {
     seconds: kubernetesSeconds,
     compactionSeconds: interval,
     listSeconds: interval,
+    compactTo,
   });
   return {
     p50: result.writes.p50!,
@@ -169,8 +215,53 @@ export async function runProfile(store: Store, profile: Profile, { kubernetesSec
   };
 }
 
-function rateOf({ podWrites, seconds }: RunResult): number {
-  return podWrites / seconds;
+/** A server that has just started still compiles its code, so the first period is reported apart. */
+async function cpuAtFixedRate(store: Store, profile: Profile, { besideSeconds }: Scale): Promise<Figures> {
+  const { pid } = store.servers[0]!;
+  const period = () => perSecond(() => cpuMicroseconds(pid) / 1e6, () => delay(besideSeconds * 1000));
+  let figures: Figures = {};
+  const during = async () => {
+    figures = { cold: await period(), cpu: await period() };
+  };
+  const { writes } = await run(store, profile, { during });
+  return { ...figures, p99: writes.p99! };
+}
+
+/** Measures while 64 writers update objects as fast as they can. */
+async function inClosedLoop(
+  store: Store,
+  profile: Profile,
+  compactionSeconds: number,
+  measure: (server: Server) => Promise<Figures>,
+): Promise<Figures> {
+  let figures: Figures = {};
+  const during = async () => {
+    figures = await measure(store.servers[0]!);
+    printProgress("before the checks", figures);
+  };
+  await run(store, profile, { writers: CLOSED_LOOP_WRITERS, compactionSeconds, during });
+  return figures;
+}
+
+async function quietRate(store: Store, { besideSeconds }: Scale): Promise<{ quiet: number; anonymous: number }> {
+  const [quiet, anonymous] = await withMemory(store, async () => {
+    await delay(besideSeconds * WARM_UP_SHARE * 1000);
+    return await rateDuring(store.servers[0]!, () => delay(besideSeconds * 1000));
+  });
+  return { quiet, anonymous };
+}
+
+/** Updates per second: each is one revision. */
+function rateDuring(server: Server, work: () => Promise<void>): Promise<number> {
+  return perSecond(async () => (await endpointStatus(server)).header.revision, work);
+}
+
+/** How fast a counter grows during some work. */
+async function perSecond(read: () => number | Promise<number>, work: () => Promise<void>): Promise<number> {
+  const before = await read();
+  const startMs = performance.now();
+  await work();
+  return (await read() - before) / ((performance.now() - startMs) / 1000);
 }
 
 async function compactAndRewrite(server: Server): Promise<void> {
@@ -178,6 +269,7 @@ async function compactAndRewrite(server: Server): Promise<void> {
   await etcdctl(server, ["defrag"]);
 }
 
+/** Call it under load: a member that has rested has no WAL to replay. */
 async function restartSeconds(server: Server): Promise<number> {
   await server.stop("SIGKILL");
   const startMs = performance.now();

@@ -6,7 +6,8 @@
  *
  *   --smoke                a run that is too short to be quoted
  *   --rounds N             rounds of each group
- *   --kubernetes-seconds N length of a Kubernetes profile; below 660, compactions are more frequent than in Kubernetes
+ *   --kubernetes-seconds N length of a Kubernetes profile; below 300, compactions are more frequent than in Kubernetes
+ *   --alone                measures only Keelson, so there are no ratios
  *   --reference "command"  takes etcd's place, for example the executable of the previous commit
  *
  * fsync is on for both. Needs Go, and Linux for the statistics of processes.
@@ -18,7 +19,8 @@ import { parseArgs } from "node:util";
 import { etcdCommand, Server, type ServerKind } from "../interop/process.ts";
 import { ETCD_TOOLS, goProgram } from "../interop/tools.ts";
 import { type Assignment, CACHE_ROOT, COMMON_OPTIONS, runSuite } from "../runner/mod.ts";
-import type { Figures } from "./measure.ts";
+import { type Figures, printProgress } from "./measure.ts";
+import { MEMORY_CGROUP, MemoryCgroup } from "./memory_cgroup.ts";
 import { Cluster } from "./cluster.ts";
 import { type ClusterGroup, FULL, type Group, type Scale, SMOKE } from "./definitions.ts";
 import { GROUPS, ROWS } from "./rows.ts";
@@ -39,6 +41,7 @@ const { values: flags } = parseArgs({
   options: {
     ...COMMON_OPTIONS,
     smoke: { type: "boolean", default: false },
+    alone: { type: "boolean", default: false },
     rounds: { type: "string" },
     "kubernetes-seconds": { type: "string" },
     reference: { type: "string" },
@@ -58,7 +61,7 @@ process.exitCode = await runSuite({
     aliases: group.rows,
     about: `rows: ${group.rows.join(", ")}`,
     nightly: "needs a quiet machine",
-    needs: group.needs?.map(goProgram) ?? [],
+    needs: [...group.needs?.map(goProgram) ?? [], ..."memoryLimit" in group ? [MEMORY_CGROUP] : []],
     isTimed: true,
     timeoutMs: GROUP_TIMEOUT_MS,
     group,
@@ -116,15 +119,17 @@ async function runGroup(group: Group | ClusterGroup, assignment: Assignment): Pr
   for (let round = 0; round < rounds; round++) {
     const order: ServerKind[] = round % 2 === 0 ? ["etcd", "subject"] : ["subject", "etcd"];
     for (const kind of order) {
-      if (kind === "etcd" && "isOursAlone" in group) continue;
+      if (kind === "etcd" && (flags.alone || "isOursAlone" in group)) continue;
       console.error(`round ${round + 1} of ${rounds}, ${kind}: ${group.rows.filter(wanted).join(", ")}`);
       const startMs = performance.now();
       try {
         const result: Round = { kind, figures: await runAfresh(kind, group, assignment) };
         appendFileSync(roundsPath(process.ppid), `${JSON.stringify(result)}\n`);
+        for (const [row, figures] of Object.entries(result.figures)) if (wanted(row)) printProgress(row, figures);
         console.error(`  took ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
       } catch (error) {
         failures.push(`round ${round + 1}, ${kind}: ${error instanceof Error ? error.message : error}`);
+        console.error(`  failed: ${failures.at(-1)!.split("\n", 1)[0]}`);
       }
     }
   }
@@ -140,7 +145,9 @@ async function runAfresh(
   const directory = join(OUTPUT_DIRECTORY, "run");
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
-  const options = { kind, command: kind === "etcd" ? flags.reference ?? etcdCommand() : subject, directory };
+  const command = kind === "etcd" ? flags.reference ?? etcdCommand() : subject;
+  using cgroup = "memoryLimit" in group ? new MemoryCgroup(group.memoryLimit!) : undefined;
+  const options = { kind, command: cgroup?.wrap(command, directory) ?? command, directory };
   const servers = "runOnCluster" in group
     ? new Cluster({ ...options, firstPort: port, isSecure: group.isSecure, memberFlags: group.memberFlags })
     : new Server({
@@ -148,6 +155,7 @@ async function runAfresh(
       clientPort: port,
       peerPort: port + 1,
       readyTimeoutMs: READY_TIMEOUT_MS,
+      environment: group.environment?.(scale) ?? {},
       flags: await group.flags?.(directory, port) ?? [],
     });
   try {
@@ -156,6 +164,7 @@ async function runAfresh(
     return await group.run(servers as Server, scale, wanted);
   } catch (error) {
     console.error(servers.logTail());
+    if (cgroup?.hasKilled) console.error("the kernel killed the server at its cgroup's memory limit");
     throw error;
   } finally {
     await servers.stop("SIGKILL");

@@ -165,3 +165,11 @@ export async function longestTurnMs(server: Server): Promise<number | undefined>
   const found = /^keelson_loop_turn_longest_seconds ([\d.e+-]+)/m.exec(stdout);
   return found === null ? undefined : Number(found[1]) * 1000;
 }
+
+/** Prints results as soon as they are known, since a run may be interrupted. */
+export function printProgress(row: string, results: Figures | Figures[]): void {
+  for (const figures of [results].flat()) {
+    const texts = Object.entries(figures).map(([name, value]) => `${name} ${Number(Number(value).toPrecision(4))}`);
+    console.error(`  ${row}: ${texts.join(", ")}`);
+  }
+}

@@ -16,6 +16,8 @@ import (
 
 const (
 	pageSize = 500
+	// For the lists of keys before and after a run, which are not measured. etcd counts the remaining keys for every page.
+	keysPageSize = 100_000
 	// How often kube-apiserver requests progress while a consistent list waits.
 	progressInterval = 100 * time.Millisecond
 )
@@ -68,16 +70,18 @@ func list(client *clientv3.Client, prefix string, options ...clientv3.OpOption) 
 	}
 }
 
-func (c *cache) load(options ...clientv3.OpOption) error {
-	found, revision, err := list(c.client, c.prefix, options...)
+func listKeys(client *clientv3.Client, prefix string) (map[string]int64, int64, error) {
+	return list(client, prefix, clientv3.WithKeysOnly(), clientv3.WithLimit(keysPageSize))
+}
+
+func (c *cache) load() error {
+	found, revision, err := list(c.client, c.prefix)
 	if err != nil {
 		return err
 	}
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	if from := c.revision.Swap(revision); from > 0 {
-		c.gaps = append(c.gaps, [2]int64{from, revision})
-	}
+	c.gaps = append(c.gaps, [2]int64{c.revision.Swap(revision), revision})
 	c.modRevisions = found
 	return nil
 }

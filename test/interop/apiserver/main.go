@@ -1,6 +1,7 @@
 // Apiserver sends what kube-apiserver's storage layer sends, through etcd's Go client, for the benchmark:
 //
 //	fill  creates the pods and the nodes' leases
+//	age   writes the history of a run of --duration, as fast as possible
 //	run   writes, watches, lists and compacts, and checks that every watcher received every event
 //	hash  checks that all endpoints have the same HashKV
 //
@@ -27,18 +28,19 @@ import (
 type settings struct {
 	endpoints, caFile, certFile, keyFile string
 
-	nodes, pods, podSize, versions int
-	apiServers, writers            int
-	podRate, eventRate             float64
+	nodes, pods, podSize int
+	apiServers, writers  int
+	podRate, eventRate   float64
 
 	duration, compactionInterval, listInterval time.Duration
+	compactTo                                  int64
 }
 
-var commands = map[string]func(settings) (any, error){"fill": fill, "run": run, "hash": hash}
+var commands = map[string]func(settings) (any, error){"fill": fill, "age": age, "run": run, "hash": hash}
 
 func main() {
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: apiserver fill|run|hash --endpoints HOST:PORT,... [flags]")
+		fmt.Fprintln(os.Stderr, "usage: apiserver fill|age|run|hash --endpoints HOST:PORT,... [flags]")
 		os.Exit(2)
 	}
 	var s settings
@@ -50,13 +52,13 @@ func main() {
 	flags.IntVar(&s.nodes, "nodes", 100, "nodes, each of which renews a lease object every 10 s")
 	flags.IntVar(&s.pods, "pods", 10_000, "pods")
 	flags.IntVar(&s.podSize, "pod-size", 10_000, "average bytes of a pod")
-	flags.IntVar(&s.versions, "versions", 1, "fill: how often each pod is written")
 	flags.IntVar(&s.apiServers, "api-servers", 3, "run: API servers, each with a client and a watch per resource type")
 	flags.Float64Var(&s.podRate, "pod-rate", 100, "run: pod updates per second")
 	flags.IntVar(&s.writers, "writers", 0, "run: update pods in a closed loop with this many writers, instead of --pod-rate")
 	flags.Float64Var(&s.eventRate, "event-rate", 20, "run: events per second")
-	flags.DurationVar(&s.duration, "duration", 11*time.Minute, "run: how long; a line on standard input ends it earlier")
+	flags.DurationVar(&s.duration, "duration", 5*time.Minute, "run: how long; a line on standard input ends it earlier")
 	flags.DurationVar(&s.compactionInterval, "compaction-interval", 5*time.Minute, "run: 0 for no compactions")
+	flags.Int64Var(&s.compactTo, "compact-to", 0, "run: the revision of the first compaction; 0 for the one at the start")
 	flags.DurationVar(&s.listInterval, "list-interval", 5*time.Minute, "run: between full lists; 0 for none")
 	_ = flags.Parse(os.Args[2:])
 	if s.endpoints == "" || s.pods < 1 || s.podSize < 2*stampSize || s.apiServers < 1 || s.nodes < 0 {

@@ -29,6 +29,10 @@ func leaseKey(number int) string {
 	return fmt.Sprintf("%skube-node-lease/node-%05d", leasePrefix, number)
 }
 
+func eventKey(number int, created time.Time) string {
+	return fmt.Sprintf("%snamespace-%03d/pod.%x", eventPrefix, number%500, created.UnixNano())
+}
+
 // newValue has between half and one and a half times the average size.
 func newValue(averageSize int, planned time.Time) string {
 	size := averageSize/2 + rand.IntN(averageSize+1)

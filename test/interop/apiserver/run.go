@@ -21,6 +21,10 @@ const (
 	// Unanswered writes per resource type. Further ones wait in the generator, and that wait counts as latency.
 	pendingWritesMax = 5000
 	compactionKey    = "compact_rev_key"
+	// When the first compaction and the first full list begin, as shares of their intervals. A run of one interval thus
+	// has one of each, and their effects.
+	firstCompactionShare = 0.1
+	firstListShare       = 0.5
 )
 
 // resource is one resource type, with a cache in each API server.
@@ -89,7 +93,7 @@ func run(s settings) (any, error) {
 	fmt.Println("stopped")
 
 	for _, r := range []*resource{pods, leases, events} {
-		listed, revision, err := list(r.writer.clients[0], r.prefix, clientv3.WithKeysOnly())
+		listed, revision, err := listKeys(r.writer.clients[0], r.prefix)
 		if err != nil {
 			return nil, err
 		}
@@ -105,25 +109,22 @@ func run(s settings) (any, error) {
 	return result, nil
 }
 
-// open has every API server list a resource type and watch it.
+// open lists the keys of a resource type, and has every API server watch it from there.
 func (l *load) open(prefix string, size int) (*resource, error) {
 	r := &resource{prefix: prefix, writer: newWriter(nil, size)}
+	var revision int64
 	for range l.apiServers {
 		client, err := l.connect()
 		if err != nil {
 			return nil, err
 		}
-		c := &cache{client: client, prefix: prefix, delivery: &l.delivery}
-		began := time.Now()
-		if l.listInterval == 0 {
-			err = c.load(clientv3.WithKeysOnly())
-		} else if err = c.load(); prefix == podPrefix {
-			l.lists.add(began)
+		if revision == 0 {
+			if r.writer.modRevisions, revision, err = listKeys(client, prefix); err != nil {
+				return nil, err
+			}
 		}
-		if err != nil {
-			return nil, err
-		}
-		r.writer.modRevisions = maps.Clone(c.modRevisions)
+		c := &cache{client: client, prefix: prefix, delivery: &l.delivery, modRevisions: maps.Clone(r.writer.modRevisions)}
+		c.revision.Store(revision)
 		r.writer.clients, r.caches = append(r.writer.clients, client), append(r.caches, c)
 		go func() { must(c.watch()) }()
 	}
@@ -148,7 +149,7 @@ func (l *load) startWrites(pods, leases, events *writer) {
 		return leases.update(leaseKey(i%l.nodes), planned)
 	})
 	l.openLoop(l.eventRate, func(i int, planned time.Time) error {
-		return events.createOnLease(fmt.Sprintf("%snamespace-%03d/pod.%x", eventPrefix, i%500, planned.UnixNano()), planned)
+		return events.createOnLease(eventKey(i, planned), planned)
 	})
 }
 
@@ -183,10 +184,10 @@ func (l *load) openLoop(rate float64, write func(i int, planned time.Time) error
 
 func (l *load) startReads(pods *resource) {
 	for _, c := range pods.caches {
-		l.every(consistentListInterval, &l.consistentLists, c.awaitCurrent)
+		l.every(consistentListInterval, 1, &l.consistentLists, c.awaitCurrent)
 	}
 	// One client lists all pods from the store, as a controller does that bypasses the cache.
-	l.every(l.listInterval, &l.lists, func() error {
+	l.every(l.listInterval, firstListShare, &l.lists, func() error {
 		_, _, err := list(pods.writer.clients[0], podPrefix)
 		return err
 	})
@@ -196,7 +197,10 @@ func (l *load) startReads(pods *resource) {
 func (l *load) startCompactions(client *clientv3.Client) {
 	previous, err := currentRevision(client)
 	must(err)
-	l.every(l.compactionInterval, &l.compactions, func() error {
+	if l.compactTo != 0 {
+		previous = l.compactTo
+	}
+	l.every(l.compactionInterval, firstCompactionShare, &l.compactions, func() error {
 		return retry(func(ctx context.Context) error {
 			marked, err := client.Put(ctx, compactionKey, fmt.Sprint(previous))
 			if err != nil {
@@ -211,15 +215,17 @@ func (l *load) startCompactions(client *clientv3.Client) {
 	})
 }
 
-// every does something at each interval, or never if that is 0, and records how long it takes.
-func (l *load) every(interval time.Duration, took *latencies, do func() error) {
+// every does something at each interval, first after a share of it, and records how long it takes. Never if the interval is 0.
+func (l *load) every(interval time.Duration, firstShare float64, took *latencies, do func() error) {
 	if interval == 0 {
 		return
 	}
 	l.working.Go(func() {
-		for began := time.Now(); l.sleep(time.Until(began.Add(interval))); took.add(began) {
-			began = time.Now()
+		for next := time.Now().Add(time.Duration(firstShare * float64(interval))); l.sleep(time.Until(next)); {
+			began := time.Now()
 			must(do())
+			took.add(began)
+			next = began.Add(interval)
 		}
 	})
 }

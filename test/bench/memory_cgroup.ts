@@ -1,0 +1,59 @@
+/** A memory limit for a server: a child of this process's own cgroup, in v1 or v2. The parent's settings are not changed. */
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { MissingRequirement, type Requirement } from "../runner/mod.ts";
+
+const V1 = { root: "/sys/fs/cgroup/memory", limit: "memory.limit_in_bytes", events: "memory.oom_control" };
+const V2 = { root: "/sys/fs/cgroup", limit: "memory.max", events: "memory.events" };
+
+export class MemoryCgroup implements Disposable {
+  readonly #path: string;
+  readonly #version: typeof V1;
+
+  /** Throws a MissingRequirement where this process may not create one. */
+  constructor(size: number) {
+    const own = readFileSync("/proc/self/cgroup", "utf8");
+    const parentV1 = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(own)?.[1];
+    this.#version = parentV1 === undefined ? V2 : V1;
+    const parent = parentV1 ?? /^0::(.*)$/m.exec(own)?.[1] ?? "";
+    this.#path = join(this.#version.root, parent, "keelson-bench");
+    try {
+      // An interrupted run may have left it. This fails while it is in use.
+      this[Symbol.dispose]();
+      mkdirSync(this.#path);
+      // In v2 the file exists only if the parent delegates the memory controller.
+      this.#set(this.#version.limit, size);
+      // Swap would hide what exceeds the limit. v1 limits the sum of both.
+      const [swapFile, swapSize] = this.#version === V1
+        ? ["memory.memsw.limit_in_bytes", size]
+        : ["memory.swap.max", 0];
+      if (existsSync(join(this.#path, swapFile))) this.#set(swapFile, swapSize);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EBUSY") this[Symbol.dispose]();
+      throw new MissingRequirement(`cannot create a cgroup with a memory limit: ${(error as Error).message}`);
+    }
+  }
+
+  /** A command that enters the cgroup and becomes `command`, with the same process ID. Its script goes into `directory`. */
+  wrap(command: string, directory: string): string {
+    const script = join(directory, "enter_cgroup.sh");
+    writeFileSync(script, `echo $$ >'${this.#path}/cgroup.procs' && exec "$@"\n`);
+    return `sh ${script} ${command}`;
+  }
+
+  /** Whether the kernel has killed a process at the limit. */
+  get hasKilled(): boolean {
+    return /^oom_kill [1-9]/m.test(readFileSync(join(this.#path, this.#version.events), "utf8"));
+  }
+
+  /** Its processes must have ended. */
+  [Symbol.dispose](): void {
+    if (existsSync(this.#path)) rmdirSync(this.#path);
+  }
+
+  #set(file: string, value: number): void {
+    writeFileSync(join(this.#path, file), String(value), { flag: "r+" });
+  }
+}
+
+export const MEMORY_CGROUP: Requirement = { provide: () => new MemoryCgroup(2 ** 30)[Symbol.dispose]() };
