@@ -81,6 +81,7 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   future_revision: ApiError.FUTURE_REVISION,
   no_space: ApiError.NO_SPACE,
   corrupt: ApiError.CORRUPT,
+  unreadable: ApiError.IN_QUARANTINE,
   // Two that no client's request comes to.
   invalid_request: new RpcError(Code.INVALID_ARGUMENT, "keelson: this request is in the WAL, but it is invalid"),
   password_not_hashed: new RpcError(Code.INVALID_ARGUMENT, "keelson: this password is in the WAL in plain text"),

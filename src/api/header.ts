@@ -1,10 +1,10 @@
-import { type SmallRange, writeSmallRange } from "../apply/mod.ts";
+import { type BodyPart, DeferredCopy, type SmallRange, writeSmallRange } from "../apply/mod.ts";
 import { Reservation } from "../admission/mod.ts";
 import { WireWriter } from "../base/varint.ts";
 import type { UnaryCall } from "../rpc/call/mod.ts";
 import type { StateFacade } from "../member/mod.ts";
 import { type Part, Parts } from "../wire/mod.ts";
-import { ApiError } from "./errors.ts";
+import { ApiError, fromApply } from "./errors.ts";
 import { fail } from "./request.ts";
 
 /** One buffer for all small responses: a reply is copied before the next one is written. */
@@ -18,9 +18,10 @@ export function replyWithHeader(
   call: UnaryCall,
   facade: StateFacade,
   revision: number,
-  body: readonly Part[],
+  body: readonly BodyPart[],
   answer?: Reservation,
 ): void {
+  if (!isReady(body)) return replyAfterReads(call, facade, revision, body, answer);
   scratch.reset();
   facade.writeHeader(scratch, revision);
   if (!isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], answer);
@@ -41,6 +42,36 @@ export function replyWithSmallRange(call: UnaryCall, facade: StateFacade, found:
 export function replyWithMessage(call: UnaryCall, message: Uint8Array): void {
   if (isSmall([message])) call.reply(message);
   else replyWithParts(call, [message], undefined);
+}
+
+function isReady(body: readonly BodyPart[]): body is readonly Part[] {
+  for (const part of body) if (part instanceof DeferredCopy) return false;
+  return true;
+}
+
+/** Some records of the response are on their way from the disk. */
+function replyAfterReads(
+  call: UnaryCall,
+  facade: StateFacade,
+  revision: number,
+  body: readonly BodyPart[],
+  answer: Reservation | undefined,
+): void {
+  const held = answer ?? new Reservation(call.budget);
+  const copies = body.filter((part) => part instanceof DeferredCopy);
+  for (const copy of copies) held.keep(copy);
+  if (answer === undefined && !held.tryHold(copies.reduce((sum, { size }) => sum + size, 0))) {
+    held.end();
+    return fail(call, ApiError.ANSWER_TOO_LARGE);
+  }
+  void Promise.all(copies.map(({ wait }) => wait ?? Promise.resolve())).then(() => {
+    if (copies.every(({ isComplete }) => isComplete)) {
+      const parts = body.map((part) => part instanceof DeferredCopy ? part.bytes : part);
+      return replyWithHeader(call, facade, revision, parts, held);
+    }
+    held.end();
+    fail(call, fromApply("unreadable"));
+  });
 }
 
 function isSmall(body: readonly Part[]): boolean {

@@ -20,6 +20,7 @@ import { failed, type Outcome, succeeded, withoutSpace } from "./outcome.ts";
 import { type EntryRequest, readLongTxn, readRequest } from "./request.ts";
 import { deletedBody, previousBody } from "./response.ts";
 import { applyTxn } from "./txn.ts";
+import { withValue } from "./values.ts";
 
 /**
  * Longer transactions may have so many operations that they take several steps. Shorter ones have at most 8,000, all of them
@@ -54,7 +55,7 @@ export class Applier {
 
   /**
    * Executes one operation: at once, or as steps that must be run to their end before the next operation. Whatever `body`
-   * holds, there is an outcome.
+   * holds, there is an outcome. A step throws if the effect depends on a value that cannot be read.
    */
   apply(operation: number, body: Uint8Array, context: ApplyContext): Outcome | Steps<Outcome> {
     const isLong = operation === RaftOperation.TXN && body.length > TXN_TURN_SIZE_MAX;
@@ -91,7 +92,9 @@ export class Applier {
   #execute(request: EntryRequest, context: ApplyContext): Outcome | Steps<Outcome> {
     switch (request.kind) {
       case "put":
-        return this.#put(request.put, context);
+        return request.put.ignoreValue && this.#keyspace.store.hasStubs
+          ? this.#putKeptValue(request.put, context)
+          : this.#put(request.put, context);
       case "txn":
         return this.#txn(request.txn, context);
       case "delete":
@@ -146,6 +149,13 @@ export class Applier {
     putIn(this.#keyspace, write, request);
     const outcome = commit(write, body);
     return hasRoom ? outcome : withoutSpace(outcome);
+  }
+
+  *#putKeptValue(request: PutRequest, context: ApplyContext): Steps<Outcome> {
+    const { store } = this.#keyspace;
+    const outcome = yield* withValue(store, store.getRow(request.key, 0), () => this.#put(request, context));
+    if (outcome instanceof Error) throw outcome;
+    return outcome;
   }
 
   *#txn(request: TxnRequest, context: ApplyContext): Steps<Outcome> {

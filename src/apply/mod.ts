@@ -14,7 +14,7 @@
  * 5. Whatever an entry holds, it has an outcome: what is no request, or an impossible one, changes nothing. Neither a client
  *    nor another member can therefore stop a member for good by what it brings into the log.
  *
- * Read: outcome, message, request, cost, gates, access, operations, txn_writes, txn, response, auth, cluster, applier, admission,
+ * Read: outcome, message, request, cost, gates, access, operations, values, txn_writes, txn, response, auth, cluster, applier, admission,
  * old_requests.
  */
 export * from "./outcome.ts";
@@ -34,6 +34,8 @@ export { OldRequestError, refuseOldRequest } from "./old_requests.ts";
 export { decodeMessage, TextError } from "./message.ts";
 export { changesAccess, decodeTxn, readEntry } from "./request.ts";
 export { finishRange, rangeOf } from "./operations.ts";
+export { expectedRows } from "./values.ts";
+export { DeferredCopy } from "../mvcc/mod.ts";
 export { isReadOnly, isSerializable, readTxn } from "./txn.ts";
 export { type FoundRange, rangeBody, type SmallRange, writeSmallRange } from "./response.ts";
 export { checkAccess, isPermittedSoFar, leaseAccess, mayPropose } from "./access.ts";

@@ -12,16 +12,18 @@ import type { DeletedResult } from "./response.ts";
 
 const previous = new RecordView();
 
-/** Puts a key. The lease is known to exist, and the key too if the request keeps a part of it. */
+/** Puts a key. The lease is known to exist, and the key too if the request keeps a part of it. A kept value is loaded. */
 export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutRequest): void {
   const { store, lessor } = keyspace;
   let { value, lease } = request;
   if (request.ignoreValue || request.ignoreLease) {
     const row = write.getRow(request.key, 0);
     assert(row !== NO_ROW, "a key whose value or lease is kept exists");
-    store.readRecord(row, previous);
-    if (request.ignoreValue) value = previous.value();
-    if (request.ignoreLease) lease = previous.lease;
+    if (request.ignoreLease) lease = store.lease(row);
+    if (request.ignoreValue) {
+      store.readRecord(row, previous);
+      value = previous.value();
+    }
   }
   write.put(request.key, value, lease);
   const replaced = write.previousRow;
@@ -32,22 +34,23 @@ export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutR
 }
 
 /**
- * Brings a range to its end, and returns whether it has one: a compaction may overtake it. What it holds counts in `answer`,
+ * Brings a range to its end, and returns whether it has one: a compaction may overtake it, or a sort may fail to read a value. What it holds counts in `answer`,
  * which closes it; where there is no room for that, `answer` is over, and so is the range.
  */
-export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" | "compacted"> {
+export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" | "compacted" | "unreadable"> {
   answer.keep(job);
+  job.allowance = answer;
   let held = 0;
   while (!answer.isOver) {
     const state = job.step(JOB_STEP_BUDGET);
-    if (state === "compacted") return state;
+    if (state === "compacted" || state === "unreadable") return state;
     let size = job.heldSize;
-    // A few records will be copied.
-    if (state === "done" && job.size <= RESPONSE_COPY_SIZE_MAX) size += job.size;
+    // A few records will be copied. Of many, one at least has to be held while it is sent.
+    if (state === "done") size += job.size <= RESPONSE_COPY_SIZE_MAX ? job.size : job.largestSize;
     if (!answer.tryHold(size - held)) answer.end();
     held = size;
     if (state === "done") return state;
-    yield;
+    yield job.wait;
   }
   return "done";
 }

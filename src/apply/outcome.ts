@@ -2,8 +2,11 @@ import { runThrough, type Steps } from "../base/steps.ts";
 import type { AuthError } from "../auth/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import { TXN_STEP_OPERATIONS } from "./limits.ts";
-import type { CompactionJob } from "../mvcc/mod.ts";
+import type { CompactionJob, DeferredCopy } from "../mvcc/mod.ts";
 import type { Part } from "../wire/mod.ts";
+
+/** A part of a response's body. A DeferredCopy has to complete before the response is sent. */
+export type BodyPart = Part | DeferredCopy;
 
 /** Why an entry had no effect. Every member reaches the same outcome. */
 export type ApplyError =
@@ -19,6 +22,8 @@ export type ApplyError =
   | "invalid_request"
   /** The member has no room for what the answer holds. Writes are carried out all the same. */
   | "answer_too_large"
+  /** A value for the response could not be read from this member's disk. Writes are executed all the same. */
+  | "unreadable"
   | AuthError;
 
 /** The outcome of one entry. */
@@ -27,7 +32,7 @@ export interface Outcome {
   /** The response header's revision. */
   readonly revision: number;
   /** The response after its header, in wire form; empty when nobody waits for it. */
-  readonly body: readonly Part[];
+  readonly body: readonly BodyPart[];
   /** The history rows it wrote: [firstRow, endRow), for the watchers. */
   readonly firstRow: number;
   readonly endRow: number;
@@ -67,12 +72,12 @@ export class Pace {
   }
 }
 
-const NO_PARTS: readonly Part[] = [];
+const NO_PARTS: readonly BodyPart[] = [];
 
 export function failed(error: ApplyError): Outcome {
   return { error, revision: 0, body: NO_PARTS, firstRow: 0, endRow: 0, compaction: undefined };
 }
 
-export function succeeded(revision: number, body: readonly Part[] = NO_PARTS): Outcome {
+export function succeeded(revision: number, body: readonly BodyPart[] = NO_PARTS): Outcome {
   return { error: undefined, revision, body, firstRow: 0, endRow: 0, compaction: undefined };
 }

@@ -5,10 +5,10 @@
 import { varintSize, WIRE_BYTES, WireWriter } from "../base/varint.ts";
 import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
 import type { Reservation } from "../admission/mod.ts";
-import { type RangeJob, RECORD_FULL, type Store } from "../mvcc/mod.ts";
-import type { Part, PartSource } from "../wire/mod.ts";
+import { DeferredCopy, type RangeJob, RECORD_FULL, type Store } from "../mvcc/mod.ts";
+import type { PartSource } from "../wire/mod.ts";
 import type { Steps } from "../base/steps.ts";
-import { Pace } from "./outcome.ts";
+import { type BodyPart, Pace } from "./outcome.ts";
 
 /** Records that a read has found, as its answer takes them out of the store: all at once, or piece by piece. */
 export interface FoundRange extends PartSource {
@@ -22,6 +22,9 @@ export interface FoundRange extends PartSource {
   key(position: number): Uint8Array;
   /** Copies all records and returns the offset after them. */
   copyAll(target: Uint8Array, offset: number): number;
+  /** Whether `copyAll` needs no read; otherwise `copyLater` takes its place. */
+  readonly isInMemory: boolean;
+  copyLater(): DeferredCopy;
   /** From now on a client reads, at its own pace. */
   leaveToClient(): void;
   close(): void;
@@ -71,7 +74,7 @@ export function nestedTxnResult(txn: TxnResult): OperationResult {
 }
 
 /** RangeResponse without its header: kvs(2), more(3), count(4). */
-export function rangeBody(found: FoundRange): Part[] {
+export function rangeBody(found: FoundRange): BodyPart[] {
   const writer = new PartWriter();
   writer.rangeBody(found);
   return writer.finish();
@@ -91,7 +94,7 @@ function copyRecords(writer: WireWriter, found: SmallRange): void {
 }
 
 /** DeleteRangeResponse without its header: deleted(2), prev_kvs(3). */
-export function deletedBody(deleted: DeletedResult): Part[] {
+export function deletedBody(deleted: DeletedResult): BodyPart[] {
   const writer = new PartWriter();
   writer.deletedBody(deleted);
   return writer.finish();
@@ -101,25 +104,30 @@ export function deletedBody(deleted: DeletedResult): Part[] {
  * TxnResponse without its header: succeeded(2), responses(3). Undefined where `answer` is over, perhaps since the last step: its
  * records are not held any more.
  */
-export function* txnBody(txn: TxnResult, answer: Reservation): Steps<Part[] | undefined> {
+export function* txnBody(txn: TxnResult, answer: Reservation): Steps<BodyPart[] | undefined> {
   if (answer.isOver) return undefined;
   const writer = new PartWriter();
   return (yield* writer.txnBody(txn, answer, new Pace())) ? writer.finish() : undefined;
 }
 
 /** PutResponse without its header: prev_kv(2). */
-export function previousBody(store: Store, row: number): Uint8Array[] {
+export function previousBody(store: Store, row: number): BodyPart[] {
+  if (store.hasStubs && !store.isInMemory(row)) return [partOf(DeferredCopy.of(store, [row], "scan"))];
   const bytes = new Uint8Array(store.recordSize(row, RECORD_FULL));
   store.copyRecord(row, RECORD_FULL, bytes, 0);
   return [bytes];
 }
 
+function partOf(copy: DeferredCopy): BodyPart {
+  return copy.isComplete ? copy.bytes : copy;
+}
+
 /** Bytes in one buffer until a part comes that stays in the store. */
 class PartWriter {
-  readonly #parts: Part[] = [];
+  readonly #parts: BodyPart[] = [];
   #writer = new WireWriter();
 
-  finish(): Part[] {
+  finish(): BodyPart[] {
     this.#cut();
     return this.#parts;
   }
@@ -177,7 +185,10 @@ class PartWriter {
       this.#parts.push(found);
       return;
     }
-    copyRecords(this.#writer, found);
+    if (found.isInMemory) return copyRecords(this.#writer, found);
+    this.#cut();
+    this.#parts.push(partOf(found.copyLater()));
+    found.close();
   }
 
   #cut(): void {

@@ -11,9 +11,11 @@ import {
   NO_ROW,
   type RangeJob,
   type RangeQuery,
+  RECORD_FULL,
   RecordView,
   type RevisionError,
   type Store,
+  ValueWindow,
   type WriteTransaction,
 } from "../mvcc/mod.ts";
 import {
@@ -38,6 +40,7 @@ import {
   type TxnResult,
 } from "./response.ts";
 import { DeletedRanges } from "./txn_writes.ts";
+import { withValue } from "./values.ts";
 
 /** The state that a transaction reads: the store at one revision, or the write transaction with its own writes. */
 interface View {
@@ -63,15 +66,14 @@ export function* readTxn(keyspace: Keyspace, request: TxnRequest, answer: Reserv
   };
   const path = yield* choosePath(store, view, request, answer);
   if (path === undefined) return failed(answer.isOver ? "answer_too_large" : "compacted");
+  if (path instanceof Error) return failed("unreadable");
   const error = yield* new BranchCheck({ store, lessor }, path, revision).check(request);
   if (error !== undefined) return failed(error);
-  const result = yield* execute(
-    { keyspace, view, write: undefined, path: new Path(path), answer, pace: new Pace() },
-    request,
-  );
+  const execution = newExecution(keyspace, view, undefined, path, answer);
+  const result = yield* execute(execution, request);
   if (result === undefined) return failed("compacted");
   const body = yield* txnBody(result, answer);
-  return body === undefined ? failed("answer_too_large") : succeeded(revision, body);
+  return body === undefined ? failed(execution.dropReason) : succeeded(revision, body);
 }
 
 /** A transaction from the log. `answer` is for its response, undefined where nobody here wants it. */
@@ -84,22 +86,21 @@ export function* applyTxn(
   const before: View = { revision: 0, openRange: (query) => store.openRange(query) };
   const path = yield* choosePath(store, before, request, undefined);
   assert(path !== undefined, "nothing is compacted while an entry is applied");
+  if (path instanceof Error) throw path;
   const error = yield* new BranchCheck(keyspace, path, store.revision).check(request);
   if (error !== undefined) return failed(error);
   const write = store.beginWrite();
   const firstRow = write.firstRow;
   const view: View = { revision: 0, openRange: (query) => write.openRange(query) };
-  const result = yield* execute(
-    { keyspace, view, write, path: new Path(path), answer, pace: new Pace() },
-    request,
-  );
+  const execution = newExecution(keyspace, view, write, path, answer);
+  const result = yield* execute(execution, request);
   assert(result !== undefined, "nothing is compacted while an entry is applied");
   const { revision, endRow } = write;
   const body = answer === undefined ? [] : yield* txnBody(result, answer);
   // In the last step, so that nobody reads the new revision before it is published.
   write.commit();
   const outcome: Outcome = { error: undefined, revision, body: [], firstRow, endRow, compaction: undefined };
-  return body === undefined ? { ...outcome, error: "answer_too_large" } : { ...outcome, body };
+  return body === undefined ? { ...outcome, error: execution.dropReason } : { ...outcome, body };
 }
 
 /** True when both branches hold nothing but ranges: such a transaction does not go through the log. */
@@ -134,17 +135,17 @@ class Path {
 
 /**
  * Undefined: a compaction has overtaken the view between two steps, or `answer` is over for want of room. Of an entry of the
- * log nothing is counted: one is applied at a time, and it has to be.
+ * log nothing is counted: one is applied at a time, and it has to be. An error: a compared value could not be read.
  */
 function* choosePath(
   store: Store,
   view: View,
   request: TxnRequest,
   answer: Reservation | undefined,
-): Steps<boolean[] | undefined> {
+): Steps<boolean[] | Error | undefined> {
   const choices: boolean[] = [];
-  const choice: Choice = { store, view, choices, answer, pace: new Pace() };
-  return (yield* choose(choice, request)) ? choices : undefined;
+  const choice: Choice = { store, view, choices, answer, pace: new Pace(), error: undefined };
+  return (yield* choose(choice, request)) ? choices : choice.error;
 }
 
 /** What the transactions of a tree share while their branches are chosen. */
@@ -154,6 +155,7 @@ interface Choice {
   readonly choices: boolean[];
   readonly answer: Reservation | undefined;
   readonly pace: Pace;
+  error: Error | undefined;
 }
 
 /** False: ended likewise. */
@@ -161,9 +163,9 @@ function* choose(choice: Choice, request: TxnRequest): Steps<boolean> {
   const { store, view, choices, pace } = choice;
   let holds: boolean | undefined = true;
   for (const compare of request.compare) {
-    holds = compare.rangeEnd.length === 0
-      ? compareRow(choice, compare, store.getRow(compare.key, view.revision))
-      : yield* compareRange(choice, compare);
+    if (compare.rangeEnd.length > 0) holds = yield* compareRange(choice, compare);
+    else if (mayNeedDisk(store, compare)) holds = yield* compareValue(choice, compare);
+    else holds = compareRow(choice, compare, store.getRow(compare.key, view.revision));
     if (holds === undefined) return false;
     if (!holds) break;
     if (pace.isOver()) yield;
@@ -178,22 +180,49 @@ function* choose(choice: Choice, request: TxnRequest): Steps<boolean> {
 
 const record = new RecordView();
 
+function mayNeedDisk(store: Store, compare: Compare): boolean {
+  return compare.target === CompareTarget.VALUE && store.hasStubs;
+}
+
+function* compareValue(choice: Choice, compare: Compare): Steps<boolean | undefined> {
+  const { store, view, answer } = choice;
+  const row = store.getRow(compare.key, view.revision);
+  if (store.isInMemory(row)) return compareRow(choice, compare, row);
+  const size = store.recordSize(row, RECORD_FULL);
+  if (!tryHold(answer, size)) return undefined;
+  const holds = yield* withValue(store, row, () => compareRow(choice, compare, row));
+  answer?.give(size);
+  if (!(holds instanceof Error)) return holds;
+  choice.error = holds;
+  return undefined;
+}
+
 function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefined> {
-  const { view, answer, pace } = choice;
+  const { store, view, answer, pace } = choice;
   const job = view.openRange(rangeOf(compare.key, compare.rangeEnd));
   if (typeof job === "string") return undefined;
   answer?.keep(job);
+  const window = new ValueWindow(store, "scan");
   try {
     if (!(yield* finish(job, answer))) return undefined;
     pace.spend(job.spent);
     let holds = job.rowCount > 0 || compareRow(choice, compare, NO_ROW);
     for (let i = 0; i < job.rowCount && holds; i++) {
+      if (i >= window.end && mayNeedDisk(store, compare)) {
+        answer?.give(window.size);
+        window.loadFrom(job.rows, i, job.rowCount);
+        if (!tryHold(answer, window.size)) return undefined;
+        if (window.wait !== undefined) yield window.wait;
+        choice.error = window.error;
+        if (choice.error !== undefined) return undefined;
+      }
       holds = compareRow(choice, compare, job.row(i));
       if (pace.isOver()) yield;
     }
-    answer?.give(job.heldSize);
+    answer?.give(job.heldSize + window.size);
     return holds;
   } finally {
+    window.close();
     job.close();
   }
 }
@@ -204,13 +233,17 @@ function* finish(job: RangeJob, answer: Reservation | undefined): Steps<boolean>
     const held = job.heldSize;
     const state = job.step(JOB_STEP_BUDGET);
     if (state === "compacted") return false;
-    if (answer !== undefined && !answer.tryHold(job.heldSize - held)) {
-      answer.end();
-      return false;
-    }
+    if (!tryHold(answer, job.heldSize - held)) return false;
     if (state === "done") return true;
     yield;
   }
+}
+
+/** Ends `answer` where it has no space. */
+function tryHold(answer: Reservation | undefined, size: number): boolean {
+  if (answer === undefined || answer.tryHold(size)) return true;
+  answer.end();
+  return false;
 }
 
 /** A missing key compares as one whose numbers are all 0, except that no comparison of its value holds. */
@@ -328,6 +361,18 @@ interface Execution {
   readonly path: Path;
   readonly answer: Reservation | undefined;
   readonly pace: Pace;
+  /** Why there is no response, once `answer` is over. */
+  dropReason: "answer_too_large" | "unreadable";
+}
+
+function newExecution(
+  keyspace: Keyspace,
+  view: View,
+  write: WriteTransaction | undefined,
+  path: readonly boolean[],
+  answer: Reservation | undefined,
+): Execution {
+  return { keyspace, view, write, path: new Path(path), answer, pace: new Pace(), dropReason: "answer_too_large" };
 }
 
 /** Undefined: a compaction has overtaken the view; nothing is held any more. */
@@ -341,7 +386,13 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
         // Nobody reads the answer, so the range is skipped: it changes nothing.
         if (answer === undefined || answer.isOver) break;
         const job = view.openRange(operation.range);
-        if (typeof job === "string" || (yield* finishRange(job, answer)) === "compacted") return undefined;
+        if (typeof job === "string") return undefined;
+        const state = yield* finishRange(job, answer);
+        if (state === "compacted") return undefined;
+        if (state === "unreadable") {
+          execution.dropReason = state;
+          answer.end();
+        }
         pace.spend(job.spent);
         operations.push(rangeResult(job, view.revision === 0 ? job.headerRevision : view.revision));
         break;
@@ -352,7 +403,10 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
         const prevKv = put.prevKv && answer !== undefined
           ? yield* previousRecords(write, put.key, EMPTY_BYTES, answer)
           : undefined;
-        putIn(keyspace, write, put);
+        if (put.ignoreValue && keyspace.store.hasStubs) {
+          const error = yield* withValue(keyspace.store, write.getRow(put.key, 0), () => putIn(keyspace, write, put));
+          if (error instanceof Error) throw error;
+        } else putIn(keyspace, write, put);
         // A value that is kept is copied, and may be far larger than the request.
         if (put.ignoreValue) pace.spend(JOB_STEP_BUDGET);
         operations.push(putResult(write.revision, prevKv));

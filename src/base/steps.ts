@@ -4,14 +4,20 @@
  * with JOB_STEP_BUDGET.
  */
 
-/** A computation that yields wherever other work may run, about once per millisecond. */
-export type Steps<T> = Generator<undefined, T, undefined>;
+/**
+ * A computation that yields wherever other work may run, about once per millisecond. It yields a promise where it waits
+ * for values from the disk. Resumed before that resolves, it is still correct, but its reads block the thread.
+ */
+export type Steps<T> = Generator<Promise<void> | undefined, T, undefined>;
 
 /** As `Steps`, but it may also yield intermediate results. */
-export type ReportingSteps<T> = Iterator<T | undefined, void>;
+export type ReportingSteps<T> = Iterator<T | Promise<void> | undefined, void>;
 
-/** The state of a job after a step. A job that is "waiting", for a pin for example, is submitted again by its owner. */
-export type JobState = "running" | "waiting" | "done";
+/**
+ * The state of a job after a step. A job that is "waiting", for a pin for example, is submitted again by its owner; so is
+ * one that returns a promise, when that resolves.
+ */
+export type JobState = "running" | "waiting" | "done" | Promise<void>;
 
 export interface Job {
   /** Works for about a millisecond at most. */
@@ -19,15 +25,22 @@ export interface Job {
 }
 
 /** A job that runs `steps` to their end and passes on the result. */
-export function jobOf<T>(steps: Iterator<undefined, T>, onDone: (result: T) => void): Job {
+export function jobOf<T>(steps: Iterator<Promise<void> | undefined, T>, onDone: (result: T) => void): Job {
   return {
     step: () => {
       const next = steps.next();
-      if (next.done !== true) return "running";
+      if (next.done !== true) return next.value ?? "running";
       onDone(next.value);
       return "done";
     },
   };
+}
+
+/** Makes a job's first step in this turn, and gives the rest to `submit`. */
+export function beginJob(job: Job, submit: (job: Job) => void): void {
+  const state = job.step();
+  if (state instanceof Promise) void state.then(() => submit(job));
+  else if (state !== "done") submit(job);
 }
 
 /** Runs `steps` to their end at once: for work that is known to be short, or where nothing else runs. */

@@ -24,6 +24,11 @@ export class FoundKey {
     this.size = row === NO_ROW ? 0 : state.recordSize(row, RECORD_FULL);
   }
 
+  /** Whether `copyAll` needs no read. */
+  get isInMemory(): boolean {
+    return !this.#state.hasStubs || this.#state.isInMemory(this.#row);
+  }
+
   copyAll(target: Uint8Array, offset: number): number {
     return this.#row === NO_ROW ? offset : this.#state.copyRecord(this.#row, RECORD_FULL, target, offset);
   }

@@ -10,8 +10,10 @@ import type { Pin } from "./pin.ts";
 import { RevisionHash } from "./revision_hash.ts";
 import type { StoreState } from "./state.ts";
 import type { KeyValueHash } from "./types.ts";
+import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
 
-export type HashState = "running" | "done" | "compacted";
+/** "unreadable": a value could not be read, so there is no hash. */
+export type HashState = "running" | "done" | "compacted" | "unreadable";
 
 export class HashJob {
   readonly #state: StoreState;
@@ -21,6 +23,9 @@ export class HashJob {
   readonly #pin: Pin;
   #result: KeyValueHash | undefined;
   #row = 1;
+  /** Holds the values on disk of the rows from `#row` to before `#windowEnd`. */
+  readonly #window: ValueWindow;
+  #windowEnd = 0;
   // Whether any key is alive at the revision. If none is, etcd hashes other rows (see #isHashed).
   #hasLiveKeys = false;
   #isSurveyed: boolean;
@@ -34,6 +39,7 @@ export class HashJob {
     this.#revision = revision;
     this.#compactRevision = state.compactRevision;
     this.#hash = new RevisionHash(state.history);
+    this.#window = new ValueWindow(state, "scan");
     this.#result = result;
     this.#pin = state.pins.add(state.compactRevision);
     // What etcd hashes where no key is alive is just that.
@@ -46,6 +52,11 @@ export class HashJob {
     return this.#result;
   }
 
+  /** After a step that is "running": what to wait for, if anything. A step before that blocks on the disk. */
+  get wait(): Promise<void> | undefined {
+    return this.#window.wait;
+  }
+
   /** Works for about `budget` units: 256 bytes hashed are one. "compacted": a forced compaction has passed over it. */
   step(budget: number): HashState {
     if (this.#result !== undefined) {
@@ -56,6 +67,7 @@ export class HashJob {
     let left = budget;
     if (!this.#isSurveyed) left = this.#survey(left);
     if (this.#isSurveyed && left >= 0) this.#hashRows(left);
+    if (this.#window.error !== undefined) return "unreadable";
     if (this.#result === undefined) return "running";
     this.close();
     return "done";
@@ -64,6 +76,7 @@ export class HashJob {
   /** Releases the pin; for a job that is given up before it is done. Closing twice is the same as once. */
   close(): void {
     this.#pin.release();
+    this.#window.close();
   }
 
   #survey(budget: number): number {
@@ -107,6 +120,7 @@ export class HashJob {
         }
         left -= 0.05;
         if (this.#isHashed(main, chunk.endsAt(position), chunk.flagsAt(position))) {
+          if (!chunk.isInMemory(position) && !this.#tryToLoad(chunk.rowAt(position))) return;
           left -= 0.2 + this.#hash.add(chunk, position) / 256;
         }
         if (left < 0) {
@@ -117,6 +131,37 @@ export class HashJob {
       this.#row = history.chunkEnd(chunk);
     }
     this.#finish();
+  }
+
+  /** Returns whether `first`, which is on disk, can be hashed in this step. Otherwise the next one begins with it. */
+  #tryToLoad(first: number): boolean {
+    const window = this.#window;
+    const isOutside = first >= this.#windowEnd;
+    if (isOutside) window.load(this.#rowsFrom(first));
+    if (window.error === undefined && !(isOutside && window.wait !== undefined)) return true;
+    this.#row = first;
+    return false;
+  }
+
+  /** The next window. It includes rows that are in memory, which might be evicted before their turn. */
+  #rowsFrom(first: number): number[] {
+    const { history } = this.#state;
+    const rows: number[] = [];
+    let row = first;
+    for (let count = 0, size = 0; row < history.nextRow && count < VALUE_WINDOW_ROWS && size < VALUE_WINDOW_SIZE;) {
+      const position = history.get(row);
+      const { chunk } = history;
+      const main = chunk.mainAt(position);
+      if (main > this.#revision) break;
+      if (this.#isHashed(main, chunk.endsAt(position), chunk.flagsAt(position))) {
+        rows.push(row);
+        size += history.recordSize(chunk, position);
+      }
+      count++;
+      row = history.rowFrom(row + 1);
+    }
+    this.#windowEnd = row;
+    return rows;
   }
 
   #isLive(ends: number, flags: number): boolean {

@@ -21,9 +21,9 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
- * Read: types, record, slab, history (history_chunk, history_rows), key_index, state, write_transaction, range_job (row_sort, page_counts), found_key, compaction
+ * Read: types, record, slab, history (history_chunk, history_rows), key_index, state, write_transaction, range_job (row_sort, value_sort, page_counts), found_key, compaction
  * (revision_key, revision_hash, slab_packing), shelves (places, stub), value_cache (value_segment, eviction_job), loads
- * (shelf_read), hash_job, revision_cursor, row_restore, row_walk, pin, store.
+ * (shelf_read), value_source, value_window, deferred_copy, hash_job, revision_cursor, row_restore, row_walk, pin, store.
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";
@@ -36,6 +36,9 @@ export { HashJob } from "./hash_job.ts";
 export type { Load, LoadKind } from "./loads.ts";
 export { Places } from "./places.ts";
 export type { ShelfFile, ValueDamage } from "./shelves.ts";
+export type { ValueSource } from "./value_source.ts";
+export { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
+export { DeferredCopy } from "./deferred_copy.ts";
 export { Pin, PIN_LOOK_INTERVAL_MS } from "./pin.ts";
 export type { RowWalk } from "./row_walk.ts";
 export { RevisionCursor } from "./revision_cursor.ts";

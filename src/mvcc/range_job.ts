@@ -12,8 +12,10 @@
 
 import { assert } from "../base/assert.ts";
 import { compareBytes, isFromKey } from "../base/bytes.ts";
+import { DeferredCopy } from "./deferred_copy.ts";
 import { CREATE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
+import type { LoadKind } from "./loads.ts";
 import type { Pin } from "./pin.ts";
 import { RowSort } from "./row_sort.ts";
 import type { StoreState } from "./state.ts";
@@ -32,8 +34,17 @@ import {
   SORT_DESCEND,
   SORT_NONE,
 } from "./types.ts";
+import { ValueSort } from "./value_sort.ts";
+import { VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
 
-export type RangeState = "running" | "done" | "compacted";
+/** "unreadable": a value by which the rows are sorted could not be read. */
+export type RangeState = "running" | "done" | "compacted" | "unreadable";
+
+/** The memory that a job's client may use. */
+export interface Allowance {
+  tryHold(size: number): boolean;
+  give(size: number): void;
+}
 
 const COLLECT = 0;
 const COUNT_INDEX = 1;
@@ -64,6 +75,8 @@ export class RangeJob {
   size = 0;
   /** Units that the last step took. Only when done. */
   spent = 0;
+  /** Pays for reading ahead. Without it, or where it refuses, `read` holds no more than `largestSize`. */
+  allowance: Allowance | undefined = undefined;
 
   readonly #state: StoreState;
   readonly #query: RangeQuery;
@@ -84,11 +97,15 @@ export class RangeJob {
   // Counting in the history: the next row and the end of the rows to visit.
   #countRow = 0;
   #countEnd = 0;
-  #sort: RowSort | undefined = undefined;
+  #sort: RowSort | ValueSort | undefined = undefined;
   #measured = 0;
+  #largestSize = 0;
   // Reading: the next record and how much of it has been read.
   #readPosition = 0;
   #readOffset = 0;
+  #window: ValueWindow | undefined = undefined;
+  /** What `allowance` has granted. */
+  #grantedSize = 0;
   #isClosed = false;
 
   /** Rows that are live at `pinnedRevision` or written later stay until the job is closed. */
@@ -129,6 +146,16 @@ export class RangeJob {
     return this.#rows.byteLength + (this.#sort === undefined ? 0 : this.#sort.heldSize);
   }
 
+  /** Bytes that `read` has to hold at least, to copy a record from the disk. Only when done. */
+  get largestSize(): number {
+    return this.#mayNeedDisk ? this.#largestSize : 0;
+  }
+
+  /** After a step that is "running": what to wait for before the next one, if anything. */
+  get wait(): Promise<void> | undefined {
+    return this.#sort instanceof ValueSort ? this.#sort.wait : undefined;
+  }
+
   /**
    * Goes on for about `budget` units: an index entry, a row or a comparison is one. A single key is done in the first
    * step whatever the budget. "compacted": a forced compaction has passed over the job.
@@ -153,6 +180,7 @@ export class RangeJob {
           break;
         case SORT:
           left = this.#sortRows(left);
+          if (this.#sort instanceof ValueSort && this.#sort.error !== undefined) return "unreadable";
           break;
         case MEASURE:
           left = this.#measure(left);
@@ -178,12 +206,35 @@ export class RangeJob {
     return history.keyBytes.slice(history.keyStart, history.keyStart + history.keySize);
   }
 
+  /** The result's rows. */
+  get rows(): Float64Array {
+    return this.#rows.subarray(0, this.rowCount);
+  }
+
+  /** Whether `copyAll` needs no read. It looks at every row of the result. */
+  get isInMemory(): boolean {
+    if (!this.#mayNeedDisk) return true;
+    for (let i = 0; i < this.rowCount; i++) if (!this.#state.isInMemory(this.#rows[i])) return false;
+    return true;
+  }
+
   /** Copies all records and returns the offset after them: `size` bytes. Not after `leaveToClient`. */
   copyAll(target: Uint8Array, offset: number): number {
+    return this.#copyAll(this.#state, target, offset);
+  }
+
+  /** The same without blocking, for a small result. The job may be closed at once. */
+  copyLater(): DeferredCopy {
+    const copy = new DeferredCopy(this.#state, this.size);
+    this.#copyAll(copy, copy.bytes, 0);
+    return copy.start(this.#loadKind);
+  }
+
+  #copyAll(copier: StoreState | DeferredCopy, target: Uint8Array, offset: number): number {
     let at = offset;
     for (let i = 0; i < this.rowCount; i++) {
       const start = at;
-      at = this.#state.copyRecord(this.#rows[i], this.form, target, start);
+      at = copier.copyRecord(this.#rows[i], this.form, target, start);
       target[start] = this.tag;
     }
     return at;
@@ -194,13 +245,17 @@ export class RangeJob {
     this.#pin.mayLapse = true;
   }
 
-  /** Copies the next bytes of the records and returns how many, 0 at the end. Throws CompactedError when they are gone. */
+  /**
+   * Copies the next bytes of the records and returns how many: 0 at the end, and until `whenReadable`. Throws CompactedError
+   * when they are gone, and the error of a value that cannot be read.
+   */
   read(target: Uint8Array): number {
-    if (!this.#pin.isValid) throw new CompactedError();
+    if (!this.#pin.isValid || this.#isClosed) throw new CompactedError();
     this.#pin.useCount++;
     const state = this.#state;
     let at = 0;
     while (this.#readPosition < this.rowCount) {
+      if (this.#mayNeedDisk && !this.#tryToLoad()) break;
       const row = this.#rows[this.#readPosition];
       const size = state.recordSize(row, this.form);
       if (this.#readOffset === 0 && size <= target.length - at) {
@@ -221,7 +276,39 @@ export class RangeJob {
         this.#readOffset = 0;
       }
     }
+    if (this.#readPosition === this.rowCount) this.#closeWindow();
     return at;
+  }
+
+  whenReadable(): Promise<void> {
+    return this.#window?.wait ?? Promise.resolve();
+  }
+
+  get #mayNeedDisk(): boolean {
+    return this.#state.hasStubs && this.form === RECORD_FULL;
+  }
+
+  get #loadKind(): LoadKind {
+    return this.#rangeEnd.length === 0 ? "point" : "scan";
+  }
+
+  /** Moves the window to the record that is read next. Returns whether that can be copied. */
+  #tryToLoad(): boolean {
+    const window = this.#window ??= new ValueWindow(this.#state, this.#loadKind);
+    if (this.#readPosition >= window.end) {
+      const extraSize = Math.min(this.size, VALUE_WINDOW_SIZE) - this.#largestSize;
+      if (this.#grantedSize < extraSize && this.allowance?.tryHold(extraSize) === true) this.#grantedSize = extraSize;
+      window.loadFrom(this.#rows, this.#readPosition, this.rowCount, this.#largestSize + this.#grantedSize);
+    }
+    if (window.error !== undefined) throw window.error;
+    return window.wait === undefined;
+  }
+
+  #closeWindow(): void {
+    if (this.#window === undefined) return;
+    this.#window.close();
+    this.allowance?.give(this.#grantedSize);
+    this.#grantedSize = 0;
   }
 
   /** Releases the pin. Every job is closed, however it ended; closing twice is the same as once. */
@@ -230,6 +317,8 @@ export class RangeJob {
     this.#isClosed = true;
     this.#state.openRangeCount--;
     this.#pin.release();
+    this.#closeWindow();
+    if (this.#sort instanceof ValueSort) this.#sort.close();
     this.#replaceRows(NO_ROWS);
     this.rowCount = 0;
   }
@@ -503,9 +592,12 @@ export class RangeJob {
     }
     if (this.#sort === undefined) {
       const rows = this.#rows.subarray(0, this.#collected);
-      this.#sort = new RowSort(this.#state, rows, query.sortTarget, query.sortOrder === SORT_DESCEND);
+      const isDescending = query.sortOrder === SORT_DESCEND;
+      this.#sort = query.sortTarget === SORT_BY_VALUE
+        ? new ValueSort(this.#state, rows, isDescending)
+        : new RowSort(this.#state, rows, query.sortTarget, isDescending);
     }
-    if (!this.#sort.step(budget)) return -1;
+    if (!this.#sort.step(budget) || (this.#sort instanceof ValueSort && this.#sort.error !== undefined)) return -1;
     this.#rows = this.#sort.sortedRows();
     this.#sort = undefined;
     this.#phase = MEASURE;
@@ -530,7 +622,9 @@ export class RangeJob {
     }
     let left = budget;
     while (this.#measured < wanted) {
-      this.size += this.#state.recordSize(this.#rows[this.#measured++], this.form);
+      const size = this.#state.recordSize(this.#rows[this.#measured++], this.form);
+      this.size += size;
+      if (size > this.#largestSize) this.#largestSize = size;
       left--;
       if (left < 0 && this.#measured < wanted) return left;
     }

@@ -1,42 +1,34 @@
 /**
- * The order of a range's rows by version, create revision, mod revision or value, found in steps. Equal elements stay
+ * The order of a range's rows by version, create revision or mod revision, found in steps. Equal elements stay
  * in the order of their keys. (etcd's sort is not stable, so clients cannot rely on an order of equal elements.)
  */
 
 import { MergeSort } from "../base/merge_sort.ts";
 import { RecordView } from "./record.ts";
 import type { StoreState } from "./state.ts";
-import { SORT_BY_CREATE, SORT_BY_MOD, SORT_BY_VALUE } from "./types.ts";
+import { SORT_BY_CREATE, SORT_BY_MOD } from "./types.ts";
 
 export class RowSort {
   readonly #state: StoreState;
   readonly #rows: Float64Array;
   readonly #target: number;
-  // The numbers by which rows are compared. Values are compared in their slabs.
+  // The numbers by which rows are compared.
   readonly #numbers: Float64Array;
   readonly #sort: MergeSort;
-  readonly #left = new RecordView();
-  readonly #right = new RecordView();
+  readonly #view = new RecordView();
   #prepared = 0;
-  /** Units that comparisons of values have taken in this step. */
-  #spent = 0;
 
   constructor(state: StoreState, rows: Float64Array, target: number, isDescending: boolean) {
     this.#state = state;
     this.#rows = rows;
     this.#target = target;
-    const isByValue = target === SORT_BY_VALUE;
-    const numbers = new Float64Array(isByValue ? 0 : rows.length);
+    const numbers = new Float64Array(rows.length);
     this.#numbers = numbers;
     const positions = new Int32Array(rows.length);
     for (let i = 0; i < positions.length; i++) positions[i] = i;
     this.#sort = new MergeSort(
       positions,
-      isByValue
-        ? isDescending ? (a, b) => this.#compareValues(b, a) : (a, b) => this.#compareValues(a, b)
-        : isDescending
-        ? (a, b) => numbers[b] - numbers[a]
-        : (a, b) => numbers[a] - numbers[b],
+      isDescending ? (a, b) => numbers[b] - numbers[a] : (a, b) => numbers[a] - numbers[b],
     );
   }
 
@@ -54,11 +46,8 @@ export class RowSort {
       if (left-- <= 0) return false;
       this.#numbers[this.#prepared] = this.#numberOf(this.#rows[this.#prepared]);
     }
-    // A comparison of values reads two slabs, one of numbers is sixteen times cheaper.
-    if (this.#target !== SORT_BY_VALUE) return this.#sort.step(Math.max(left, 1) * 16);
-    // Large values count for more: thousands of comparisons of a megabyte each would stop the member for seconds.
-    for (this.#spent = 0; this.#spent <= left; this.#spent++) if (this.#sort.step(1)) return true;
-    return false;
+    // A comparison of numbers takes a sixteenth of a unit.
+    return this.#sort.step(Math.max(left, 1) * 16);
   }
 
   /** The rows in order, once it is found. */
@@ -72,24 +61,7 @@ export class RowSort {
   #numberOf(row: number): number {
     const history = this.#state.history;
     if (this.#target === SORT_BY_MOD) return history.mainOf(row);
-    history.readHead(row, this.#left);
-    return this.#target === SORT_BY_CREATE ? this.#left.createRevision : this.#left.version;
-  }
-
-  #compareValues(a: number, b: number): number {
-    const history = this.#state.history;
-    const left = this.#left;
-    const right = this.#right;
-    history.readRecord(this.#rows[a], left);
-    history.readRecord(this.#rows[b], right);
-    const leftSize = left.valueEnd - left.valueStart;
-    const rightSize = right.valueEnd - right.valueStart;
-    this.#spent += (leftSize + rightSize) >> 8;
-    const size = leftSize < rightSize ? leftSize : rightSize;
-    for (let i = 0; i < size; i++) {
-      const difference = left.bytes[left.valueStart + i] - right.bytes[right.valueStart + i];
-      if (difference !== 0) return difference;
-    }
-    return leftSize - rightSize;
+    history.readHead(row, this.#view);
+    return this.#target === SORT_BY_CREATE ? this.#view.createRevision : this.#view.version;
   }
 }

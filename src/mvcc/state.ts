@@ -4,6 +4,7 @@ import { History } from "./history.ts";
 import { CREATE, HAS_LEASE, LARGE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
 import { SHELVED_VALUE_SIZE_MIN } from "./limits.ts";
+import type { Load, LoadKind } from "./loads.ts";
 import { PageCounts } from "./page_counts.ts";
 import { Pins } from "./pin.ts";
 import { deleteEventSize, framedSize, RecordView, writeDeleteEvent } from "./record.ts";
@@ -69,6 +70,19 @@ export class StoreState {
     const row = this.history.rowAtRevision(entry < 0 ? -entry : entry, revision);
     if (row === 0 || (this.history.flagsOf(row) & TOMBSTONE) !== 0) return NO_ROW;
     return row;
+  }
+
+  get hasStubs(): boolean {
+    return this.history.shelves.stubCount > 0;
+  }
+
+  isInMemory(row: number): boolean {
+    const position = this.history.find(row);
+    return position < 0 || this.history.chunk.isInMemory(position);
+  }
+
+  load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
+    return this.history.loads.load(rows, kind, onDone);
   }
 
   recordSize(row: number, form: RecordForm): number {

@@ -249,11 +249,11 @@ export class Store {
 
   // --- ranges
 
-  /** The short way for the most common read: one key at the head, of at most `sizeMax` bytes. Undefined for any other. */
+  /** The short way for the most common read: one key at the head, in memory, of at most `sizeMax` bytes. Undefined for any other. */
   getAtOnce(query: RangeQuery, sizeMax: number): FoundKey | undefined {
     if (query.revision > 0 || !isPlainGet(query)) return undefined;
     const found = new FoundKey(this.#state, query.key);
-    if (found.size > sizeMax) return undefined;
+    if (found.size > sizeMax || !found.isInMemory) return undefined;
     this.#state.operations.ranges++;
     return found;
   }
@@ -409,7 +409,17 @@ export class Store {
 
   /** False while every value is in memory: then nothing has to be loaded in this turn. */
   get hasStubs(): boolean {
-    return this.#state.history.shelves.stubCount > 0;
+    return this.#state.hasStubs;
+  }
+
+  /** Whether a row can be copied without a load, until a job is stepped. True of a row that does not exist. */
+  isInMemory(row: number): boolean {
+    return this.#state.isInMemory(row);
+  }
+
+  /** Bytes of the values that loads hold or are reading. */
+  get loadedSize(): number {
+    return this.#state.history.loads.heldSize;
   }
 
   /** Whether a row can be copied without I/O, until a job is stepped or a load released. True of a row that does not exist. */
@@ -422,7 +432,7 @@ export class Store {
    * `onDone` is called only if the load is not done on return, and not after its release. A load pins no revision.
    */
   load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
-    return this.#state.history.loads.load(rows, kind, onDone);
+    return this.#state.load(rows, kind, onDone);
   }
 
   get valueCounts(): ValueCounts {

@@ -1,8 +1,8 @@
 import { assert } from "../base/assert.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
-import { NO_ROW } from "../mvcc/mod.ts";
+import { DeferredCopy, NO_ROW } from "../mvcc/mod.ts";
 import { eventSize, writeEvent } from "./event.ts";
-import type { History } from "./history.ts";
+import type { Copier, History } from "./history.ts";
 import { addRow, RowReader } from "./row_runs.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS, SELECTION_COUNT } from "./selection.ts";
 
@@ -13,7 +13,7 @@ const WATCH_BATCH_SIZE = 128 << 10;
 /** ... and the same for one that is too large to be encoded at once (etcd has no such bound). */
 const WATCH_LARGE_BATCH_SIZE = 16 << 20;
 
-/** Encoded events of one response, shared by all watchers that get the same. Never changed. */
+/** Encoded events of one response, shared by all watchers that get the same. Never changed once `copy` is complete. */
 export class Block {
   /** The header's revision. */
   readonly revision: number;
@@ -21,8 +21,11 @@ export class Block {
   readonly eventCount: number;
   /** A watcher that does not get this block has to continue from here. */
   readonly firstRevision: number;
+  /** Where values of the events were on disk: they are sent once this is complete. */
+  readonly copy: DeferredCopy | undefined;
 
-  constructor(revision: number, events: Uint8Array, eventCount: number, firstRevision: number) {
+  constructor(revision: number, events: Uint8Array, eventCount: number, firstRevision: number, copy?: DeferredCopy) {
+    this.copy = copy;
     this.revision = revision;
     this.firstRevision = firstRevision;
     this.events = events;
@@ -201,6 +204,16 @@ export class Batch extends EventSums {
     return new RowReader(this.#rows, mark === undefined ? 0 : mark.start);
   }
 
+  /** Whether the selected events can be encoded without a read. */
+  isInMemory(history: History, selection: number): boolean {
+    if (!history.hasStubs) return true;
+    for (const rows = this.rows(undefined); rows.row !== undefined; rows.next()) {
+      if (!isSelected(history, rows.row, selection)) continue;
+      if (!history.isInMemory(rows.row) || !history.isInMemory(previousRow(history, rows.row, selection))) return false;
+    }
+    return true;
+  }
+
   /** The selected events, encoded once for each selection. `revision` is the same in every call. */
   block(
     history: History,
@@ -212,10 +225,12 @@ export class Batch extends EventSums {
     if (mark !== undefined) return mark.blocks[selection] ??= this.#cut(history, selection, mark, revision);
     let block = selection === 0 ? this.#block : this.#otherBlocks?.[selection];
     if (block !== undefined) return block;
-    const events = cache !== undefined && this.putCount + this.deleteCount === 1
+    const size = this.size(selection, undefined);
+    const copy = this.isInMemory(history, selection) ? undefined : new DeferredCopy(history, size);
+    const events = copy === undefined && cache !== undefined && this.putCount + this.deleteCount === 1
       ? cache.get(history, this.#rows[0], selection)
-      : this.#encode(history, selection);
-    block = new Block(revision, events, this.eventCount(selection, undefined), this.firstMain);
+      : this.#encode(history, selection, copy?.bytes ?? new Uint8Array(size), copy ?? history);
+    block = new Block(revision, events, this.eventCount(selection, undefined), this.firstMain, copy?.start("scan"));
     if (selection === 0) this.#block = block;
     else {
       this.#otherBlocks ??= new Array(SELECTION_COUNT).fill(undefined);
@@ -245,22 +260,23 @@ export class Batch extends EventSums {
 
   /** The end of the whole block. Less than a quarter of it is copied, so that no small response keeps a large one. */
   #cut(history: History, selection: number, mark: Mark, revision: number): Block {
-    const { events } = this.block(history, selection, undefined, revision, undefined);
+    const { events, copy } = this.block(history, selection, undefined, revision, undefined);
     const size = this.size(selection, mark);
     const start = events.length - size;
-    if (start <= size * 3) {
-      return new Block(revision, events.subarray(start), this.eventCount(selection, mark), mark.main);
+    if (start <= size * 3 || copy?.isComplete === false) {
+      return new Block(revision, events.subarray(start), this.eventCount(selection, mark), mark.main, copy);
     }
     // Copying into newly allocated memory takes about four times as long as encoding the same bytes.
     this.encodedSize += size * 4;
     return new Block(revision, events.slice(start), this.eventCount(selection, mark), mark.main);
   }
 
-  #encode(history: History, selection: number): Uint8Array {
-    const events = new Uint8Array(this.size(selection, undefined));
+  #encode(history: History, selection: number, events: Uint8Array, copier: Copier): Uint8Array {
     let at = 0;
     for (const rows = this.rows(undefined); rows.row !== undefined; rows.next()) {
-      if (isSelected(history, rows.row, selection)) at = writeSelected(history, rows.row, selection, events, at);
+      if (isSelected(history, rows.row, selection)) {
+        at = writeSelected(history, rows.row, selection, events, at, copier);
+      }
     }
     assert(at === events.length, "events are as large as was counted");
     this.encodedSize += at;
@@ -282,10 +298,12 @@ export function writeSelected(
   selection: number,
   target: Uint8Array,
   offset: number,
+  copier: Copier = history,
 ): number {
-  return writeEvent(history, row, previousRow(history, row, selection), target, offset);
+  return writeEvent(history, row, previousRow(history, row, selection), target, offset, copier);
 }
 
-function previousRow(history: History, row: number, selection: number): number {
+/** The row of the prev_kv that an event has in this selection, or NO_ROW. */
+export function previousRow(history: History, row: number, selection: number): number {
   return (selection & SELECT_PREVIOUS) === 0 ? NO_ROW : history.previousKvRow(row);
 }

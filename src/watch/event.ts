@@ -6,7 +6,7 @@
 
 import { varintSize, writeVarint } from "../base/varint.ts";
 import { NO_ROW, RECORD_EVENT, RECORD_FULL } from "../mvcc/mod.ts";
-import type { History } from "./history.ts";
+import type { Copier, History } from "./history.ts";
 
 const TAG_EVENTS = 0x5a;
 const TAG_TYPE = 0x08;
@@ -26,6 +26,7 @@ export function writeEvent(
   previous: number,
   target: Uint8Array,
   offset: number,
+  copier: Copier,
 ): number {
   target[offset] = TAG_EVENTS;
   let at = writeVarint(target, offset + 1, contentSize(history, row, previous));
@@ -34,9 +35,9 @@ export function writeEvent(
     target[at + 1] = TYPE_DELETE;
     at += 2;
   }
-  at = history.copyRecord(row, RECORD_EVENT, target, at);
+  at = copier.copyRecord(row, RECORD_EVENT, target, at);
   if (previous === NO_ROW) return at;
-  const end = history.copyRecord(previous, RECORD_FULL, target, at);
+  const end = copier.copyRecord(previous, RECORD_FULL, target, at);
   target[at] = TAG_PREV_KV;
   return end;
 }

@@ -1,4 +1,4 @@
-import type { RecordForm, RecordView } from "../mvcc/mod.ts";
+import type { RecordView, ValueSource } from "../mvcc/mod.ts";
 
 /** Keeps what is readable at its revision until it is released. */
 export interface HistoryPin {
@@ -11,7 +11,9 @@ export interface HistoryPin {
  * in the order of revisions; numbers are never used twice. Rows with a main revision of at least `compactRevision` stay
  * where they are until a later compaction.
  */
-export interface History {
+export interface History extends ValueSource {
+  /** Bytes of values that all loads hold or are reading. */
+  readonly loadedSize: number;
   /** Revision of the last committed transaction. */
   readonly revision: number;
   /** -1 when never compacted. */
@@ -27,9 +29,9 @@ export interface History {
   /** The row of an event's prev_kv, NO_ROW if there is none or the revision before the event's is compacted. */
   previousKvRow(row: number): number;
   readHead(row: number, view: RecordView): void;
-  recordSize(row: number, form: RecordForm): number;
   /** The revision must be readable. */
   pin(revision: number): HistoryPin;
-  /** Returns the offset after the record. */
-  copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number;
 }
+
+/** The history itself, or a DeferredCopy. */
+export type Copier = Pick<History, "copyRecord">;

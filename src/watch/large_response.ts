@@ -1,5 +1,5 @@
-import { CompactedError } from "../mvcc/mod.ts";
-import { type Batch, isSelected, type Mark, selectedSize, writeSelected } from "./batch.ts";
+import { CompactedError, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../mvcc/mod.ts";
+import { type Batch, isSelected, type Mark, previousRow, selectedSize, writeSelected } from "./batch.ts";
 import type { History } from "./history.ts";
 import { FRAGMENT_MARK_SIZE, watchIdSize, writeFragmentMark, writeWatchId } from "./response.ts";
 import type { RowReader } from "./row_runs.ts";
@@ -24,8 +24,12 @@ export interface Recipient {
 export interface WatchBody {
   /** Exact size of the message in bytes. */
   readonly size: number;
-  /** Writes the next bytes at the start of `target`; 0 only at the end. Throws CompactedError when they are gone. */
+  /**
+   * Writes the next bytes at the start of `target`; 0 at the end, and until `whenReadable`. Throws CompactedError when they are
+   * gone, and the error of a value that cannot be read.
+   */
   read(target: Uint8Array): number;
+  whenReadable(): Promise<void>;
   close(): void;
 }
 
@@ -132,6 +136,9 @@ export class LargeResponse {
     piece.set(header);
     const headEnd = writeWatchId(id, piece, header.length);
     if (isFragment) writeFragmentMark(piece, headEnd);
+    const window = new ValueWindow(history, "scan");
+    // The window has the values of this many of the next events.
+    let loadedCount = 0;
     return {
       size,
       read: (target) => {
@@ -145,6 +152,9 @@ export class LargeResponse {
           } else if (left === 0) break;
           else if (!this.checkIntact()) throw new CompactedError();
           else {
+            if (loadedCount === 0 && history.hasStubs) loadedCount = this.#load(window, rows.copy(), left);
+            if (window.error !== undefined) throw window.error;
+            if (window.wait !== undefined) break;
             while (!isSelected(history, rows.row!, selection)) rows.next();
             const row = rows.row!;
             const eventSize = selectedSize(history, row, selection);
@@ -153,14 +163,34 @@ export class LargeResponse {
             else writeSelected(history, row, selection, piece = new Uint8Array(eventSize), 0);
             rows.next();
             left--;
+            if (loadedCount > 0 && --loadedCount === 0) window.close();
           }
         }
         return at;
       },
+      whenReadable: () => window.wait ?? Promise.resolve(),
       close: () => {
+        window.close();
         piece = new Uint8Array(0);
         left = 0;
       },
     };
+  }
+
+  /** Loads the values of the next events, `countMax` at most, and returns how many events that is. */
+  #load(window: ValueWindow, rows: RowReader, countMax: number): number {
+    const { selection } = this.#recipient;
+    const history = this.#history;
+    const wanted: number[] = [];
+    let count = 0;
+    for (let size = 0; count < Math.min(countMax, VALUE_WINDOW_ROWS) && size < VALUE_WINDOW_SIZE; rows.next()) {
+      const row = rows.row!;
+      if (!isSelected(history, row, selection)) continue;
+      wanted.push(row, previousRow(history, row, selection));
+      size += selectedSize(history, row, selection);
+      count++;
+    }
+    window.load(wanted);
+    return count;
   }
 }

@@ -15,12 +15,13 @@
  * 3. The events of a response are encoded once for all watchers of the same key or range and the same options, and a
  *    single event once for all; a watcher adds its id when the transport takes the message.
  * 4. A watcher is in one place only: the list of its interest, of a sweep, of its full client, or none.
- * 5. `publish` and `step` never call a stream's owner; `flush` does.
+ * 5. `publish` and `step` never call a stream's owner; `flush` does, and so does the end of a read.
  * 6. No call takes long, however many watchers, keys or rows there are. What `publish` cannot finish in its budget,
  *    `step` does.
  * 7. No watcher waits for one that is further behind.
+ * 8. Publishing never waits for the disk. A response whose values are being read waits in its outbox, before all later ones.
  *
- * Not here: a limit on watchers, and anything that waits. One takes some 250 bytes, and its key or range as much again if it
+ * Not here: a limit on watchers. One takes some 250 bytes, and its key or range as much again if it
  * is the only one there; `api/watch` counts that against its client's share of the buffered bytes.
  *
  * Read: history, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids, watcher, interest_index, registry,

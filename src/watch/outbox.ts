@@ -129,6 +129,8 @@ export class Outbox<R extends Recipient> {
   #size = 0;
   #eventCount = 0;
   #isClosed = false;
+  /** The oldest response waits for values from the disk. */
+  #isLoading = false;
   #withheldCount = 0;
   /** Queued progress notifications for the whole stream, each with `#withheldCount` as it was then. */
   #progress: Map<Uint8Array, number> | undefined = undefined;
@@ -147,6 +149,12 @@ export class Outbox<R extends Recipient> {
 
   get isFull(): boolean {
     return this.#size >= WATCH_OUTBOX_SIZE_MAX;
+  }
+
+  /** A value of the oldest response could not be read. Nothing more is sent, since the client would miss an event. */
+  get hasFailed(): boolean {
+    const item = this.#items.peek();
+    return item instanceof Block && item.copy?.error !== undefined;
   }
 
   /** Whether events may be queued. A closed outbox takes all of them, and keeps none. */
@@ -189,6 +197,7 @@ export class Outbox<R extends Recipient> {
     for (;;) {
       const item = this.#items.peek();
       if (item === undefined) return undefined;
+      if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);
       const recipient = this.#recipients.peek();
       const message = recipient !== undefined && recipient.isAborted ? this.#take() : this.#give(item, recipient);
       if (message !== undefined) return message;
@@ -204,6 +213,16 @@ export class Outbox<R extends Recipient> {
     this.#output.queuedSize -= this.#size;
     this.#output.queuedEventCount -= this.#eventCount;
     this.#size = this.#eventCount = 0;
+  }
+
+  /** Later responses stay behind the one that waits, progress notifications too. */
+  #await(wait: Promise<void> | undefined): undefined {
+    if (wait === undefined || this.#isLoading) return;
+    this.#isLoading = true;
+    void wait.then(() => {
+      this.#isLoading = false;
+      if (!this.#isClosed) this.owner.drain();
+    });
   }
 
   #give(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): Uint8Array | WatchBody | undefined {

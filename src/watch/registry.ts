@@ -7,6 +7,9 @@ import { LargeResponse } from "./large_response.ts";
 import { SELECT_PREVIOUS } from "./selection.ts";
 import { type Watcher, WatcherState } from "./watcher.ts";
 
+/** While loads hold this many bytes, further events on disk are read only when their clients take them. */
+const WATCH_LOADED_SIZE_MAX = 64 << 20;
+
 /** All watchers, counted and indexed by key, and the changes from one of their states to another. */
 export class Registry {
   history: History;
@@ -90,7 +93,9 @@ export class Registry {
     if (batch.eventCount(selection, mark) === 0) return true;
     if (!client.outbox.hasRoom) return false;
     watcher.isProgressDue = false;
-    const response = batch.size(selection, mark) > WATCH_BLOCK_SIZE_MAX
+    const isLarge = batch.size(selection, mark) > WATCH_BLOCK_SIZE_MAX ||
+      (this.history.loadedSize > WATCH_LOADED_SIZE_MAX && !batch.isInMemory(this.history, selection));
+    const response = isLarge
       ? new LargeResponse(this.history, watcher, batch, mark, revision)
       : batch.block(this.history, selection, mark, revision, cache);
     client.outbox.push(response, watcher);

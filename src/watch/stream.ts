@@ -86,6 +86,11 @@ export class WatchStream {
     return this.#client.outbox.isFull;
   }
 
+  /** An event could not be read from the disk. The owner ends the stream, so that the client resumes at another member. */
+  get hasFailed(): boolean {
+    return this.#client.outbox.hasFailed;
+  }
+
   /**
    * Creates a watcher and answers with its id, or with the reason why not. `denied`: why the client may not watch this.
    * It is judged after the start revision and before the range, as in etcd.

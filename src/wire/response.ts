@@ -3,12 +3,14 @@
  * there is room for them on the wire.
  */
 import type { Reservation } from "../admission/mod.ts";
+import { assert } from "../base/assert.ts";
 import { WireWriter } from "../base/varint.ts";
 
-/** A part of a response that is produced on demand. `size` is exact, and `read` as in io/rpc's MessageBody. */
+/** A part of a response that is produced on demand. `size` is exact, and the methods are as in io/rpc's MessageBody. */
 export interface PartSource {
   readonly size: number;
   read(target: Uint8Array): number;
+  whenReadable(): Promise<void>;
 }
 
 export type Part = Uint8Array | PartSource;
@@ -58,6 +60,12 @@ export class Parts implements PartSource {
       }
     }
     return offset;
+  }
+
+  whenReadable(): Promise<void> {
+    const part = this.#parts[this.#next];
+    assert(!(part instanceof Uint8Array), "only a source makes its reader wait");
+    return part.whenReadable();
   }
 
   close(): void {

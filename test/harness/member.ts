@@ -18,12 +18,12 @@ import type { Entropy } from "../../src/io/entropy.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { Code, type Method, RpcError } from "../../src/rpc/call/call.ts";
 import {
+  gatherMessage,
   type LocalCallOptions,
   type LocalStreamCall,
   type LocalUnaryCall,
   startStream,
   startUnary,
-  wholeMessage,
 } from "../../src/rpc/call/local.ts";
 import { systemCrypto } from "../../src/io/system/mod.ts";
 import { Member, type MemberOptions } from "../../src/member/mod.ts";
@@ -171,7 +171,7 @@ export class TestMember {
     const call = startUnary(found, bytes, { ...shown, budget: this.#connection });
     this.#calls.push(call);
     bytes.fill(0xff);
-    const response = call.response.then((message) => fromBinary(method.output, wholeMessage(message)));
+    const response = call.response.then(async (message) => fromBinary(method.output, await gatherMessage(message)));
     // A test may look at the answer much later, or never.
     response.catch(() => {});
     return { response, call };
@@ -261,7 +261,7 @@ export class TestStream<I extends DescMessage, O extends DescMessage> {
   /** The same, while somebody else turns the clock. */
   async receive(): Promise<MessageShape<O> | undefined> {
     const message = await this.call.receive();
-    return message === undefined ? undefined : fromBinary(this.#output, wholeMessage(message));
+    return message === undefined ? undefined : fromBinary(this.#output, await gatherMessage(message));
   }
 }
 

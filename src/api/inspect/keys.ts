@@ -74,17 +74,19 @@ export function history(
   timeOf: (revision: number) => number,
 ): void {
   const { key, beforeRevision, limit } = decodeMessage(HistoryRequestSchema, bytes);
-  const found = facade.inspection.changes(caller, key, clampInt64(beforeRevision), limitOf(limit, 20));
-  if (typeof found === "string") return fail(call, fromApply(found));
-  const { changes, compactRevision, more } = found;
-  const response = create(HistoryResponseSchema, {
-    changes: changes.map(({ head, value, isDelete }) => ({
-      kv: { ...keyValueOf(head), value },
-      isDelete,
-      timeMs: BigInt(timeOf(head.modRevision)),
-    })),
-    compactRevision: BigInt(compactRevision),
-    more,
+  const query = { key, beforeRevision: clampInt64(beforeRevision), limit: limitOf(limit, 20) };
+  facade.inspection.changes(caller, call, query, (found) => {
+    if (typeof found === "string") return fail(call, fromApply(found));
+    const { changes, compactRevision, more } = found;
+    const response = create(HistoryResponseSchema, {
+      changes: changes.map(({ head, value, isDelete }) => ({
+        kv: { ...keyValueOf(head), value },
+        isDelete,
+        timeMs: BigInt(timeOf(head.modRevision)),
+      })),
+      compactRevision: BigInt(compactRevision),
+      more,
+    });
+    replyWithMessage(call, toBinary(HistoryResponseSchema, response));
   });
-  replyWithMessage(call, toBinary(HistoryResponseSchema, response));
 }

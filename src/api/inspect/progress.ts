@@ -57,6 +57,7 @@ export class LongWorks {
         return close();
       }
       if (next.value === undefined) return "running";
+      if (next.value instanceof Promise) return next.value;
       const nowMs = this.#clock.monotonicMs();
       if (state !== undefined && (isNews(state) || nowMs - sentMs >= INSPECTION_PROGRESS_MS)) {
         sentMs = nowMs;

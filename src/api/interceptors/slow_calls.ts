@@ -79,7 +79,12 @@ class TimedCall extends ForwardedUnaryCall {
       body.close();
       this.#answered(Code.OK, size, ready);
     };
-    this.target.replyBody({ size, read: (target) => body.read(target), close });
+    this.target.replyBody({
+      size,
+      read: (target) => body.read(target),
+      whenReadable: body.whenReadable?.bind(body),
+      close,
+    });
   }
 
   override fail(code: Code, message: string, details?: Uint8Array): void {

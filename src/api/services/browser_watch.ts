@@ -252,6 +252,10 @@ class WrappedBody implements MessageBody {
     return part.length;
   }
 
+  whenReadable(): Promise<void> {
+    return this.#body.whenReadable!();
+  }
+
   close(): void {
     this.#body.close();
   }

@@ -31,6 +31,7 @@ import {
   type Call,
   callUnary,
   Code,
+  gatherMessage,
   type LocalCallOptions,
   type LocalStreamCall,
   RpcError,
@@ -41,7 +42,6 @@ import {
   tryLater,
   type UnaryCall,
   type UnaryMethod,
-  wholeMessage,
 } from "../../rpc/call/mod.ts";
 import type { Caller } from "../../member/mod.ts";
 import { ApiError } from "../errors.ts";
@@ -155,7 +155,7 @@ export class LocalClient {
       for (;;) {
         const bytes = await stream.receive();
         if (bytes === undefined) throw ApiError.WATCH_CANCELED;
-        const response = fromBinary(WatchResponseSchema, wholeMessage(bytes));
+        const response = fromBinary(WatchResponseSchema, await gatherMessage(bytes));
         if (response.canceled) throw cancelReason(response);
         if (response.events.length > 0) yield response;
       }

@@ -186,7 +186,7 @@ function hash(facade: StateFacade, call: UnaryCall): void {
 function hashKv(facade: StateFacade, call: UnaryCall, bytes: Uint8Array): void {
   const { revision } = decodeMessage(HashKVRequestSchema, bytes);
   const settle: KvHashSettle = (result, headerRevision, error) => {
-    if (result === undefined) return fail(call, error === "compacted" ? ApiError.COMPACTED : ApiError.FUTURE_REVISION);
+    if (result === undefined) return fail(call, fromApply(error!));
     const { hash, compactRevision, hashRevision } = result;
     const writer = new WireWriter(32);
     writer.integerField(2, hash);

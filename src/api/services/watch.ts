@@ -96,6 +96,7 @@ class WatchSession implements WatchOwner {
     const { clock, figures } = this.#options;
     const startMs = clock.monotonicMs();
     const eventCount = this.#send();
+    if (this.#stream.hasFailed) return this.#call.abort(fromApply("unreadable"));
     if (eventCount > 0) {
       const seconds = (clock.monotonicMs() - startMs) / 1000;
       figures.watchSendSeconds.observe(seconds);

@@ -17,6 +17,7 @@ export const HASH_KV_PATH = "/members/hashkv";
 const ERROR_TEXTS: Readonly<Record<KvHashError, string>> = {
   compacted: "mvcc: required revision has been compacted",
   future_revision: "mvcc: required revision is a future revision",
+  unreadable: "keelson: a value on this member's disk is damaged",
 };
 const MISMATCH_TEXT = "cluster ID mismatch";
 

@@ -33,6 +33,7 @@ export class Jobs {
           const state = isStopped() ? "done" : job.step();
           if (state !== "running") this.#runningCount--;
           if (state === "waiting") this.#waiting.push([job, account]);
+          else if (state instanceof Promise) void state.then(() => this.add(job, account));
           onStep();
           return state;
         } catch (error) {

@@ -1,4 +1,4 @@
-import { type Job, jobOf, type JobState, type Steps } from "../../base/steps.ts";
+import { beginJob, type Job, jobOf, type JobState, type Steps } from "../../base/steps.ts";
 import {
   type ApplyError,
   checkAccess,
@@ -157,7 +157,7 @@ export class StateReads {
       return this.#answer(startMs, settle, undefined, undefined, job);
     }
     // Most are small, done at once and copied: they hold nothing longer than this turn.
-    if (job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= RESPONSE_COPY_SIZE_MAX) {
+    if (job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= RESPONSE_COPY_SIZE_MAX && job.isInMemory) {
       this.#countRange(true, sinceMs, startMs);
       return this.#answer(startMs, settle, job, undefined, undefined);
     }
@@ -226,7 +226,7 @@ export class StateReads {
       const isPermitted = accessRevision === this.#accessRevision;
       if (state === "done" && !held.isOver && isPermitted) return settle(job, undefined);
       held.end();
-      settle(undefined, !isPermitted ? "auth_old_revision" : state === "done" ? "answer_too_large" : "compacted");
+      settle(undefined, !isPermitted ? "auth_old_revision" : state === "done" ? "answer_too_large" : state);
     });
   }
 
@@ -257,10 +257,12 @@ export class StateReads {
     const job = jobOf(steps, onDone);
     const step = (): JobState => {
       if (!call.isClosed) return job.step();
+      // Steps that are suspended may hold values.
+      steps.return(undefined as never);
       held.end();
       return "done";
     };
-    if (step() === "running") this.#parts.runJob({ step }, call.budget.time);
+    beginJob({ step }, (job) => this.#parts.runJob(job, call.budget.time));
   }
 }
 

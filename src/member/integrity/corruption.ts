@@ -33,7 +33,7 @@ export interface KvHash extends KeyValueHash {
 }
 
 /** Why another member did not tell its hash; undefined: it did not answer. */
-export type PeerHashError = KvHashError | "cluster_id_mismatch" | undefined;
+export type PeerHashError = Exclude<KvHashError, "unreadable"> | "cluster_id_mismatch" | undefined;
 
 /**
  * What a member makes of the message that its data differs. "accepted": it sees to it; "refused": it cannot; "unknown": it is

@@ -6,6 +6,7 @@ import type { CompactionJob } from "../../mvcc/mod.ts";
 import { type Entry, EntryType, type Raft } from "../../raft/mod.ts";
 import type { RaftRequest } from "../../wire/mod.ts";
 import type { Proposals, Replica, Timeline } from "../core/mod.ts";
+import { ValuePrefetch } from "./value_prefetch.ts";
 
 export interface ApplyQueueParts {
   readonly clock: Clock;
@@ -20,6 +21,8 @@ export interface ApplyQueueParts {
   readonly isCommitDurable: (index: number) => boolean;
   /** Watchers are being looked at after the last change of users and roles. */
   readonly isCheckingRights: () => boolean;
+  /** Values that an entry waited for have been read. */
+  readonly onLoaded: () => void;
   /** A change of the membership was committed. */
   readonly applyConfChange: (entry: Entry) => void;
   /** An entry without an operation was applied, as each leader's first one is. */
@@ -40,6 +43,8 @@ interface Running {
   readonly request: RaftRequest;
   readonly startMs: number;
   readonly steps: Steps<Outcome>;
+  /** Its next step needs values that are being read. */
+  isLoading: boolean;
 }
 
 /** Reading the clock costs as much as a small entry does. */
@@ -57,9 +62,16 @@ export class ApplyQueue {
   /** Position of the next entry in the first page. */
   #position = 0;
   #running: Running | undefined;
+  readonly #prefetch: ValuePrefetch;
 
   constructor(parts: ApplyQueueParts) {
     this.#parts = parts;
+    this.#prefetch = new ValuePrefetch(parts.replica, parts.onLoaded);
+  }
+
+  /** These entries are being appended, and will probably be committed. */
+  expect(entries: readonly Entry[]): void {
+    this.#prefetch.add(entries);
   }
 
   add(page: readonly Entry[]): void {
@@ -71,7 +83,10 @@ export class ApplyQueue {
   /** Something can be applied now. */
   get hasWork(): boolean {
     if (this.#parts.replica.phase === "installing") return false;
-    return this.#running !== undefined || (this.#pages.size > 0 && !this.isCommitAwaited && !this.#areRightsAwaited);
+    if (this.#running !== undefined) return !this.#running.isLoading;
+    if (this.#pages.size === 0 || this.isCommitAwaited || this.#areRightsAwaited) return false;
+    // An entry waits before it begins, where it can: the state stays whole, so checkpoints and lease queries continue.
+    return !this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
   }
 
   /**
@@ -112,6 +127,7 @@ export class ApplyQueue {
     // The entry releases its pins, which would keep the old database file open.
     this.#running?.steps.return(undefined as never);
     this.#running = undefined;
+    this.#prefetch.clear();
   }
 
   #take(): Entry {
@@ -146,19 +162,28 @@ export class ApplyQueue {
       requester: request,
     });
     if ("next" in result) {
-      this.#running = { entry, request, startMs, steps: result };
+      this.#running = { entry, request, startMs, steps: result, isLoading: false };
       this.#parts.replica.beginSteps();
     } else this.#finish(entry, request, startMs, result);
   }
 
   /** Runs steps of an entry. Returns false if it needs another turn. */
-  #continue({ entry, request, startMs, steps }: Running, isTimeUp: () => boolean): boolean {
+  #continue(running: Running, isTimeUp: () => boolean): boolean {
+    const { entry, request, startMs, steps } = running;
     for (let step = steps.next();; step = steps.next()) {
       if (step.done === true) {
         this.#running = undefined;
         this.#finish(entry, request, startMs, step.value);
         this.#parts.replica.endSteps();
         return true;
+      }
+      if (step.value !== undefined) {
+        running.isLoading = true;
+        void step.value.then(() => {
+          running.isLoading = false;
+          this.#parts.onLoaded();
+        });
+        return false;
       }
       if (isTimeUp()) return false;
     }
@@ -182,5 +207,6 @@ export class ApplyQueue {
     const { replica, raft } = this.#parts;
     replica.advance(entry);
     raft.applied(entry.index);
+    this.#prefetch.release(entry.index);
   }
 }

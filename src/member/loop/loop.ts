@@ -17,7 +17,7 @@ export interface LoopParts
     Omit<LogMemoryParts, "onCompacting">,
     Pick<LogWriterParts, "wal" | "saveSnapshot">,
     Pick<RaftMessagesParts, "inbox" | "send">,
-    Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "timeline"> {
+    Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;
   readonly reconfiguration: Reconfiguration;
   readonly reads: PendingReads;
@@ -76,6 +76,7 @@ export class Loop {
       ...parts,
       timeline: this.timeline,
       isCommitDurable: (index) => this.log.isCommitDurable(index),
+      onLoaded: () => this.wake(),
       onEmptyEntry: (entry) => parts.leadership.onEmptyEntry(entry),
     });
   }
@@ -179,6 +180,7 @@ export class Loop {
       if (ready.softState !== undefined) leadership.onSoftState(ready.softState);
       this.#messages.send(ready.messages);
       this.log.add(ready);
+      this.#queue.expect(ready.entries);
       this.#queue.add(ready.committedEntries);
       for (const state of ready.readStates) reads.confirm(state);
     }

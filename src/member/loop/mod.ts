@@ -3,8 +3,8 @@
  *
  * It knows nothing of clients or of what entries mean.
  *
- * Read: requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_history, wal_feed), apply_queue,
- * raft_messages, loop.
+ * Read: requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_history, wal_feed), apply_queue
+ * (value_prefetch), raft_messages, loop.
  */
 
 export { Loop } from "./loop.ts";

@@ -84,7 +84,7 @@ export interface MessageBody {
   /** Writes the next bytes at the start of `target` and returns how many: at least 1 until `size` have been produced. */
   read(target: Uint8Array): number;
   /**
-   * Only a body whose bytes come from another thread has this, and its `read` may return 0. Resolves when the next `read`
+   * Only a body whose bytes may come from another thread or the disk has this, and its `read` may return 0. Resolves when the next `read`
    * has something to return, or to throw.
    */
   whenReadable?(): Promise<void>;

@@ -56,21 +56,23 @@ export const NO_METADATA: Metadata = {
   entries: () => [],
 };
 
-/** Reads a message of a handler on this thread, and closes it. */
+/** Reads a message whose bytes are all in this thread's memory, and closes it. */
 export function wholeMessage(message: LocalMessage): Uint8Array {
   if (message instanceof Uint8Array) return message;
-  assert(message.whenReadable === undefined, "the bytes of the message are at hand");
   try {
     const bytes = new Uint8Array(message.size);
-    let offset = 0;
-    while (offset < bytes.length) offset += message.read(bytes.subarray(offset));
+    for (let offset = 0; offset < bytes.length;) {
+      const size = message.read(bytes.subarray(offset));
+      assert(size > 0, "the bytes of the message are at hand");
+      offset += size;
+    }
     return bytes;
   } finally {
     message.close();
   }
 }
 
-/** The same for a handler on any thread. */
+/** The same for any message. */
 export async function gatherMessage(message: LocalMessage): Promise<Uint8Array> {
   if (message instanceof Uint8Array) return message;
   try {

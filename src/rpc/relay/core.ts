@@ -213,7 +213,7 @@ class CoreLane extends Lane implements CallLane {
         this.certificate = bytes.length === 0 ? undefined : bytes.slice();
         return;
       case ToCore.FETCH:
-        return this.#sendPiece(id, number);
+        return this.#sendPiece(id, piece.subarray(0, number), 0);
       case ToCore.CLOSE_BODY:
         return this.#closeBody(id);
       case ToCore.CANCEL:
@@ -224,17 +224,25 @@ class CoreLane extends Lane implements CallLane {
     }
   }
 
-  #sendPiece(id: number, size: number): void {
-    const { body } = this.#bodies.get(id)!;
+  /** `target[0, filled)` has been read already. */
+  #sendPiece(id: number, target: Uint8Array, filled: number): void {
+    const entry = this.#bodies.get(id)!;
+    const { body } = entry;
     try {
-      for (let filled = 0; filled < size;) {
-        const read = body.read(piece.subarray(filled, size));
-        assert(read > 0, "a body must produce what is left of it");
+      while (filled < target.length) {
+        const read = body.read(target.subarray(filled));
         filled += read;
+        if (read > 0) continue;
+        assert(body.whenReadable !== undefined, "a body must produce what is left of it");
+        // Other bodies use the shared buffer meanwhile. The front has counted this much for the client.
+        const own = target.buffer === piece.buffer ? target.slice() : target;
+        return void body.whenReadable().then(() => {
+          if (this.#bodies.get(id) === entry) this.#sendPiece(id, own, filled);
+        });
       }
     } catch (fault) {
       return this.send(ToFront.PIECE_FAILED, id, ...encodeStatus(statusOfFault(fault)));
     }
-    this.send(ToFront.PIECE, id, 0, piece.subarray(0, size));
+    this.send(ToFront.PIECE, id, 0, target);
   }
 }

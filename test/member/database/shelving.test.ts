@@ -23,11 +23,6 @@ async function checkpoint({ clock, member }: TestMember): Promise<void> {
   await clock.advance(200);
 }
 
-async function spoilDatabase({ disk }: TestMember): Promise<void> {
-  const file = await disk.open("data/member/snap/db", { write: true });
-  await file.write(Uint8Array.of(255), 600_000);
-}
-
 /** Each round overwrites every key, and is appended to the database. */
 async function filled(keepsOldValues: boolean): Promise<TestMember> {
   const server = await TestMember.start({ member: { keepsOldValues, valueCacheSize: 20_000 } });
@@ -86,18 +81,13 @@ test("a slow reader gets its values out of the old file, in any pieces, after th
   job.copyAll(whole, 0);
   await server.call(KV.method.compact, { revision: BigInt(LAST_REVISION) });
   await server.call(Maintenance.method.defragment, {});
-  for (let at = 0; at < pieces.length;) at += job.read(pieces.subarray(at, at + (at < 4000 ? 1 : 9973)));
+  for (let at = 0; at < pieces.length;) {
+    const size = job.read(pieces.subarray(at, at + (at < 4000 ? 1 : 9973)));
+    if (size === 0) await job.whenReadable();
+    at += size;
+  }
   job.close();
   expect(pieces).toEqual(whole);
-});
-
-test("a value that has changed on the disk is not served: the member ends, and names the file", async () => {
-  const server = await filled(false);
-  await spoilDatabase(server);
-  await server.errorOf(KV.method.range, { ...ALL, revision: 9n });
-  expect(server.fatal[0].message).toMatch(
-    /^cannot read a value at byte \d+ of .*snap\/db: it is not what was written/,
-  );
 });
 
 test("a compaction finishes on a store that a snapshot has replaced", async () => {

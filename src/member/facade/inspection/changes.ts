@@ -1,5 +1,6 @@
+import type { Steps } from "../../../base/steps.ts";
 import { INSPECTION_ANSWER_SIZE_MAX } from "./limits.ts";
-import { InspectionError, type KeyHead, type Reader } from "./reader.ts";
+import { InspectionError, type KeyHead, keyHead, type Reader } from "./reader.ts";
 import { includes } from "./spans.ts";
 
 /** One revision of a key. */
@@ -17,21 +18,23 @@ export interface KeyChanges {
 }
 
 /** The changes of a key before a revision (0: all), the newest first. */
-export function changesOf(reader: Reader, key: Uint8Array, beforeRevision: number, limit: number): KeyChanges {
+export function* changesOf(reader: Reader, key: Uint8Array, beforeRevision: number, limit: number): Steps<KeyChanges> {
   if (!includes(reader.spans(), key)) throw new InspectionError("permission_denied");
   const { store } = reader;
   const compactRevision = Math.max(store.compactRevision, 0);
-  const changes: KeyChange[] = [];
-  let size = 0;
+  const rows: number[] = [];
   const newest = beforeRevision > 0 ? Math.min(beforeRevision - 1, store.revision) : store.revision;
-  for (let row = store.newestRow(key, newest); row !== 0; row = store.previousKeptRow(row)) {
-    if (changes.length === limit || size > INSPECTION_ANSWER_SIZE_MAX) {
-      return { changes, compactRevision, more: true };
-    }
-    const value = reader.valueOf(row);
-    size += key.length + value.length;
-    const head = { ...reader.headOf(row), modRevision: store.rowMain(row) };
-    changes.push({ isDelete: store.isTombstone(row), head, value });
+  let row = store.newestRow(key, newest);
+  for (let size = 0; row !== 0 && rows.length < limit && size <= INSPECTION_ANSWER_SIZE_MAX;) {
+    rows.push(row);
+    size += key.length + reader.headOf(row).valueSize;
+    row = store.previousKeptRow(row);
   }
-  return { changes, compactRevision, more: false };
+  // The rows may be compacted while their values are read.
+  const facts = rows.map((row) => ({ isDelete: store.isTombstone(row), modRevision: store.rowMain(row) }));
+  const changes = (yield* reader.records(rows)).map((record, i): KeyChange => {
+    const { isDelete, modRevision } = facts[i];
+    return { isDelete, head: { ...keyHead(record), modRevision }, value: record.value() };
+  });
+  return { changes, compactRevision, more: row !== 0 };
 }

@@ -2,7 +2,7 @@ import type { TimeAccount } from "../../../admission/mod.ts";
 import type { ReportingSteps } from "../../../base/steps.ts";
 import type { ApplyError } from "../../../apply/mod.ts";
 import type { Caller } from "../callers.ts";
-import { type Job, jobOf, type Steps } from "../../../base/steps.ts";
+import { beginJob, type Job, jobOf, type Steps } from "../../../base/steps.ts";
 import type { Replica } from "../../core/mod.ts";
 import type { WaitingCall } from "../state_reads.ts";
 import { changesOf, type KeyChanges } from "./changes.ts";
@@ -32,14 +32,23 @@ export class Inspection {
     settle: (page: FolderPage | ApplyError) => void,
   ): void {
     const reader = new Reader(this.#parts.replica, caller);
-    const job = jobOf(whileAllowed(reader, listFolder(reader, query)), settle);
-    const step = () => call.isClosed ? "done" as const : job.step();
-    if (step() === "running") this.#parts.runJob({ step }, call.budget.time);
+    this.#run(call, whileAllowed(reader, listFolder(reader, query)), settle);
   }
 
   /** What happened to a key before a revision (0: ever), the newest first. */
-  changes(caller: Caller, key: Uint8Array, beforeRevision: number, limit: number): KeyChanges | ApplyError {
-    return orReason(() => changesOf(new Reader(this.#parts.replica, caller), key, beforeRevision, limit));
+  changes(
+    caller: Caller,
+    call: WaitingCall,
+    { key, beforeRevision, limit }: { key: Uint8Array; beforeRevision: number; limit: number },
+    settle: (changes: KeyChanges | ApplyError) => void,
+  ): void {
+    const reader = new Reader(this.#parts.replica, caller);
+    this.#run(call, whileAllowed(reader, changesOf(reader, key, beforeRevision, limit)), settle);
+  }
+
+  #run<T>(call: WaitingCall, steps: Steps<T>, settle: (result: T) => void): void {
+    const job = jobOf(steps, settle);
+    beginJob({ step: () => call.isClosed ? "done" : job.step() }, (job) => this.#parts.runJob(job, call.budget.time));
   }
 
   /** Both throw an InspectionError from a step that may not go on. */
@@ -58,15 +67,6 @@ function* whileAllowed<T>(reader: Reader, steps: Steps<T>): Steps<T | ApplyError
   try {
     const result = yield* steps;
     return accessRevision === reader.accessRevision ? result : "auth_old_revision";
-  } catch (error) {
-    if (error instanceof InspectionError) return error.reason;
-    throw error;
-  }
-}
-
-function orReason<T>(read: () => T): T | ApplyError {
-  try {
-    return read();
   } catch (error) {
     if (error instanceof InspectionError) return error.reason;
     throw error;

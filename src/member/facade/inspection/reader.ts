@@ -3,7 +3,7 @@ import type { ApplyError } from "../../../apply/mod.ts";
 import type { KeySpan } from "../../../auth/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
-import { type RangeJob, RecordView, type Store } from "../../../mvcc/mod.ts";
+import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../../mvcc/mod.ts";
 import type { Caller } from "../callers.ts";
 import type { Replica } from "../../core/mod.ts";
 import { unite } from "./spans.ts";
@@ -82,22 +82,23 @@ export class Reader {
     return rows;
   }
 
-  valueOf(row: number): Uint8Array {
-    this.store.readRecord(row, record);
-    return record.bytes.slice(record.valueStart, record.valueEnd);
+  /** Copies of the rows' records, which stay valid whatever happens to the store. The caller limits their size. */
+  *records(rows: readonly number[]): Steps<RecordView[]> {
+    const copy = DeferredCopy.of(this.store, rows, "scan");
+    if (copy.wait !== undefined) yield copy.wait;
+    if (copy.error !== undefined) throw new InspectionError("unreadable");
+    let offset = 0;
+    return rows.map(() => {
+      const view = new RecordView();
+      view.read(copy.bytes, offset);
+      offset = view.end;
+      return view;
+    });
   }
 
   headOf(row: number): KeyHead {
-    const { store } = this;
-    store.readHead(row, record);
-    return {
-      key: record.key(),
-      createRevision: record.createRevision,
-      modRevision: record.modRevision,
-      version: record.version,
-      lease: store.lease(row),
-      valueSize: record.valueSize,
-    };
+    this.store.readHead(row, record);
+    return keyHead(record);
   }
 
   /** `limit` 0: the keys are only counted. */
@@ -124,6 +125,11 @@ export class Reader {
       if (!isDone) job.close();
     }
   }
+}
+
+export function keyHead(record: RecordView): KeyHead {
+  const { createRevision, modRevision, version, lease, valueSize } = record;
+  return { key: record.key(), createRevision, modRevision, version, lease, valueSize };
 }
 
 const FROM_KEY = new Uint8Array(1);

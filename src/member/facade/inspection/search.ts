@@ -1,8 +1,8 @@
 import { successor } from "../../../base/bytes.ts";
 import { INSPECTION_LOOKUPS_PER_STEP } from "./limits.ts";
-import { RecordView } from "../../../mvcc/mod.ts";
+import { RECORD_FULL, RecordView, type Store } from "../../../mvcc/mod.ts";
 import { Needle } from "./needle.ts";
-import type { KeyHead, Reader } from "./reader.ts";
+import { type KeyHead, keyHead, type Reader } from "./reader.ts";
 import { clip, prefixSpan } from "./spans.ts";
 
 /** Bytes that a search looks at in one step: about half a millisecond. */
@@ -42,10 +42,13 @@ const EXCERPT_BEFORE = 40;
  * Looks at a portion of the keys in each step, at their newest revision, and says how far it is. So a search holds nothing
  * between two steps but the place where it goes on.
  */
-export function* search(reader: Reader, query: SearchQuery): Generator<SearchProgress | undefined, void, undefined> {
+export function* search(
+  reader: Reader,
+  query: SearchQuery,
+): Generator<SearchProgress | Promise<void> | undefined, void, undefined> {
   const { prefix, text, inValues, limit } = query;
   const needle = new Needle(text);
-  const record = new RecordView();
+  const stored = new RecordView();
   let totalKeys = 0;
   for (const span of clip(reader.spans(), prefixSpan(prefix))) totalKeys += yield* reader.count(span, 0);
   yield { matches: [], searchedKeys: 0, totalKeys, more: false };
@@ -58,15 +61,17 @@ export function* search(reader: Reader, query: SearchQuery): Generator<SearchPro
     const rows = yield* reader.rows(span, 0, INSPECTION_LOOKUPS_PER_STEP);
     const matches: SearchMatch[] = [];
     let sizeLeft = SEARCH_SIZE_PER_STEP;
-    for (const row of rows) {
-      if (inValues) reader.store.readRecord(row, record);
-      else reader.store.readHead(row, record);
+    const copies = inValues && reader.store.hasStubs ? yield* reader.records(portionOf(reader.store, rows)) : undefined;
+    for (let i = 0; i < (copies ?? rows).length; i++) {
+      if (copies === undefined && inValues) reader.store.readRecord(rows[i], stored);
+      else if (copies === undefined) reader.store.readHead(rows[i], stored);
+      const record = copies?.[i] ?? stored;
       from = successor(record.key());
       const match = matchOf(record, needle, inValues);
       searchedKeys++;
       if (match !== undefined) {
         if (matchCount++ === limit) return yield { matches, searchedKeys, totalKeys, more: true };
-        matches.push({ ...match, head: reader.headOf(row) });
+        matches.push({ ...match, head: keyHead(record) });
       }
       sizeLeft -= inValues ? record.end - record.start : record.keyEnd - record.keyStart;
       if (sizeLeft < 0) break;
@@ -76,6 +81,15 @@ export function* search(reader: Reader, query: SearchQuery): Generator<SearchPro
     if (span.end === undefined) break;
     from = span.end;
   }
+}
+
+/** The first rows, whose values one step searches. */
+function portionOf(store: Store, rows: readonly number[]): number[] {
+  let count = 0;
+  for (let size = 0; count < rows.length && size <= SEARCH_SIZE_PER_STEP; count++) {
+    size += store.recordSize(rows[count], RECORD_FULL);
+  }
+  return rows.slice(0, count);
 }
 
 function matchOf(record: RecordView, needle: Needle, inValues: boolean): Omit<SearchMatch, "head"> | undefined {

@@ -40,9 +40,15 @@ export function encodeDefinition({ prefix, isEach, limits }: NamespaceDefinition
   return utf8(JSON.stringify(stored));
 }
 
+/** What is wrong with a value of this size, whatever its bytes. */
+export function sizeProblemOf(size: number): string | undefined {
+  return size > DEFINITION_SIZE_MAX ? `the value is larger than ${DEFINITION_SIZE_MAX} bytes` : undefined;
+}
+
 /** Returns the definition, or what is wrong with it. */
 export function decodeDefinition(name: Uint8Array, value: Uint8Array): NamespaceDefinition | string {
-  if (value.length > DEFINITION_SIZE_MAX) return `the value is larger than ${DEFINITION_SIZE_MAX} bytes`;
+  const problem = sizeProblemOf(value.length);
+  if (problem !== undefined) return problem;
   let stored;
   try {
     stored = JSON.parse(utf8Text(value));

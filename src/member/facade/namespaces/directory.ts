@@ -3,7 +3,7 @@ import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
 import type { Job, JobState } from "../../../base/steps.ts";
 import type { Entropy } from "../../../io/entropy.ts";
 import type { Logger } from "../../../io/log.ts";
-import { NO_ROW, RecordView, type RowObserver, type Store } from "../../../mvcc/mod.ts";
+import { NO_ROW, RecordView, type RowObserver, type Store, ValueWindow } from "../../../mvcc/mod.ts";
 import {
   decodeDefinition,
   DEFINITIONS_END,
@@ -11,6 +11,7 @@ import {
   type NamespaceDefinition,
   overlap,
   quoted,
+  sizeProblemOf,
 } from "./definition.ts";
 import { Namespace } from "./namespace.ts";
 import { hasPrefix, PrefixTable } from "./prefix_table.ts";
@@ -51,8 +52,15 @@ export class Directory implements RowObserver {
   #table = new PrefixTable<Namespace>([]);
   #uncounted: Namespace[] = [];
   #hasJob = false;
+  /** Definitions that are on disk, as long ones may be after a start. They take effect when they have been read. */
+  readonly #window: ValueWindow;
+  #requested = new Set<number>();
+  readonly #onLoaded: () => void;
 
-  constructor(store: Store, parts: DirectoryParts) {
+  /** `onLoaded`: it has become stale without an entry. */
+  constructor(store: Store, parts: DirectoryParts, onLoaded: () => void) {
+    this.#window = new ValueWindow(store, "scan");
+    this.#onLoaded = onLoaded;
     this.store = store;
     this.#parts = parts;
     store.observe(this);
@@ -78,6 +86,7 @@ export class Directory implements RowObserver {
   /** Another store has replaced this one. */
   close(): void {
     this.store.observe(undefined);
+    this.#window.close();
     this.#uncounted = [];
   }
 
@@ -120,19 +129,49 @@ export class Directory implements RowObserver {
     const known = this.#storedByRow;
     this.#stored = new Map();
     this.#storedByRow = new Map();
+    const window = this.#window;
+    const onDisk = rows.filter((row) => !known.has(row) && this.#needsDisk(row));
+    const isNew = (row: number) => !this.#requested.has(row);
+    if (window.wait === undefined && onDisk.some(isNew)) this.#load(onDisk);
     for (const row of rows) {
       const stored = known.get(row) ?? this.#read(row);
+      if (stored === undefined) continue;
       this.#storedByRow.set(row, stored);
       this.#stored.set(latin1(stored.name), stored);
     }
+    if (window.wait !== undefined) return;
+    window.close();
+    this.#requested.clear();
   }
 
-  #read(row: number): StoredDefinition {
+  #load(rows: number[]): void {
+    this.#requested = new Set(rows);
+    this.#window.load(rows);
+    void this.#window.wait?.then(() => {
+      this.isStale = true;
+      this.#onLoaded();
+    });
+  }
+
+  #needsDisk(row: number): boolean {
+    if (this.store.isInMemory(row)) return false;
+    this.store.readHead(row, this.#record);
+    return sizeProblemOf(this.#record.valueSize) === undefined;
+  }
+
+  /** Undefined: its value is being read. */
+  #read(row: number): StoredDefinition | undefined {
     const record = this.#record;
-    this.store.readRecord(row, record);
+    const needsDisk = this.#needsDisk(row);
+    if (needsDisk && this.#window.wait !== undefined) return undefined;
+    this.store.readHead(row, record);
     const name = record.key().subarray(DEFINITIONS_PREFIX.length);
     const { createRevision, modRevision } = record;
-    const definition = decodeDefinition(name, record.value());
+    const problem = needsDisk && this.#window.error !== undefined
+      ? "the value cannot be read from the disk"
+      : sizeProblemOf(record.valueSize);
+    if (problem === undefined) this.store.readRecord(row, record);
+    const definition = problem ?? decodeDefinition(name, record.value());
     return { name, createRevision, modRevision, definition, namespace: undefined, ignoredFor: undefined };
   }
 

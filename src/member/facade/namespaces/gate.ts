@@ -210,7 +210,10 @@ export class NamespaceGate {
 
   #open(): Directory {
     this.#directory?.close();
-    const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts);
+    const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts, () => {
+      // Otherwise the end of the entry, or of the installation, refreshes.
+      if (this.#parts.replica.phase === "whole") this.refresh();
+    });
     this.#reload(directory);
     // The entry that is half applied may have changed definitions already.
     directory.isStale = this.#parts.replica.phase !== "whole";

@@ -19,7 +19,7 @@ class World {
     log: this.log,
     entropy: seededEntropy(1),
     runJob: (job) => this.jobs.push(job),
-  });
+  }, () => {});
 
   put(key: Uint8Array, value: Uint8Array): void {
     const write = this.store.beginWrite();

@@ -1,0 +1,59 @@
+import { expectedRows } from "../../apply/mod.ts";
+import { type Load, RECORD_FULL } from "../../mvcc/mod.ts";
+import { type Entry, EntryType } from "../../raft/mod.ts";
+import type { Replica } from "../core/mod.ts";
+
+/** Bytes of values held for entries that are not applied yet. Further entries read theirs when they are applied. */
+const PREFETCHED_SIZE_MAX = 16 << 20;
+
+/**
+ * Reads the values that entries will need, from the moment they are appended. The reads of a batch then overlap each other
+ * and the WAL's sync; one at a time, each would add its latency to all later entries.
+ */
+export class ValuePrefetch {
+  readonly #replica: Replica;
+  readonly #onLoaded: () => void;
+  /** By log index. */
+  readonly #loads = new Map<number, Load>();
+  #size = 0;
+
+  constructor(replica: Replica, onLoaded: () => void) {
+    this.#replica = replica;
+    this.#onLoaded = onLoaded;
+  }
+
+  /** Entries are being appended, perhaps in the place of others. */
+  add(entries: readonly Entry[]): void {
+    const { store } = this.#replica.keyspace;
+    if (!store.hasStubs || this.#replica.phase === "installing") return;
+    for (const { type, index, data } of entries) {
+      this.release(index);
+      if (type !== EntryType.NORMAL || data.length === 0) continue;
+      const rows = expectedRows(store, data);
+      if (rows.length === 0) continue;
+      const size = rows.reduce((sum, row) => sum + store.recordSize(row, RECORD_FULL), 0);
+      if (this.#size + size > PREFETCHED_SIZE_MAX) continue;
+      const load = store.load(rows, "point", this.#onLoaded);
+      this.#loads.set(index, load);
+      this.#size += load.size;
+    }
+  }
+
+  /** Whether the entry's values are still being read. */
+  isLoading(index: number): boolean {
+    return this.#loads.size > 0 && this.#loads.get(index)?.isDone === false;
+  }
+
+  /** The entry is applied, or replaced. */
+  release(index: number): void {
+    const load = this.#loads.size === 0 ? undefined : this.#loads.get(index);
+    if (load === undefined) return;
+    this.#loads.delete(index);
+    this.#size -= load.size;
+    load.release();
+  }
+
+  clear(): void {
+    for (const index of this.#loads.keys()) this.release(index);
+  }
+}

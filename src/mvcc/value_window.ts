@@ -1,0 +1,72 @@
+/** The rows that a long read is about to copy. It holds one window of them at a time, so its memory is limited. */
+
+import type { Load, LoadKind } from "./loads.ts";
+import { RECORD_FULL } from "./types.ts";
+import type { ValueSource } from "./value_source.ts";
+
+/** Bytes of a window, unless its first record alone is larger. The reads of one window overlap. */
+export const VALUE_WINDOW_SIZE = 512 * 1024;
+/** Rows of a window, so that planning it takes a fraction of a step. */
+export const VALUE_WINDOW_ROWS = 1024;
+
+export class ValueWindow {
+  /** After `loadFrom`: the position behind the window, and the bytes of its records. */
+  end = 0;
+  size = 0;
+  readonly #source: ValueSource;
+  readonly #kind: LoadKind;
+  #load: Load | undefined = undefined;
+  #loading: PromiseWithResolvers<void> | undefined = undefined;
+  #error: Error | undefined = undefined;
+
+  constructor(source: ValueSource, kind: LoadKind) {
+    this.#source = source;
+    this.#kind = kind;
+  }
+
+  /** While reads are in flight: resolves when they have ended, or the window is closed. A copy before that would block. */
+  get wait(): Promise<void> | undefined {
+    return this.#loading?.promise;
+  }
+
+  /** Why a row of the window could not be read. */
+  get error(): Error | undefined {
+    return this.#error;
+  }
+
+  /** Holds these rows instead of the former ones. */
+  load(rows: ArrayLike<number>): void {
+    this.close();
+    this.#load = this.#source.load(rows, this.#kind, () => this.#onDone());
+    if (this.#load.isDone) this.#onDone();
+    else this.#loading = Promise.withResolvers();
+  }
+
+  /** The same for as many of `rows[start, limit)` as fit `sizeMax`, and at least one. */
+  loadFrom(rows: Float64Array, start: number, limit: number, sizeMax: number = VALUE_WINDOW_SIZE): void {
+    let end = start;
+    let size = 0;
+    for (const stop = Math.min(limit, start + VALUE_WINDOW_ROWS); end < stop; end++) {
+      const grown = size + this.#source.recordSize(rows[end], RECORD_FULL);
+      if (grown > sizeMax && end > start) break;
+      size = grown;
+    }
+    this.load(rows.subarray(start, end));
+    this.end = end;
+    this.size = size;
+  }
+
+  /** Releases the rows. The window may be used again. */
+  close(): void {
+    this.#load?.release();
+    this.#load = undefined;
+    this.end = this.size = 0;
+    this.#onDone();
+  }
+
+  #onDone(): void {
+    this.#error = this.#load?.error;
+    this.#loading?.resolve();
+    this.#loading = undefined;
+  }
+}
