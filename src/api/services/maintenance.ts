@@ -22,6 +22,7 @@ import {
   shortVersion,
   type StateFacade,
 } from "../../member/mod.ts";
+import { DAMAGED_STATUS_TEXT } from "../../membership/mod.ts";
 import { RaftOperation } from "../../wire/mod.ts";
 import { ApiError, fromApply, fromDowngrade, fromTransfer } from "../errors.ts";
 import { replyWithHeader } from "../header.ts";
@@ -100,6 +101,7 @@ function status(member: Member, call: UnaryCall): void {
   for (const { memberId, name } of facade.alarms) {
     writer.bytesField(8, utf8(`memberID:${memberId} alarm:${name}`));
   }
+  if (member.hasKnownDamage) writer.bytesField(8, utf8(DAMAGED_STATUS_TEXT));
   writer.integerField(9, inUse);
   writer.boolField(10, member.isLearner);
   writer.bytesField(11, utf8(member.storageVersion));

@@ -5,6 +5,7 @@ import type { Database, HeldFile } from "../../storage/database.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 import type { MemberOptions, Replica } from "../core/mod.ts";
+import { damagedValueText, LOST_VALUE_ADVICE } from "./damaged_value.ts";
 
 /** The database's present file as a shelf; undefined where all values are to stay in memory. */
 export function shelfOf(database: Database, options: MemberOptions): ShelfFile | undefined {
@@ -12,7 +13,8 @@ export function shelfOf(database: Database, options: MemberOptions): ShelfFile |
 }
 
 /** Any database file as a shelf. */
-export function heldShelf(held: HeldFile, path: string, { onFatal, valueCacheSize }: MemberOptions): ShelfFile {
+export function heldShelf(held: HeldFile, path: string, options: MemberOptions): ShelfFile {
+  const { onFatal, onValueDamage, valueCacheSize } = options;
   return {
     cacheSizeMax: valueCacheSize ?? Infinity,
     read(target, position) {
@@ -30,14 +32,9 @@ export function heldShelf(held: HeldFile, path: string, { onFatal, valueCacheSiz
     readLater(target, position, onEnd) {
       held.readLater(target, position).then((size) => onEnd(errorOf(size, target)), onEnd).catch(onFatal);
     },
-    // The member ends, whichever caller catches the error: it could not apply a transaction that reads this value.
-    onDamage({ position, reason }) {
-      const error = new DataDirectoryError(
-        `cannot read a value at byte ${position} of ${path}: ${reason}; check the disk, then restore the ` +
-          "data directory from a snapshot, or remove this member and add it again with an empty one",
-      );
-      onFatal(error);
-      return error;
+    onDamage(damage) {
+      onValueDamage?.(damage);
+      return new DataDirectoryError(`${path}: ${damagedValueText(damage)}. ${LOST_VALUE_ADVICE}`);
     },
     // Nothing was written through it, so nothing is lost if it cannot be closed.
     release: () => void held.release().catch(() => {}),

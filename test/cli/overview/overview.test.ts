@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { CERTIFICATE_WARNING_DAYS, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
-import { clockOffsetOf, type Measurements } from "../../../src/membership/mod.ts";
+import { clockOffsetOf, DAMAGED_STATUS_TEXT, type Measurements } from "../../../src/membership/mod.ts";
 import { type Finding, findingsOf, summaryOf } from "../../../src/cli/overview/findings.ts";
 import { withAutopilots } from "../../../src/cli/health/autopilot.ts";
 import { reportJson } from "../../../src/cli/overview/report.ts";
@@ -34,6 +34,12 @@ function cluster(...members: SurveyedMember[]): Survey {
 function told(survey: Survey): string[] {
   return findingsOf(survey).map(({ severity, about, text }: Finding) => `${severity} ${about}: ${text}`);
 }
+
+test("a cluster is not healthy while a member knows of damage", () => {
+  const survey = cluster(member("a", {}), member("b", { errors: [DAMAGED_STATUS_TEXT] }), member("c", {}));
+  expect(summaryOf(survey)).toEqual({ isServing: true, text: "Unhealthy: damaged data on b, 3 of 3 members up" });
+  expect(told(survey)).toEqual(["problem b: has damaged data"]);
+});
 
 test("one sentence says how many members may fail", () => {
   const text = (...members: SurveyedMember[]) => summaryOf(cluster(...members)).text;

@@ -1,0 +1,71 @@
+/** Members whose large values are on their disks only, and ways to damage those. */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { expect } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { CompactionRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { ANYBODY, type MemberOptions } from "../../../src/member/mod.ts";
+import { RaftOperation } from "../../../src/wire/mod.ts";
+import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { put, untilEqual, valueAt } from "../cluster_support.ts";
+
+export const DATABASE = "data/member/snap/db";
+export const SCRUB = { intervalMs: 1000, bytesPerSecond: 10_000_000 };
+/** Enough for several checksummed chunks, so that the first keys share none with the pages that a start reads. */
+export const KEY_COUNT = 12;
+
+export function valueOf(index: number): string {
+  return `value of key${index};`.padEnd(20_000, "x");
+}
+
+export async function startFilled(count: number, options: Partial<MemberOptions> = {}): Promise<Cluster> {
+  const cluster = await Cluster.start(count, { valueCacheSize: 1, walSegmentSize: 1 << 19, ...options });
+  const leader = await cluster.untilLeader();
+  for (let i = 0; i < KEY_COUNT; i++) await put(cluster, leader, `key${i}`, valueOf(i));
+  await untilEqual(cluster);
+  for (const { running } of cluster.machines) await cluster.wait(running.defragment());
+  await cluster.clock.advance(300);
+  return cluster;
+}
+
+export function positionOf({ disk }: ClusterMember, index: number): number {
+  const position = Buffer.from(disk.contents().get(DATABASE)!).indexOf(`value of key${index};`);
+  expect(position).toBeGreaterThan(0);
+  return position + 100;
+}
+
+export async function flipBit({ disk }: ClusterMember, position: number): Promise<void> {
+  const file = await disk.open(DATABASE, { write: true });
+  await file.writeDurable(Uint8Array.of(disk.contents().get(DATABASE)![position] ^ 1), position);
+  await file.close();
+}
+
+export function damageValue(machine: ClusterMember, index: number): Promise<void> {
+  return flipBit(machine, positionOf(machine, index));
+}
+
+/** Reads a value as a request does. Resolves to the error, if any. */
+export async function loadValue(cluster: Cluster, { running }: ClusterMember, index: number): Promise<unknown> {
+  const { store } = running.keyspace;
+  let isDone = false;
+  const load = store.load([store.getRow(utf8(`key${index}`), 0)], "scan", () => isDone = true);
+  await cluster.until(() => isDone || load.isDone);
+  await cluster.clock.advance(0);
+  const { error } = load;
+  load.release();
+  return error;
+}
+
+export function isWell({ running }: ClusterMember): boolean {
+  return !running.hasKnownDamage;
+}
+
+export function expectAllValues(machine: ClusterMember): void {
+  for (let i = 0; i < KEY_COUNT; i++) expect(valueAt(machine, `key${i}`) === valueOf(i)).toBe(true);
+}
+
+export async function compactAll(cluster: Cluster, { running: { facade, keyspace } }: ClusterMember): Promise<void> {
+  const request = create(CompactionRequestSchema, { revision: BigInt(keyspace.store.revision) });
+  await cluster.clockUntilSettled((settle) =>
+    facade.propose(ANYBODY, RaftOperation.COMPACTION, toBinary(CompactionRequestSchema, request), settle)
+  );
+}
