@@ -1,0 +1,26 @@
+import { expect, test } from "bun:test";
+import { memoryFindings, rewriteFinding } from "../../../src/cli/health/sizing.ts";
+
+function page(limit: string, cache: string, data: string): string {
+  return `keelson_memory_limit_bytes ${limit}\nkeelson_unevictable_bytes 1e+08\nkeelson_value_cache_limit_bytes ${cache}\n` +
+    `keelson_quota_used_bytes ${data}\netcd_server_quota_backend_bytes 8e+09\n`;
+}
+
+test("doctor says how much memory the data needs now and at the quota", () => {
+  expect(memoryFindings("m1", page("4e+09", "1e+09", "2e+09"))).toEqual([{
+    severity: "fine",
+    about: "m1",
+    text: "needs up to 2.5 GB of memory for 2.0 GB of data, and 3.1 GB at its quota of 8.0 GB; its limit is 4.0 GB",
+  }]);
+});
+
+test("it warns if the quota allows more data than the memory does, and says nothing about etcd", () => {
+  expect(memoryFindings("m1", page("8e+09", "+Inf", "2e+09"))).toMatchObject([
+    { severity: "warning", text: expect.stringContaining("16 GB at its quota") },
+  ]);
+  expect(memoryFindings("m1", "etcd_server_quota_backend_bytes 8e+09\n")).toEqual([]);
+});
+
+test("it warns if a rewrite may not fit on the disk", () => {
+  expect([3e9, 1e9].map((free) => rewriteFinding("disk", 2e9, free).severity)).toEqual(["fine", "warning"]);
+});

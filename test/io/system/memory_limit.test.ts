@@ -1,0 +1,28 @@
+import { expect, test } from "bun:test";
+import { totalmem } from "node:os";
+import { cgroupMemoryLimit, memoryLimit } from "../../../src/io/system/memory_limit.ts";
+
+const V2 = "30 23 0:26 / /cg rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
+const v1 = (root: string) =>
+  `37 36 0:33 / /cg/cpu rw - cgroup cgroup rw,cpu\n40 36 0:36 ${root} /cg/memory rw - cgroup cgroup rw,memory`;
+
+const CASES: [about: string, mounts: string, groups: string, files: Record<string, string>, limit: number][] = [
+  ["a container of v2", V2, "0::/", { "/cg/memory.max": "4096\n" }, 4096],
+  ["v2 without a limit", V2, "0::/a", { "/cg/a/memory.max": "max\n" }, Infinity],
+  ["a limit of a parent", V2, "0::/a/b", { "/cg/a/memory.max": "4096\n", "/cg/a/b/memory.max": "8192\n" }, 4096],
+  ["systemd's MemoryHigh", V2, "0::/a", { "/cg/a/memory.max": "max\n", "/cg/a/memory.high": "4096\n" }, 4096],
+  ["v1 on a host", v1("/"), "4:memory:/a\n1:cpu:/b", { "/cg/memory/a/memory.limit_in_bytes": "4096\n" }, 4096],
+  ["a container of v1", v1("/pod/a"), "4:memory:/pod/a", { "/cg/memory/memory.limit_in_bytes": "4096\n" }, 4096],
+  ["v1 without a limit", v1("/"), "4:memory:/", { "/cg/memory/memory.limit_in_bytes": "9223372036854771712" }, Infinity],
+  ["both versions", `${v1("/")}\n${V2}`, "4:memory:/a\n0::/", { "/cg/memory/a/memory.limit_in_bytes": "4096" }, 4096],
+  ["a system without cgroups", "", "", {}, Infinity],
+];
+
+test.each(CASES)("the memory limit of %s", (_, mounts, groups, files, limit) => {
+  const all: Record<string, string> = { ...files, "/proc/self/mountinfo": mounts, "/proc/self/cgroup": groups };
+  expect(cgroupMemoryLimit((path) => all[path] ?? "")).toBe(limit);
+});
+
+test("this process may use at most the physical memory", () => {
+  expect(memoryLimit()).toBeWithin(1e6, totalmem() + 1);
+});
