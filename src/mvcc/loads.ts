@@ -18,8 +18,8 @@ import type { Shelf } from "./shelves.ts";
 import { CompactedError, type ValueCounts } from "./types.ts";
 import type { ValueCache } from "./value_cache.ts";
 
-/** Reads in flight for one store. Scans may take only some, so that a point read does not queue behind them. */
-const SHELF_READS_MAX = 32;
+/** Reads in flight for one store. Each kind has its own limit, so that neither queues behind the other. */
+const SHELF_POINT_READS_MAX = 32;
 const SHELF_SCAN_READS_MAX = 8;
 
 /**
@@ -73,9 +73,8 @@ export class Loads {
   readonly #history: HistoryRows;
   readonly #cache: ValueCache;
   readonly #held = new IdMap<HeldRow>();
-  readonly #urgent = new ReadQueue();
-  readonly #patient = new ReadQueue();
-  #flightCount = 0;
+  readonly #urgent = new ReadQueue(SHELF_POINT_READS_MAX);
+  readonly #patient = new ReadQueue(SHELF_SCAN_READS_MAX);
   /** The row of the last blocking read: a large record is copied in pieces, and must not be read for each. */
   #lastRead: HeldRow | undefined = undefined;
   readonly #view = new RecordView();
@@ -114,7 +113,8 @@ export class Loads {
       read.isUrgent = true;
       this.#urgent.push(read);
     }
-    this.#startReads();
+    this.#startReads(this.#urgent);
+    this.#startReads(this.#patient);
     return load;
   }
 
@@ -193,25 +193,24 @@ export class Loads {
     return reads;
   }
 
-  #startReads(): void {
-    while (this.#flightCount < SHELF_READS_MAX) {
-      const read = this.#urgent.shift() ??
-        (this.#flightCount < SHELF_SCAN_READS_MAX ? this.#patient.shift() : undefined);
+  #startReads(queue: ReadQueue): void {
+    while (queue.flightCount < queue.flightsMax) {
+      const read = queue.shift();
       if (read === undefined) return;
       // A scan's read that a point load has joined is in both queues.
       if (read.isStarted) continue;
       read.isStarted = true;
-      if (read.rows.some(({ userCount }) => userCount > 0)) this.#start(read);
+      if (read.rows.some(({ userCount }) => userCount > 0)) this.#start(read, queue);
       else this.#finish(read, undefined);
     }
   }
 
-  #start(read: ShelfRead): void {
-    this.#flightCount++;
+  #start(read: ShelfRead, queue: ReadQueue): void {
+    queue.flightCount++;
     read.shelf.file.readLater(read.target, read.position, (error) => {
-      this.#flightCount--;
+      queue.flightCount--;
       this.#finish(read, error);
-      this.#startReads();
+      this.#startReads(queue);
       for (const waiter of read.waiters) waiter();
     });
   }
@@ -284,8 +283,14 @@ export class Loads {
 
 /** First in, first out. The consumers' windows limit its length. */
 class ReadQueue {
+  readonly flightsMax: number;
+  flightCount = 0;
   #incoming: ShelfRead[] = [];
   #outgoing: ShelfRead[] = [];
+
+  constructor(flightsMax: number) {
+    this.flightsMax = flightsMax;
+  }
 
   push(read: ShelfRead): void {
     this.#incoming.push(read);

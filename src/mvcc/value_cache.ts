@@ -230,6 +230,8 @@ export class ValueCache {
     const segment = this.#segmentOf(slabs.slab);
     segment.push(chunk.rowAt(position), record.length);
     segment.placed++;
+    // A slab that fills slowly would otherwise be the oldest, and the record would be evicted next.
+    segment.sequence = this.#sequence++;
     this.size += record.length;
     if (chunk.endsAt(position) === Infinity) this.#addCurrent(segment, record.length);
   }

@@ -8,8 +8,8 @@ const ENTRIES_MIN = 4;
  */
 export class ValueSegment {
   readonly slab: number;
-  /** Ascends with the age of segments: the oldest has the smallest. */
-  readonly sequence: number;
+  /** The segment with the smallest is the oldest. */
+  sequence: number;
   count = 0;
   swept = 0;
   placed = 0;

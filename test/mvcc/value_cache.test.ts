@@ -11,8 +11,8 @@ const key = (i: number) => utf8(`k${String(i).padStart(4, "0")}`);
 const numbers = (count: number, first = 0) => Array.from({ length: count }, (_, i) => first + i);
 
 /** A checkpointed store whose cache has space for about `cachedCount` values. Value i consists of the byte i. */
-function filled(count: number, cachedCount: number) {
-  const store = new Store(new SlabPool(16 * VALUE_SIZE));
+function filled(count: number, cachedCount: number, slabCount = 16) {
+  const store = new Store(new SlabPool(slabCount * VALUE_SIZE));
   const disk = new TestDisk(store, cachedCount * (VALUE_SIZE + 30));
   const write = (i: number) => put(store, key(i), new Uint8Array(VALUE_SIZE).fill(i));
   const rows = numbers(count).map(write);
@@ -61,8 +61,8 @@ describe("the value cache", () => {
     expect([resident(), before.includes(rows[0])]).toEqual([before, true]);
   });
 
-  test("keeps hot keys while others are written, or read once", () => {
-    const { store, disk, rows, write, read } = filled(200, 40);
+  test.each([4, 16, 100])("keeps hot keys while others are written or read once, with %d values a slab", (slabCount) => {
+    const { store, disk, rows, write, read } = filled(200, 40, slabCount);
     for (const i of numbers(5)) read([rows[i]], "point");
     for (const round of numbers(60)) {
       expect(numbers(5).every((i) => store.isResident(store.getRow(key(i), 0)))).toBe(true);
@@ -115,6 +115,14 @@ describe("a load", () => {
     scan.release();
     disk.endReads();
     expect([disk.readCount, flightCount < 20]).toEqual([flightCount + 1, true]);
+  });
+
+  test("of a scan proceeds while point reads use all their share", () => {
+    const { disk, rows, load } = filled(400, 2);
+    load(rows.filter((_, i) => i % 3 === 0), "point");
+    const scan = load([rows[301]], "scan");
+    disk.pending.pop()!();
+    expect(scan.isDone).toBe(true);
   });
 
   test("holds a value that is evicted meanwhile", () => {
