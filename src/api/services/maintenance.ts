@@ -179,6 +179,7 @@ function alarm(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint
 
 function hash(facade: StateFacade, call: UnaryCall): void {
   facade.hash((hash, revision) => {
+    if (hash === undefined) return fail(call, fromApply("unreadable"));
     const writer = new WireWriter(16);
     writer.integerField(2, hash);
     replyWithHeader(call, facade, revision, [writer.finish()]);

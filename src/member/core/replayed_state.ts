@@ -1,5 +1,14 @@
-import { Applier, finished, publisherOf, readConfChange, readEntry, refuseOldRequest } from "../../apply/mod.ts";
+import {
+  Applier,
+  finished,
+  type Outcome,
+  publisherOf,
+  readConfChange,
+  readEntry,
+  refuseOldRequest,
+} from "../../apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Keyspace } from "../../keyspace/mod.ts";
 import { type Membership, MembershipError, RefusedMembers } from "../../membership/mod.ts";
@@ -31,10 +40,24 @@ export class ReplayedState {
     this.compaction = compaction;
   }
 
-  /** Executes the next entry, as every member has done. Throws OldRequestError for what no version since 3.5 writes. */
+  /**
+   * Executes the next entry, as every member has done. Throws OldRequestError for what no version since 3.5 writes. It blocks
+   * if the entry needs a value from the disk.
+   */
   apply(entry: Entry): void {
     if (entry.type !== EntryType.NORMAL) this.#applyConfChange(entry);
-    else if (entry.data.length > 0) this.#applyRequest(entry);
+    else if (entry.data.length > 0) this.#finishRequest(entry, finished(this.#beginRequest(entry)));
+  }
+
+  /** The same without blocking, for a member that is running. */
+  async applyAfterReads(entry: Entry): Promise<void> {
+    if (entry.type !== EntryType.NORMAL || entry.data.length === 0) return this.apply(entry);
+    const steps = this.#beginRequest(entry);
+    if (!("next" in steps)) return this.#finishRequest(entry, steps);
+    for (let step = steps.next();; step = steps.next()) {
+      if (step.done === true) return this.#finishRequest(entry, step.value);
+      await step.value;
+    }
   }
 
   /** Carries out what is left of the newest compaction. */
@@ -51,16 +74,19 @@ export class ReplayedState {
     if (error !== undefined) this.#refused.record(change, error);
   }
 
-  #applyRequest({ index, data }: Entry): void {
-    const { membership, log, nowMs } = this.#parts;
+  #beginRequest({ index, data }: Entry): Outcome | Steps<Outcome> {
+    const { membership, nowMs } = this.#parts;
     const request = readEntry(data);
     const { operation, body } = request;
     refuseOldRequest(membership, request);
     const publisher = this.#refused.isEmpty ? undefined : unlessMalformed(() => publisherOf(operation, body));
     if (publisher !== undefined) this.#refused.admit(publisher);
     const context = { index, nowMs: nowMs(), isWaitedFor: false, isReplay: true, requester: request };
-    const { error, compaction } = finished(this.#applier.apply(operation, body, context));
-    if (error === "invalid_request") logPassedOver(log, index, operation);
+    return this.#applier.apply(operation, body, context);
+  }
+
+  #finishRequest({ index, data }: Entry, { error, compaction }: Outcome): void {
+    if (error === "invalid_request") logPassedOver(this.#parts.log, index, readEntry(data).operation);
     if (compaction === undefined) return;
     // Only the newest is left for later, so that a long log does not need the memory of all its history. Nothing is pinned
     // during a replay, so a compaction never waits.

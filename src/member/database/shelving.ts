@@ -67,6 +67,8 @@ export class Shelving {
   constructor(parts: ShelvingParts) {
     this.#parts = parts;
     this.#store = parts.replica.keyspace.store;
+    // The replay at the start may have blocked, but no client or peer was waiting for the main loop yet.
+    this.#store.valueCounts.blockingReads = 0;
   }
 
   /** A checkpoint has made rows durable at these places: in a new file as after this compaction, or else behind the others. */

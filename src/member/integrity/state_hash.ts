@@ -8,9 +8,10 @@ import { updateCrc32c } from "../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Keyspace } from "../../keyspace/mod.ts";
 import type { Membership } from "../../membership/mod.ts";
+import { RevisionCursor, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../../mvcc/mod.ts";
 import type { ConfState } from "../../raft/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
-import { type Job, jobOf } from "../../base/steps.ts";
+import { type Job, jobOf, type Steps } from "../../base/steps.ts";
 import type { Replica, Statistics } from "../core/mod.ts";
 
 export interface HashedState {
@@ -27,8 +28,8 @@ export interface WholeHashParts {
   readonly nowMs: () => number;
 }
 
-/** Gets a checksum over everything stored, with the revision that it was taken at. */
-export type HashSettle = (hash: number, revision: number) => void;
+/** Gets a checksum over everything stored, with the revision that it was taken at. Undefined: a value could not be read. */
+export type HashSettle = (hash: number | undefined, revision: number) => void;
 
 /** Hashes the next whole state in the background. */
 export function hashWhole({ replica, confState, statistics, runJob, nowMs }: WholeHashParts, settle: HashSettle): void {
@@ -36,10 +37,14 @@ export function hashWhole({ replica, confState, statistics, runJob, nowMs }: Who
   replica.whenWhole(() => {
     const { keyspace, membership } = replica;
     const { revision } = keyspace.store;
-    const steps = hashState({ keyspace, membership, confState: confState() });
+    if (keyspace.store.damagedCount > 0) return settle(undefined, revision);
+    const window = new ValueWindow(keyspace.store, "scan");
+    const steps = hashState({ keyspace, membership, confState: confState() }, window);
     runJob(jobOf(steps, (hash) => {
       statistics.hashSeconds.observe((nowMs() - startMs) / 1000);
-      settle(hash, revision);
+      const isValid = window.error === undefined;
+      window.close();
+      settle(isValid ? hash : undefined, revision);
     }));
   });
 }
@@ -48,8 +53,11 @@ export function hashWhole({ replica, confState, statistics, runJob, nowMs }: Who
 const PIECE_SIZE = 64 * 1024;
 const KEY_SIZE_MAX = 32768;
 
-/** Yields between steps; returns the checksum as an unsigned 32-bit number. */
-export function* hashState(parts: HashedState): Generator<undefined, number> {
+/**
+ * Returns the checksum as an unsigned 32-bit number. Values on disk are read through `window`, and the result is void if that
+ * has an error afterwards. Without a window the reads block.
+ */
+export function* hashState(parts: HashedState, window?: ValueWindow): Steps<number> {
   const { store } = parts.keyspace;
   // Index and term are left out of the hash.
   const state = { ...captureState({ ...parts, index: 0, term: 0 }), storageVersion: "" };
@@ -62,11 +70,22 @@ export function* hashState(parts: HashedState): Generator<undefined, number> {
   );
   const scratch = new Uint8Array(Math.max(PIECE_SIZE, KEY_SIZE_MAX));
   let crc = 0;
+  let lastLoadedRow = 0;
   let left = JOB_STEP_BUDGET;
   for (const name of BUCKETS) {
     const source = sources.get(name)!;
     crc = updateCrc32c(crc, source.name);
     for (const cursor = source.open(); cursor.next();) {
+      if (window !== undefined && cursor instanceof RevisionCursor && store.hasStubs && cursor.row > lastLoadedRow) {
+        const rows = cursor.rowsAhead(VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE);
+        lastLoadedRow = rows.at(-1)!;
+        window.load(rows);
+        if (window.wait !== undefined) yield window.wait;
+        if (window.error !== undefined) {
+          pin.release();
+          return crc;
+        }
+      }
       cursor.copyKey(scratch, 0);
       crc = updateCrc32c(crc, scratch, 0, cursor.keySize);
       for (let start = 0; start < cursor.valueSize; start += PIECE_SIZE) {

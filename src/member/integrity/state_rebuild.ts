@@ -207,7 +207,7 @@ export class StateRebuild {
             `the entries written during the rebuild exceed the in-memory log, which starts after ${raft.log.offset}`,
           );
         }
-        built.replay.apply(raft.log.entry(built.index + 1));
+        await built.replay.applyAfterReads(raft.log.entry(built.index + 1));
         built.index++;
         if (count++ % REBUILD_ENTRIES_PER_TURN === 0) await this.#turn();
       } else if (replica.phase === "whole" && !checkpointer.isRunning && onEven()) return;

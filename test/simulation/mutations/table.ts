@@ -237,11 +237,28 @@ export const MUTATIONS: readonly Mutation[] = [
     }],
   },
   {
+    name: "send-events-before-their-values",
+    replacements: [{
+      file: "src/watch/outbox.ts",
+      before:
+        "      if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);\n",
+      after: "",
+    }],
+  },
+  {
+    name: "compare-without-waiting",
+    replacements: [{
+      file: "src/apply/values.ts",
+      before: "    if (window.wait !== undefined) yield window.wait;\n",
+      after: "",
+    }],
+  },
+  {
     name: "rebuild-without-the-log",
     firstSeed: 42,
     replacements: [{
       file: "src/member/integrity/state_rebuild.ts",
-      before: "        built.replay.apply(raft.log.entry(built.index + 1));\n",
+      before: "        await built.replay.applyAfterReads(raft.log.entry(built.index + 1));\n",
       after: "",
     }],
   },
