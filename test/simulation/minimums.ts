@@ -72,6 +72,8 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   "log: resume scheduled compaction": 35,
   "log: received and saved database snapshot": 30,
   "log: failed to send database snapshot": 3,
+  "reads of values": 1000,
+  "late reads of values": 50,
   "states installed": 25,
   "log: sending entries from the WAL to a follower": 20,
   // What only some members do.

@@ -411,6 +411,7 @@ export class Machine {
       snapshotCount: SNAPSHOT_COUNT,
       checkpointLogSize: CHECKPOINT_LOG_SIZE,
       slabSize: SLAB_SIZE,
+      valueCacheSize: world.setup.valueCacheSize,
       walsMax: 5,
       snapshotsMax: 5,
       requestSizeMax: REQUEST_SIZE_MAX,
@@ -427,6 +428,7 @@ export class Machine {
       fault: (operation) => this.#faultOf(operation),
       latency: (operation) => this.#latencyOf(operation),
       readLatency: (path) => this.#readLatencyOf(path),
+      laterReadLatency: this.#world.setup.valueCacheSize === undefined ? undefined : () => this.#valueReadLatency(),
     };
   }
 
@@ -452,6 +454,14 @@ export class Machine {
     if (isLate) this.#world.coverage.count("late reads of the WAL");
     const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
     return new Promise((resolve) => void process.time.run(delayMs, resolve));
+  }
+
+  /** Reads of values overtake each other, and some outlast a tick, a checkpoint or a compaction. */
+  #valueReadLatency(): Promise<void> {
+    const isLate = this.#random.chance(0.05);
+    this.#world.coverage.count(isLate ? "late reads of values" : "reads of values");
+    const delayMs = this.#random.between(0.1, isLate ? 2 * TICK_MS : 10);
+    return new Promise((resolve) => void this.process?.time.run(delayMs, resolve));
   }
 
   #latencyOf({ kind }: Operation): Promise<void> {

@@ -4,7 +4,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import type { Steps } from "../../../src/base/steps.ts";
+import { runThrough, type Steps } from "../../../src/base/steps.ts";
 import { Applier, type Outcome } from "../../../src/apply/mod.ts";
 import { AuthStore } from "../../../src/auth/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
@@ -16,6 +16,7 @@ import { Replica } from "../../../src/member/core/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { type CompactionJob, RecordView, type Store } from "../../../src/mvcc/mod.ts";
+import { Loads } from "../../../src/mvcc/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/peer/mod.ts";
 import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/raft/mod.ts";
 import { WatchHub } from "../../../src/watch/mod.ts";
@@ -76,9 +77,7 @@ export class MemberObserver {
   hash(member: Member): { applied: number; hash: number } {
     const raft = this.#raft!;
     const steps = hashState({ keyspace: member.keyspace, membership: member.membership, confState: raft.confState });
-    for (let step = steps.next();; step = steps.next()) {
-      if (step.done === true) return { applied: raft.appliedIndex, hash: step.value };
-    }
+    return { applied: raft.appliedIndex, hash: asObserver(() => runThrough(steps)) };
   }
 
   /** The revision of a compaction that was scheduled here and has not finished. */
@@ -266,12 +265,23 @@ export class MemberObserver {
 }
 
 const view = new RecordView();
+let isObserverReading = false;
+
+/** Reads values at once, as the member itself must not. */
+function asObserver<T>(read: () => T): T {
+  isObserverReading = true;
+  try {
+    return read();
+  } finally {
+    isObserverReading = false;
+  }
+}
 
 function eventOf(member: Member, row: number): Event {
   const { store } = member.keyspace;
   const key = latin1(store.key(row));
   if (store.isTombstone(row)) return { kind: "delete", key };
-  store.readRecord(row, view);
+  asObserver(() => store.readRecord(row, view));
   return {
     kind: "put",
     kv: {
@@ -338,6 +348,15 @@ function wrapDoors(): void {
     return new Promise<void>((resolve) => process.time.run(nextLoadMs, resolve))
       .then(() => installSnapshot.call(this, snapshot));
   };
+  const { locate } = Loads.prototype;
+  Loads.prototype.locate = function (this: Loads, chunk, position) {
+    const process = current?.entered;
+    // The replay at the start may block.
+    if (process?.member !== undefined && !isObserverReading && !this.isResident(chunk.rowAt(position))) {
+      current!.violation(`${process.machine.name} blocks on a read: ${new Error().stack}`);
+    }
+    locate.call(this, chunk, position);
+  };
   const { add } = Proposals.prototype;
   Proposals.prototype.add = function (this: Proposals, ...parameters) {
     current?.busyLoops.count(`${current.entered?.machine.name} proposes operation ${parameters[0]}`);
@@ -376,8 +395,8 @@ function* observed(process: Process, steps: Steps<Outcome>, done: (outcome: Outc
       done(step.value);
       return step.value;
     }
+    yield step.value;
     if (large !== undefined) yield* work(process, large.ms / 2);
-    else yield undefined;
   }
 }
 

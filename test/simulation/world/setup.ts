@@ -27,6 +27,8 @@ export interface Setup {
   readonly hasSlowReturn: boolean;
   /** See diverged_start.ts. */
   readonly startsDiverged: boolean;
+  /** Bytes of a cache of a few values, on disks that read late. Undefined: only outdated values leave memory. */
+  readonly valueCacheSize: number | undefined;
 }
 
 const MEMBER_COUNTS = [1, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5];
@@ -60,6 +62,8 @@ export function drawSetup(random: Random): Setup {
     hasRefusedLeader: random.branch("refused leader").chance(0.3),
     hasSlowReturn: random.branch("slow return").chance(0.25),
     startsDiverged: false,
+    valueCacheSize: random.branch("value cache").pick([undefined, undefined, 0, 100, 400]),
   };
-  return setup.isSpoiled ? { ...setup, corruptionChecks: SPOILED_CHECKS } : setup;
+  // The spoiler changes values in memory, so they have to stay there.
+  return setup.isSpoiled ? { ...setup, corruptionChecks: SPOILED_CHECKS, valueCacheSize: undefined } : setup;
 }
