@@ -44,6 +44,8 @@ export class Member implements MemberDatabase {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly name: string;
+  /** The limit of the value cache in bytes; Infinity: none. */
+  readonly valueCacheSize: number;
   /** The state that this member serves: the door for whatever is asked about keys, leases and watches. */
   readonly facade: StateFacade;
   /** The replicated state itself, for tests that compare members. Services and metrics ask `facade` and `members`. */
@@ -63,6 +65,7 @@ export class Member implements MemberDatabase {
     this.id = parts.core.memberId;
     this.clusterId = clusterId;
     this.name = foundation.options.name;
+    this.valueCacheSize = foundation.options.valueCacheSize ?? Infinity;
     this.facade = parts.serving.facade;
     this.keyspace = parts.core.keyspace;
     this.membership = parts.core.membership;

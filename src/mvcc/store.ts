@@ -109,7 +109,6 @@ export class Store {
       slabLive: slabs.live,
       shelved: Math.max(0, history.shelves.size - history.cache.copiedSize),
       cached: history.cache.size,
-      cacheMax: history.cache.sizeMax,
       unevictable: slabs.live + slabs.dead - history.cache.usedSize,
       loaded: history.loads.heldSize,
       places: history.shelves.placesSize,

@@ -79,8 +79,6 @@ export interface StoreSizes {
   readonly shelved: number;
   /** The part of the slabs that counts towards the limit of the value cache. */
   readonly cached: number;
-  /** That limit. */
-  readonly cacheMax: number;
   /** Used bytes of the other slabs: stubs and small records, dead ones included. */
   readonly unevictable: number;
   /** Records that loads hold. */

@@ -30,7 +30,6 @@ export interface StateUsage {
   /** Large values: see StoreSizes and Store.unplacedSize. */
   readonly values: Readonly<Keyspace["store"]["valueCounts"]> & {
     readonly cachedSize: number;
-    readonly cacheSizeMax: number;
     readonly loadedSize: number;
     readonly unplacedSize: number;
   };
@@ -64,7 +63,6 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
     values: {
       ...store.valueCounts,
       cachedSize: sizes.cached,
-      cacheSizeMax: sizes.cacheMax,
       loadedSize: sizes.loaded,
       unplacedSize: store.unplacedSize,
     },

@@ -14,7 +14,7 @@ export function valueMetrics(member: Member): Metric[] {
       unevictableSize,
     ),
     gauge("keelson_value_cache_bytes", "Bytes in the value cache.", values.cachedSize),
-    gauge("keelson_value_cache_limit_bytes", "Limit of the value cache (--value-cache-bytes).", values.cacheSizeMax),
+    gauge("keelson_value_cache_limit_bytes", "Limit of the value cache (--value-cache-bytes).", member.valueCacheSize),
     counter("keelson_value_cache_hits_total", "Number of large values served from the value cache.", values.hits),
     counter("keelson_value_cache_misses_total", "Number of large values read from the database file.", values.misses),
     counter(
