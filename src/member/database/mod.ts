@@ -5,7 +5,8 @@
  * It knows nothing of peers or leadership.
  *
  * Read: buckets (lease_rows, v2_store), restore, database_start, checkpoint_state, checkpoint_policy, refresh_policy, checkpointer,
- * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state (offline_shelf, damaged_value); assemble.
+ * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state (offline_shelf, damaged_value);
+ * for the index file: index_rows, index_start, index_writer; assemble.
  */
 
 export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storageVersionOf } from "./buckets.ts";
