@@ -10,7 +10,8 @@
  *           16  u64 end of the last block
  *           24  u64 transaction id | u64 size | u64 digest: the state of the database (bolt/fingerprint.ts)
  *           48  u64 revision of that state | u64 bytes of the revisions in it
- *           64  zeros
+ *           64  i64 its finished compaction; -1: none
+ *           72  zeros
  *          508  u32 CRC-32C of bytes 0 to 508
  *
  *   block   u32 size | payload | u32 CRC-32C of size and payload, continued from the block before (the first: the seed)
@@ -26,6 +27,7 @@
 import { updateCrc32c } from "../base/crc32c.ts";
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Fingerprint } from "./bolt/mod.ts";
+import { isDiskFull } from "./free_space.ts";
 import { parentOf } from "./path.ts";
 
 const MAGIC = 0x78646e696c65656bn;
@@ -38,6 +40,7 @@ export interface IndexedState {
   readonly fingerprint: Fingerprint;
   readonly revision: number;
   readonly storedSize: number;
+  readonly finishedCompactRevision: number;
 }
 
 /** Where the next block goes, and the checksum that it continues. */
@@ -101,7 +104,7 @@ export class IndexFile {
     const before = this.#contents;
     if (before === undefined) await this.remove();
     this.#mayExist = true;
-    // After a disk error the contents are unknown, and the next write starts a new file.
+    // After an I/O error the contents are unknown, and the next write starts a new file.
     this.#contents = undefined;
     const file = await this.#disk.open(this.path, { write: true, create: before === undefined });
     const seed = Number(BigInt.asUintN(32, state.fingerprint.digest));
@@ -111,7 +114,7 @@ export class IndexFile {
       await file.write(encodeHeader(state, end), 0);
       this.#contents = { state, end };
     } catch (error) {
-      if (!(error instanceof DiskError)) this.#contents = before;
+      if (!(error instanceof DiskError) || isDiskFull(error)) this.#contents = before;
       // On a full disk the WAL needs the space.
       await file.truncate(before?.end.position ?? 0).catch(() => {});
       throw error;
@@ -153,6 +156,7 @@ class IndexReader {
       fingerprint: { txid: number(24), size: number(32), digest: view.getBigUint64(40, true) },
       revision: number(48),
       storedSize: number(56),
+      finishedCompactRevision: Number(view.getBigInt64(64, true)),
     };
   }
 
@@ -215,7 +219,8 @@ async function writeBlocks(file: File, { seed, position, crc }: IndexEnd, next: 
   return { seed, position, crc };
 }
 
-function encodeHeader({ format, fingerprint, revision, storedSize }: IndexedState, end: IndexEnd): Uint8Array {
+function encodeHeader(state: IndexedState, end: IndexEnd): Uint8Array {
+  const { format, fingerprint, revision, storedSize } = state;
   const header = new Uint8Array(HEADER_SIZE);
   const view = new DataView(header.buffer);
   view.setBigUint64(0, MAGIC, true);
@@ -223,6 +228,7 @@ function encodeHeader({ format, fingerprint, revision, storedSize }: IndexedStat
   view.setUint32(12, end.seed, true);
   const numbers = [end.position, fingerprint.txid, fingerprint.size, fingerprint.digest, revision, storedSize];
   numbers.forEach((number, i) => view.setBigUint64(16 + 8 * i, BigInt(number), true));
+  view.setBigInt64(64, BigInt(state.finishedCompactRevision), true);
   view.setUint32(HEADER_SIZE - WORD_SIZE, updateCrc32c(0, header, 0, HEADER_SIZE - WORD_SIZE), true);
   return header;
 }

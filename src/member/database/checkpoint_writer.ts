@@ -2,10 +2,12 @@
 
 import { Scheduler } from "../../admission/mod.ts";
 import { formatDuration } from "../../base/duration.ts";
+import type { DataDirectory } from "../../storage/data_directory.ts";
 import { type Database, WriteGivenUp, type WritePace, type Written } from "../../storage/database.ts";
 import { isDiskFull } from "../../storage/free_space.ts";
 import { type MemberOptions, ProgressLog, type Replica, StateReplaced } from "../core/mod.ts";
 import type { Capture, CheckpointFile } from "./checkpoint_file.ts";
+import { IndexWriter } from "./index_writer.ts";
 import { type RewriteLinks, RewritePace } from "./rewrite_pace.ts";
 
 /** A rewrite that found no space is not tried again for this long, unless a client requests it. */
@@ -20,6 +22,7 @@ export class RewritePutOff extends WriteGivenUp {}
 export interface CheckpointWriterParts extends Omit<RewriteLinks, "canAppend"> {
   readonly options: MemberOptions;
   readonly replica: Replica;
+  readonly directory: DataDirectory;
   readonly database: Database;
   readonly file: CheckpointFile;
   /** Captures the state; call it between two entries. */
@@ -30,10 +33,12 @@ export interface CheckpointWriterParts extends Omit<RewriteLinks, "canAppend"> {
 
 export class CheckpointWriter {
   readonly #parts: CheckpointWriterParts;
+  readonly #index: IndexWriter;
   #rewriteAtMs = 0;
 
   constructor(parts: CheckpointWriterParts) {
     this.#parts = parts;
+    this.#index = new IndexWriter(parts.options, parts.directory);
   }
 
   /** Does what comes before the capture, and returns what writes it. That rejects with RewritePutOff, too. */
@@ -49,10 +54,19 @@ export class CheckpointWriter {
   }
 
   async append(capture: Capture): Promise<Saved> {
-    return { ...await this.#parts.file.append(capture, this.#pace(capture)), capture };
+    const pace = this.#pace(capture);
+    const written = await this.#parts.file.append(capture, pace);
+    await this.#updateIndex(capture, pace);
+    return { ...written, capture };
   }
 
   async rewrite(first: Capture): Promise<Saved> {
+    const saved = await this.#rewrite(first);
+    await this.#updateIndex(saved.capture, this.#pace(first));
+    return saved;
+  }
+
+  async #rewrite(first: Capture): Promise<Saved> {
     const { options, replica, file, take } = this.#parts;
     const links = { ...this.#parts, canAppend: () => file.canAppend };
     const pace = new RewritePace(options, replica, this.#pace(first), links);
@@ -84,7 +98,16 @@ export class CheckpointWriter {
     };
     const pace = { turn: () => this.#turn(), check };
     if (file.canSeal && file.isLarge) await this.#seal(pace);
-    return await (file.canAppend ? file.append(capture, pace) : file.rewrite(capture, pace, async () => capture));
+    const written = file.canAppend
+      ? await file.append(capture, pace)
+      : await file.rewrite(capture, pace, async () => capture);
+    await this.#updateIndex(capture, pace);
+    return written;
+  }
+
+  #updateIndex({ state }: Capture, pace: WritePace): Promise<void> {
+    const { replica, file } = this.#parts;
+    return this.#index.update(replica.keyspace.store, state, file.state, pace);
   }
 
   async #seal(pace: WritePace): Promise<void> {

@@ -102,7 +102,7 @@ export async function loadDatabase(
   const state = found;
   const { storedSize, compaction } = await read(
     database.path,
-    () => restoreState(state, meta, { ...target, log, shelf: shelfOf(database, options) }),
+    () => restoreState(state, meta, { ...target, log, shelf: shelfOf(database, options), index: directory.index }),
   );
   log.info("recovered v3 backend", {
     "backend-size-bytes": database.size,

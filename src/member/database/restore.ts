@@ -16,14 +16,16 @@ import {
   isRevisionKey,
   mainOfKey,
   Places,
+  revisionKey,
   type ShelfFile,
-  type Store,
   subOfKey,
   TOMBSTONE_KEY_SIZE,
 } from "../../mvcc/mod.ts";
 import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
+import type { IndexFile } from "../../storage/index_file.ts";
 import { Bucket, MetaKey } from "./buckets.ts";
+import { restoreFromIndex } from "./index_start.ts";
 
 /** Keys attached to leases in one step. */
 const ATTACHED_PER_STEP = 4096;
@@ -49,6 +51,8 @@ export interface RestoreTarget {
   readonly log: Logger;
   /** The file that is read, if large values may stay in it. Default: all come into memory. */
   readonly shelf?: ShelfFile;
+  /** With a shelf: gives rows without reading their large values, as far as it describes the database. */
+  readonly index?: IndexFile;
 }
 
 export interface Restored {
@@ -84,9 +88,10 @@ export async function readMeta(database: BoltDatabase): Promise<DatabaseMeta> {
 export async function restoreState(
   database: BoltDatabase,
   { scheduledCompactRevision, finishedCompactRevision }: DatabaseMeta,
-  { keyspace, membership, log, shelf }: RestoreTarget,
+  target: RestoreTarget,
   turn: Turn = NO_TURN,
 ): Promise<Restored> {
+  const { keyspace, membership, log } = target;
   const { store, lessor, alarms, auth } = keyspace;
   const read = (name: string) => rowsOf(database, name);
   let revisions = { lastMain: 0, storedSize: 0 };
@@ -110,7 +115,7 @@ export async function restoreState(
       lessor.restore(decodeLease(bytes.subarray(start, start + size)));
     };
     while (leases !== undefined && await leases.step(addLease)) await turn();
-    revisions = await restoreRevisions(database, keyspace.store, shelf, turn);
+    revisions = await restoreRevisions(database, finishedCompactRevision, target, turn);
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     throw new DataDirectoryError(
@@ -136,15 +141,17 @@ export async function restoreState(
 /** Rows of the bucket `key`, read as fast as they come: they are most of what a start does. */
 async function restoreRevisions(
   database: BoltDatabase,
-  store: Store,
-  shelf: ShelfFile | undefined,
+  finishedCompactRevision: number,
+  { keyspace: { store }, shelf, index, log }: RestoreTarget,
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
-  const scan = (await database.bucket(utf8(Bucket.KEY)))?.scan();
-  let lastMain = 0;
-  let lastSub = 0;
-  let storedSize = 0;
   if (shelf !== undefined) store.addShelf(shelf, new Places(), -1);
+  const indexed = shelf && index && await restoreFromIndex(index, { database, finishedCompactRevision }, store, log);
+  let { main: lastMain, sub: lastSub } = indexed?.last ?? { main: 0, sub: 0 };
+  let storedSize = indexed?.storedSize ?? 0;
+  const countedRevision = indexed?.revision ?? -1;
+  const after = indexed && revisionKey(lastMain, lastSub, indexed.last.isTombstone);
+  const scan = (await database.bucket(utf8(Bucket.KEY)))?.scan(after);
   const visit: RowVisitor = (bytes, keyStart, keySize, valueStart, valueSize, position) => {
     if (!isRevisionKey(bytes, keyStart, keySize)) throw new WireError("a key that is no revision in the bucket key");
     const main = mainOfKey(bytes, keyStart);
@@ -152,7 +159,7 @@ async function restoreRevisions(
     if (main < lastMain || (main === lastMain && sub < lastSub)) throw new WireError("revisions out of order");
     lastMain = main;
     lastSub = sub;
-    storedSize += ELEMENT_SIZE + keySize + valueSize;
+    if (main > countedRevision) storedSize += ELEMENT_SIZE + keySize + valueSize;
     store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize, position);
   };
   while (scan !== undefined && await scan.step(visit)) {

@@ -1,0 +1,60 @@
+/** Restores as many revisions as possible from the index file. The caller reads the rest from the database. */
+
+import { WireError } from "../../base/varint.ts";
+import { DiskError } from "../../io/disk.ts";
+import type { Logger } from "../../io/log.ts";
+import type { Store } from "../../mvcc/mod.ts";
+import { type BoltDatabase, descendsFrom } from "../../storage/bolt/mod.ts";
+import { IndexDamage, type IndexedState, type IndexFile } from "../../storage/index_file.ts";
+import { INDEX_FORMAT, IndexRowDecoder } from "./index_rows.ts";
+
+export interface IndexedRows {
+  /** The last row that the store has now. */
+  readonly last: { readonly main: number; readonly sub: number; readonly isTombstone: boolean };
+  /** The database has `storedSize` bytes of revisions up to `revision`, whether or not the index gave all of them. */
+  readonly revision: number;
+  readonly storedSize: number;
+}
+
+export interface IndexedDatabase {
+  readonly database: BoltDatabase;
+  readonly finishedCompactRevision: number;
+}
+
+/**
+ * Whether the database has the rows of this index, at the same positions. The fingerprint alone does not show that: etcd
+ * can delete rows by writing only behind the old pages. It does so only in a compaction, which the database records.
+ */
+export async function describes(state: IndexedState, indexed: IndexedDatabase): Promise<boolean> {
+  return state.format === INDEX_FORMAT && state.finishedCompactRevision === indexed.finishedCompactRevision &&
+    await descendsFrom(indexed.database, state.fingerprint);
+}
+
+/** Undefined if it gave no row. `store` is empty, and its shelf is `database`. No fault of the index file makes it reject. */
+export async function restoreFromIndex(
+  index: IndexFile,
+  database: IndexedDatabase,
+  store: Store,
+  log: Logger,
+): Promise<IndexedRows | undefined> {
+  const { path } = index;
+  const decoder = new IndexRowDecoder(store);
+  let accepted: IndexedState | undefined;
+  const accept = async (state: IndexedState): Promise<boolean> => {
+    if (await describes(state, database)) accepted = state;
+    else log.info("the index file does not match the database; reading the whole database", { path });
+    return accepted !== undefined;
+  };
+  try {
+    await index.read(accept, (payload) => decoder.restore(payload));
+  } catch (error) {
+    if (!(error instanceof IndexDamage || error instanceof DiskError || error instanceof WireError)) throw error;
+    log.warn("cannot read the index file; no data is lost, the remaining rows are read from the database", {
+      path,
+      "error": error.message,
+    });
+  }
+  if (accepted === undefined || decoder.rowCount === 0) return undefined;
+  log.info("restored rows from the index file", { path, "rows": decoder.rowCount, "last-rev": decoder.main });
+  return { last: decoder, revision: accepted.revision, storedSize: accepted.storedSize };
+}
