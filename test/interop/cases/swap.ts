@@ -96,8 +96,10 @@ async function refuseSecondProcess(context: Context, dataDirectory: string): Pro
       second.start().then(() => "started", () => "refused"),
       delay(SECOND_PROCESS_MS[intruder]).then(() => "waits"),
     ]);
-    // etcd waits for the lock and says so; we say so and end.
-    if (outcome !== (intruder === "etcd" ? "waits" : "refused")) {
+    // Keelson says so and ends. etcd waits for the database's lock; if a rewrite replaces that file meanwhile, etcd gets
+    // the lock of the old one, and ends at the WAL's.
+    const isWalLocked = /file already locked/.test(second.logTail());
+    if (outcome !== (intruder === "etcd" && !isWalLocked ? "waits" : "refused")) {
       throw new Error(
         `a second process (${intruder}) on the data directory of ${holder}: ${outcome}\n${second.logTail()}`,
       );
