@@ -5,7 +5,7 @@
  * It knows nothing of peers or leadership.
  *
  * Read: buckets (lease_rows, v2_store), restore, database_start, checkpoint_state, checkpoint_policy, refresh_policy, checkpointer,
- * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state (offline_shelf, damaged_value);
+ * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state (offline_shelf, damaged_value, salvage);
  * for the index file: index_rows, index_start, index_writer; assemble.
  */
 
