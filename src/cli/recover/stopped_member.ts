@@ -40,7 +40,7 @@ export async function readStopped(
   const { isOver } = await new QuarantineFile(systemDisk, directory.snapshots).read();
   if (!isOver) {
     throw new DataDirectoryError(
-      "the data of this member is known to differ from that of the others: take another survivor, or " +
+      "the data of this member is known to differ from that of the others, or to be damaged: take another survivor, or " +
         '"keelson backup restore"',
     );
   }

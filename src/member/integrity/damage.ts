@@ -103,11 +103,7 @@ export class Damage {
     const { store } = this.#parts.keyspace;
     const { places } = store;
     if (places === undefined) return;
-    const rows: number[] = [];
-    for (let i = lastPlaceUpTo(places, start); i < places.count && places.positionAt(i) < end; i++) {
-      rows.push(places.rowAt(i));
-    }
-    await verifyRows(store, rows);
+    await verifyRows(store, rowsBetween(places, start, end));
   }
 
   /**
@@ -198,13 +194,17 @@ function rowOf(store: Store, main: number, sub: number): number | undefined {
   return undefined;
 }
 
-/** The index of the last place at or before `position`; 0 if there is none. Positions ascend in a file that we wrote. */
-function lastPlaceUpTo(places: Places, position: number): number {
-  let low = 0;
-  for (let high = places.count - 1; low < high;) {
-    const middle = (low + high + 1) >>> 1;
-    if (places.positionAt(middle) <= position) low = middle;
-    else high = middle - 1;
+/** The rows that begin in [start, end), and the last one before. In a file that etcd wrote, positions are in no order. */
+function rowsBetween(places: Places, start: number, end: number): number[] {
+  const rows: number[] = [];
+  let before = -1;
+  for (let i = 0, beforePosition = -1; i < places.count; i++) {
+    const position = places.positionAt(i);
+    if (position >= start && position < end) rows.push(places.rowAt(i));
+    else if (position < start && position > beforePosition) {
+      before = i;
+      beforePosition = position;
+    }
   }
-  return low;
+  return before < 0 ? rows : [places.rowAt(before), ...rows];
 }

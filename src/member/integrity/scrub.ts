@@ -62,8 +62,7 @@ export class Scrub {
       pauseMs = delayMs;
       if (state === undefined) continue;
       if (state.compared === undefined) await this.#checkValues(state);
-      else await this.#checkPages(state);
-      await this.#checkMetas(state);
+      else await this.#checkPages(state).then(() => this.#checkMetas(state));
       // A rewrite or a snapshot has replaced the file, so the pass begins again with the new one.
       if (!this.#isPresent(state)) continue;
       const tookMs = clock.monotonicMs() - startMs;
@@ -86,17 +85,15 @@ export class Scrub {
       const position = (first + i) % count * SCRUB_READ_SIZE;
       const bytes = buffer.subarray(0, Math.min(SCRUB_READ_SIZE, state.size - position));
       const problem = await this.#read(bytes, position);
-      if (problem !== undefined) await this.#report(state, position, position + bytes.length, problem);
-      for (let offset = 0; problem === undefined && offset < bytes.length; offset += CHUNK_SIZE) {
-        if (state.compared!.matches((position + offset) / CHUNK_SIZE, bytes, offset)) continue;
-        const end = position + Math.min(offset + CHUNK_SIZE, bytes.length);
-        await this.#report(state, position + offset, end, "they do not match their checksum");
+      const damaged = problem === undefined ? damagedSpanOf(state, bytes, position) : [0, bytes.length];
+      if (damaged !== undefined) {
+        await this.#report(state, position + damaged[0], position + damaged[1], problem ?? "a checksum does not match");
       }
       await this.#pace(bytes.length);
     }
   }
 
-  /** A file that etcd wrote, or that arrived as a snapshot, has no checksums. The store has those of its large values. */
+  /** A file that etcd wrote has no checksums until a checkpoint adds them. The store has those of its large values. */
   async #checkValues(state: BoltDatabase): Promise<void> {
     const { store } = this.#parts.keyspace;
     const { places } = store;
@@ -171,6 +168,16 @@ export class Scrub {
   #randomBelow(count: number): number {
     return new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getUint32(0) % count;
   }
+}
+
+/** The offsets in `bytes` from the first chunk that does not match its checksum to the end of the last one. */
+function damagedSpanOf({ compared }: BoltDatabase, bytes: Uint8Array, position: number): [number, number] | undefined {
+  let span: [number, number] | undefined;
+  for (let offset = 0; offset < bytes.length; offset += CHUNK_SIZE) {
+    if (compared!.matches((position + offset) / CHUNK_SIZE, bytes, offset)) continue;
+    span = [span?.[0] ?? offset, Math.min(offset + CHUNK_SIZE, bytes.length)];
+  }
+  return span;
 }
 
 function messageOf(error: unknown): string {

@@ -11,8 +11,8 @@ import { QuarantineFile } from "../integrity/mod.ts";
 export async function refuseQuarantined(disk: Disk, { snapshots, database }: DataDirectory): Promise<void> {
   if ((await new QuarantineFile(disk, snapshots).read()).isOver) return;
   throw new DataDirectoryError(
-    "--force-new-cluster is refused: this member is in quarantine because its data differs from that of the majority. " +
-      "Force the new cluster from another member, or restore a backup. To use this data anyway, run " +
+    "--force-new-cluster is refused: this member is in quarantine because its data differs from that of the majority, " +
+      "or is damaged. Force the new cluster from another member, or restore a backup. To use this data anyway, run " +
       `"keelson snapshot restore ${database.path} --skip-hash-check"`,
   );
 }

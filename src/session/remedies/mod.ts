@@ -77,7 +77,7 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
 
   // The cluster
   "keelson: this member's data differs from that of the majority; it serves again after it is repaired": [
-    "This member is in quarantine: its data differs from its peers', most likely through a memory or disk fault.",
+    "This member is in quarantine: its data is damaged or differs from its peers', most likely through a memory or disk fault.",
     "Use another member, as clients do automatically. `/readyz?verbose` shows the state of the repair.",
   ],
   "etcdserver: no leader": [

@@ -250,7 +250,9 @@ test("what cannot be recovered is refused with what to do", async () => {
   const archive = ["--archive", `file://${join(directory, "store")}`];
   expect((await recover(archive)).error).toMatch(/holds no cluster [0-9a-f]+, only [0-9a-f]+/);
   writeFileSync(join(data, "member/snap/db.quarantine"), '{"foundMs":1,"previousMs":0,"isOver":false}\n');
-  expect((await recover([])).error).toContain("is known to differ from that of the others: take another survivor");
+  expect((await recover([])).error).toContain(
+    "is known to differ from that of the others, or to be damaged: take another survivor",
+  );
 });
 
 test("a WAL whose directory cannot be renamed is replaced in it, also if the call is killed after the switch", async () => {

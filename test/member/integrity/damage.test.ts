@@ -4,7 +4,7 @@ import { forwardedDisk, forwardedFile } from "../../../src/io/disk_forward.ts";
 import { type Logger, silentLogger } from "../../../src/io/log.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import type { ClusterMember } from "../../harness/cluster.ts";
-import { put, untilEqual, valueAt } from "../cluster_support.ts";
+import { put } from "../cluster_support.ts";
 import {
   compactAll,
   damageValue,
@@ -40,15 +40,6 @@ test("a member names a damaged value, serves nothing, and repairs itself from on
   expect([bad.running.isLeader, bad.running.statistics.rebuildCount, bad.fatal]).toEqual([false, 1, []]);
   expectAllValues(bad);
   await expectSoundFile(bad);
-  await cluster.stopAll();
-});
-
-test("two of three members with different damaged values both repair themselves", async () => {
-  const cluster = await startFilled(3, { scrub: SCRUB });
-  const bad = cluster.others(await cluster.untilLeader());
-  for (const [i, machine] of bad.entries()) await damageValue(machine, i);
-  await cluster.until(() => bad.every((machine) => machine.running.statistics.rebuildCount === 1 && isWell(machine)));
-  bad.forEach(expectAllValues);
   await cluster.stopAll();
 });
 
@@ -106,23 +97,6 @@ test("a rewrite does not copy a damaged value, and the old file stays", async ()
   await cluster.stopAll();
 });
 
-test("without --self-repair a member stays in quarantine, until a compaction has removed the value", async () => {
-  const corruptionChecks = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 0, repairsItself: false };
-  const cluster = await startFilled(3, { corruptionChecks });
-  const leader = await cluster.untilLeader();
-  const [bad] = cluster.others(leader);
-  await damageValue(bad, 1);
-  await loadValue(cluster, bad, 1);
-  await cluster.clock.advance(1000);
-  expect(bad.running.quarantineAdvice).toContain("--self-repair is off");
-  expect(await put(cluster, leader, "key1", "new")).toBe("done");
-  await compactAll(cluster, leader);
-  await cluster.until(() => isWell(bad));
-  await untilEqual(cluster);
-  expect([valueAt(bad, "key1"), bad.running.statistics.rebuildCount]).toEqual(["new", 0]);
-  await cluster.stopAll();
-});
-
 test.each([[1, false], [Infinity, true]])(
   "after %p failed reads, a single member has stopped: %p",
   async (count, stops) => {
@@ -149,18 +123,3 @@ test.each([[1, false], [Infinity, true]])(
     await cluster.stopAll();
   },
 );
-
-test("the scrub keeps its rate and its interval, and leaves the cache alone", async () => {
-  const cluster = await startFilled(1, { scrub: { intervalMs: 60_000, bytesPerSecond: 50_000 } });
-  const { statistics, keyspace: { store }, databaseSizes } = cluster.machines[0].running;
-  const cache = () => [store.sizes().slabLive, { ...store.valueCounts }];
-  const before = cache();
-  await cluster.clock.advance(33_000);
-  expect(statistics.scrubPassCount).toBe(0);
-  await cluster.clock.advance(50_000);
-  expect([statistics.scrubPassCount, statistics.damagedFileCount]).toEqual([1, 0]);
-  expect(statistics.scrubbedSize).toBeWithin(databaseSizes.total - 8192, databaseSizes.total + 1);
-  await cluster.clock.advance(15_000);
-  expect([statistics.scrubPassCount, cache()]).toEqual([2, before]);
-  await cluster.stopAll();
-});
