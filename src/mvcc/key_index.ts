@@ -24,6 +24,8 @@ const INDEX_NODE_KEYS = 64;
 const DEPTH_MAX = 16;
 const MERGE_BELOW = INDEX_NODE_KEYS >> 2;
 const MERGED_MAX = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 2);
+/** `load` leaves space in each node, so that the next insertions do not split all of them. */
+const LOADED_KEYS = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 3);
 
 export class Leaf {
   count = 0;
@@ -50,8 +52,16 @@ class Inner {
   readonly entries: Uint32Array = new Uint32Array(INDEX_NODE_KEYS);
 }
 
+/** A node that `load` has built, with what its parent is going to know of it. */
+interface Loaded {
+  readonly node: Leaf | Inner;
+  readonly separator: Uint8Array;
+  readonly live: number;
+  readonly entries: number;
+}
+
 /** The four bytes of a key after `skip`, zero padded, mapped so that signed order is byte order. */
-function headOf(bytes: Uint8Array, start: number, size: number, skip: number): number {
+export function headOf(bytes: Uint8Array, start: number, size: number, skip: number): number {
   const at = start + skip;
   const left = size - skip;
   let head = 0;
@@ -62,7 +72,7 @@ function headOf(bytes: Uint8Array, start: number, size: number, skip: number): n
   return head ^ -0x80000000;
 }
 
-function commonSize(
+export function commonSize(
   a: Uint8Array,
   aStart: number,
   aSize: number,
@@ -210,6 +220,33 @@ export class KeyIndex {
     this.entries--;
     for (let depth = this.#height - 1; depth >= 0; depth--) this.#path[depth].entries[this.#slots[depth]]--;
     if (leaf.count < MERGE_BELOW && this.#height > 0) this.#mergeLeaf();
+  }
+
+  /** Fills an empty index, bottom up. The entries are in the order of their keys, and their rows are in the history. */
+  load(entries: Int32Array): void {
+    assert(this.entries === 0, "only an empty index is loaded");
+    if (entries.length === 0) return;
+    let before: Leaf | undefined;
+    let level = evenParts(entries.length).map(([from, to]): Loaded => {
+      const leaf = new Leaf();
+      for (let i = from; i < to; i++) {
+        leaf.rows[leaf.count++] = entries[i];
+        if (entries[i] > 0) leaf.live++;
+      }
+      this.#lengthenLeafPrefix(leaf);
+      const separator = before === undefined ? EMPTY_BYTES : this.#separator(before, leaf);
+      if (before !== undefined) before.next = leaf;
+      before = leaf;
+      return { node: leaf, separator, live: leaf.live, entries: leaf.count };
+    });
+    this.leaf = level[0].node as Leaf;
+    this.#leafCount = level.length;
+    for (this.#height = 0; level.length > 1; this.#height++) {
+      const children = level;
+      level = evenParts(children.length).map(([from, to]) => parentOf(children.slice(from, to)));
+      this.#innerCount += level.length;
+    }
+    ({ node: this.#root, live: this.live, entries: this.entries } = level[0]);
   }
 
   /** Compares the key of an entry's row with `key`. */
@@ -381,11 +418,15 @@ export class KeyIndex {
     left.next = right;
     this.#lengthenLeafPrefix(right);
     this.#lengthenLeafPrefix(left);
+    this.#insertChild(this.#height - 1, this.#separator(left, right), right, live, moved);
+  }
 
+  /** The shortest key that is above those of `left` and not above those of `right`. */
+  #separator(left: Leaf, right: Leaf): Uint8Array {
     const firstRight = this.#keyOf(right.rows[0]);
     const lastLeft = this.#keyOf(left.rows[left.count - 1]);
     const common = commonSize(firstRight, 0, firstRight.length, lastLeft, 0, lastLeft.length);
-    this.#insertChild(this.#height - 1, firstRight.slice(0, common + 1), right, live, moved);
+    return firstRight.slice(0, common + 1);
   }
 
   /** Adds a node to the right of the child taken at `depth`, which gave it `live` and `entries` of its own. */
@@ -515,6 +556,26 @@ export class KeyIndex {
     prepareInner(left);
     this.#removeChild(depth - 1, leftSlot + 1);
   }
+}
+
+/** Splits [0, count) into the fewest ranges of at most LOADED_KEYS, of about equal length. */
+function evenParts(count: number): [from: number, to: number][] {
+  const length = Math.ceil(count / LOADED_KEYS);
+  return Array.from({ length }, (_, i) => [Math.floor(i * count / length), Math.floor((i + 1) * count / length)]);
+}
+
+function parentOf(children: readonly Loaded[]): Loaded {
+  const inner = new Inner();
+  let live = 0;
+  let entries = 0;
+  for (const child of children) {
+    inner.children.push(child.node);
+    inner.separators.push(inner.count === 0 ? EMPTY_BYTES : child.separator);
+    live += inner.live[inner.count] = child.live;
+    entries += inner.entries[inner.count++] = child.entries;
+  }
+  prepareInner(inner);
+  return { node: inner, separator: children[0].separator, live, entries };
 }
 
 /** Computes an inner node's prefix and heads after its separators changed. */

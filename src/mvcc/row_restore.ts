@@ -4,19 +4,36 @@ import { assert } from "../base/assert.ts";
 import { updateCrc32c } from "../base/crc32c.ts";
 import { WireError } from "../base/varint.ts";
 import { LARGE, SHELVED, TOMBSTONE } from "./history_chunk.ts";
+import { KeyTable } from "./key_table.ts";
 import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from "./record.ts";
 import { FRESH, FRESH_VALUES, MOVED } from "./slab.ts";
 import type { StoreState } from "./state.ts";
 import { shelvedChecksum, shelvedSize, STUB_VALUE_SIZE, stubSize, writeStub } from "./stub.ts";
 import { NO_ROW } from "./types.ts";
 
+/** The key table holds row ids in 32 bits. */
+const TABLE_ROW_MAX = 2 ** 31 - 1;
+
 export class RowRestore {
   readonly #state: StoreState;
   /** The row that is being added, in its source. */
   readonly #view = new RecordView();
+  /** Stands in for the key index between `beginBulk` and `endBulk`. */
+  #table: KeyTable | undefined;
 
   constructor(state: StoreState) {
     this.#state = state;
+  }
+
+  /** See Store.beginBulkRestore. */
+  beginBulk(): void {
+    assert(this.#state.history.rowCount === 0, "a bulk restore begins with an empty store");
+    this.#table = new KeyTable(this.#state.slabs.buffers);
+  }
+
+  endBulk(): void {
+    if (this.#table !== undefined) this.#state.index.load(this.#table.finish());
+    this.#table = undefined;
   }
 
   /** See Store.restoreRow. */
@@ -82,6 +99,11 @@ export class RowRestore {
     const { history, index, slabs } = this.#state;
     const { bytes, keyStart, keyEnd } = this.#view;
     assert(main >= history.lastMain, "revisions are restored in order");
+    if (this.#table !== undefined) {
+      const row = this.#appendInBulk(this.#table, main, sub, flags);
+      if (row !== NO_ROW) return row;
+      this.endBulk();
+    }
     const before = Math.abs(index.find(bytes, keyStart, keyEnd - keyStart));
     const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
     const entry = (flags & TOMBSTONE) === 0 ? row : -row;
@@ -91,6 +113,23 @@ export class RowRestore {
       history.end(before, main);
       index.replaceFound(entry);
     }
+    return row;
+  }
+
+  /** NO_ROW if the table does not take it. */
+  #appendInBulk(table: KeyTable, main: number, sub: number, flags: number): number {
+    const { history, slabs: { slab, offset, buffers } } = this.#state;
+    const { start, keyStart, keyEnd } = this.#view;
+    const row = history.nextRow;
+    if (row > TABLE_ROW_MAX) return NO_ROW;
+    // The key has the same place in the stored KeyValue, or stub, as in its source.
+    let stored = offset + 1;
+    while (buffers[slab][stored++] >= 0x80);
+    const entry = (flags & TOMBSTONE) === 0 ? row : -row;
+    const before = Math.abs(table.exchange(slab, stored + keyStart - start, keyEnd - keyStart, entry));
+    if (table.isOverrun) return NO_ROW;
+    history.append(main, sub, flags, before, slab, offset);
+    if (before !== NO_ROW) history.end(before, main);
     return row;
   }
 }

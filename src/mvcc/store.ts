@@ -563,6 +563,18 @@ export class Store {
     return this.#restore.addStub(main, sub, source, start, size, position);
   }
 
+  /**
+   * Until `endBulkRestore`, which builds the key index in one long step, rows are restored faster and nothing else may be
+   * done with the store. It must be empty.
+   */
+  beginBulkRestore(): void {
+    this.#restore.beginBulk();
+  }
+
+  endBulkRestore(): void {
+    this.#restore.endBulk();
+  }
+
   /** The first row behind `row` that is its key's newest and names a lease; endRow if there is none. */
   nextLeasedRow(row: number): number {
     return Math.min(this.#state.history.nextLeasedRow(row + 1), this.#state.committedEnd);

@@ -45,6 +45,7 @@ export async function restoreFromIndex(
     else log.info("the index file does not match the database; reading the whole database", { path });
     return accepted !== undefined;
   };
+  store.beginBulkRestore();
   try {
     await index.read(accept, (payload) => decoder.restore(payload));
   } catch (error) {
@@ -54,6 +55,7 @@ export async function restoreFromIndex(
       "error": error.message,
     });
   }
+  store.endBulkRestore();
   if (accepted === undefined || decoder.rowCount === 0) return undefined;
   log.info("restored rows from the index file", { path, "rows": decoder.rowCount, "last-rev": decoder.main });
   return { last: decoder, revision: accepted.revision, storedSize: accepted.storedSize };

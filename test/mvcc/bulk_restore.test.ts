@@ -1,0 +1,79 @@
+import { expect, test } from "bun:test";
+import { concatBytes, utf8 } from "../../src/base/bytes.ts";
+import { KeyTable } from "../../src/mvcc/key_table.ts";
+import { Store } from "../../src/mvcc/mod.ts";
+import { compact, finishHash, open, put, Random, remove } from "./support.ts";
+
+function restored(source: Store): Store {
+  const store = new Store();
+  store.beginBulkRestore();
+  for (const cursor = source.openRevisions(0, source.endRow, 0); cursor.next();) {
+    const { row, valueSize } = cursor;
+    const bytes = new Uint8Array(valueSize);
+    cursor.copyValue(bytes, 0, 0, valueSize);
+    store.restoreRow(source.rowMain(row), source.rowSub(row), source.isTombstone(row), bytes);
+  }
+  store.endBulkRestore();
+  store.finishRestore(source.revision, -1);
+  return store;
+}
+
+/** All rows in key order, now and earlier, and for each key its row and how many keys follow. */
+function contents(store: Store, keys: readonly Uint8Array[]): unknown {
+  const ranges = [0, Math.ceil(store.revision * 0.75)].map((revision) => {
+    const job = open(store, { revision });
+    while (job.step(1000) === "running");
+    const bytes = Buffer.alloc(job.size);
+    job.copyAll(bytes, 0);
+    job.close();
+    return bytes.toString("hex");
+  });
+  const counts = keys.map((key) => {
+    const job = open(store, { key, countOnly: true });
+    while (job.step(1000) === "running");
+    job.close();
+    return `${store.getRow(key, 0)} ${job.count}`;
+  });
+  return [ranges, counts.join(), store.keyCount, store.sizes().indexedCount, finishHash(store.hashKv(0))];
+}
+
+function churn(store: Store, keys: readonly Uint8Array[], seed: number): void {
+  const random = new Random(seed);
+  for (let i = 0; i < keys.length; i++) {
+    if (random.below(3) === 0) remove(store, random.pick(keys));
+    else put(store, random.pick(keys), utf8(`${i}`));
+  }
+}
+
+function expectSameStore(keys: readonly Uint8Array[]): void {
+  const source = new Store();
+  for (const key of keys) put(source, key, key.subarray(0, 3));
+  churn(source, keys, 1);
+  const store = restored(source);
+  expect(contents(store, keys)).toEqual(contents(source, keys));
+  for (const each of [source, store]) {
+    remove(each, Uint8Array.of(1), Uint8Array.of(0x80));
+    compact(each, Math.floor(each.revision / 2) + 1);
+    churn(each, keys, 2);
+  }
+  expect(contents(store, keys)).toEqual(contents(source, keys));
+}
+
+test.each([1, 5, 57, 3300])("a bulk restore of %d keys gives the store that wrote them", (count) => {
+  const random = new Random(count);
+  const prefixes = ["", "/registry/pods/", "\0\0\0\0\0", "long".repeat(50)].map(utf8);
+  // Few distinct bytes, so that keys are prefixes of each other and end in zeros.
+  const ending = () =>
+    Uint8Array.from({ length: 1 + random.below(11) }, () => random.pick([0, 0, 1, 0x7f, 0x80, 0xff]));
+  expectSameStore(Array.from({ length: count }, () => concatBytes([random.pick(prefixes), ending()])));
+});
+
+test("keys that all have one hash are restored through the B-tree", () => {
+  // In each pair of words, the difference in the second cancels that in the first.
+  const pairs = [Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0), Uint8Array.of(0, 0, 0, 0x80, 0, 0, 1, 0x80)];
+  const keys = Array.from({ length: 512 }, (_, n) => concatBytes([...Array(9).keys()].map((i) => pairs[n >> i & 1])));
+  const table = new KeyTable(keys);
+  for (let i = 0; i < keys.length && !table.isOverrun; i++) table.exchange(i, 0, keys[i].length, i + 1);
+  expect(table.isOverrun).toBe(true);
+  expectSameStore(keys);
+});
