@@ -60,7 +60,7 @@ monitoring:
   # Labels by which your Prometheus selects these objects.
   labels: {}
 
-# A member needs about twice its data size in memory (docs/sizing.md).
+# Set limits.memory by docs/sizing.md: a member's value cache grows to a quarter of it, or else of the node's memory.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
 
