@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import { LogHolds } from "../../../src/member/cluster/log_holds.ts";
+import { SNAPSHOT_RETRY_MS, SnapshotSender } from "../../../src/member/cluster/snapshot_sender.ts";
+import type { SnapshotView } from "../../../src/peer/mod.ts";
+import { type Message, MessageType, newMessage } from "../../../src/raft/mod.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { SimulatedClock } from "../../harness/simulated_clock.ts";
+
+function start(transfer: (view: SnapshotView, clock: SimulatedClock) => Promise<boolean>) {
+  const clock = new SimulatedClock();
+  const log = new RecordingLog();
+  const reports: boolean[] = [];
+  const sender = new SnapshotSender({
+    holds: new LogHolds({ clock, commitIndex: () => 1000, matchOf: () => 0 }),
+    clock,
+    log,
+    transport: { sendSnapshot: (_: Message, view: SnapshotView) => transfer(view, clock) } as never,
+    openSnapshot: async () => ({ index: 900, size: 120e6, read: async () => 1e6, close: async () => {} }) as never,
+    report: (_, hasArrived) => reports.push(hasArrived),
+  });
+  const send = () => sender.send({ ...newMessage(MessageType.SNAPSHOT, 2n), snapshot: { index: 100 } as never });
+  return { clock, log, reports, send };
+}
+
+test("snapshots that keep failing are reported after a delay", async () => {
+  const { clock, reports, send } = start(async () => false);
+  for (let i = 0; i < 4; i++) {
+    send();
+    await clock.settle();
+  }
+  expect(reports).toHaveLength(3);
+  await clock.advance(SNAPSHOT_RETRY_MS);
+  expect(reports).toEqual([false, false, false, false]);
+});
+
+test("a long transfer logs its progress, rate and remaining time", async () => {
+  const { clock, log, send } = start(async (view, clock) => {
+    for (let position = 0; position < view.size; position += 10e6) {
+      await view.read(new Uint8Array(0), position);
+      await new Promise<void>((resolve) => clock.after(1000, resolve));
+    }
+    return true;
+  });
+  send();
+  await clock.advance(13_000);
+  expect(log.with("still sending").map(({ fields }) => [fields.progress, fields.rate, fields.remaining])).toEqual([
+    ["50 MB of 120 MB", "10 MB/s", "7s"],
+    ["100 MB of 120 MB", "10 MB/s", "2s"],
+  ]);
+});

@@ -1,0 +1,150 @@
+/** Rewrites on a slow disk, while clients write. */
+import { expect, test } from "bun:test";
+import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { REWRITE_RETRY_MS } from "../../../src/member/database/checkpoint_writer.ts";
+import { READ_AHEAD_SIZE } from "../../../src/member/database/value_windows.ts";
+import { TestMember } from "../../harness/member.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { SimulatedClock } from "../../harness/simulated_clock.ts";
+import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
+
+const NEW_FILE = "data/member/snap/tmp-db";
+const OPTIONS = { snapshotCount: 4, checkpointLogSize: 1, valueCacheSize: 10_000, walSegmentSize: 256 * 1024, walsMax: 1 };
+
+/** A member, and what its clients were told. */
+class Story {
+  readonly clock = new SimulatedClock();
+  readonly log = new RecordingLog();
+  readonly acknowledged = new Map<string, number>();
+  /** Time of each operation on the new file. */
+  delayMs = 0;
+  server!: TestMember;
+  #count = 0;
+
+  static async begin(keyCount: number, valueSize: number, options: Partial<SimulatedDiskOptions> = {}): Promise<Story> {
+    const story = new Story();
+    const { clock, log } = story;
+    const disk = new SimulatedDisk({
+      seed: 1,
+      latency: async ({ path }) => {
+        if (path === NEW_FILE && story.delayMs > 0) await new Promise<void>((resolve) => clock.after(story.delayMs, resolve));
+      },
+      cachedSize: () => 0,
+      ...options,
+    });
+    story.server = await TestMember.start({ disk, clock, member: { ...OPTIONS, log } });
+    for (let i = 0; i < keyCount; i++) await story.put(`key${i}`, valueSize);
+    await clock.advance(500);
+    return story;
+  }
+
+  async put(key: string, size: number): Promise<void> {
+    const number = ++this.#count;
+    const value = new Uint8Array(size).fill(number);
+    this.server.startCall(KV.method.put, { key: utf8(key), value }).response.then(() => this.acknowledged.set(key, number), () => {});
+    await this.clock.settle();
+  }
+
+  /** Writes every 100 ms until `until` has settled. */
+  async writeUntil(until: Promise<unknown>, each: () => void = () => {}): Promise<void> {
+    let isOver = false;
+    until.finally(() => isOver = true).catch(() => {});
+    for (let i = 0; !isOver; i++) {
+      expect(i).toBeLessThan(2000);
+      await this.put(`new${this.#count}`, 2000);
+      await this.clock.advance(100);
+      each();
+    }
+  }
+
+  async expectAll(server: TestMember): Promise<void> {
+    const { kvs } = await server.call(KV.method.range, { key: utf8("a"), rangeEnd: utf8("z") });
+    const found = new Map(kvs.map(({ key, value }) => [utf8Text(key), value]));
+    const isRight = (key: string, number: number) => found.get(key)?.[0] === number % 256 && found.get(key)!.at(-1) === number % 256;
+    expect([...this.acknowledged].filter(([key, number]) => !isRight(key, number))).toEqual([]);
+  }
+
+  async expectAllAfter(disk: SimulatedDisk): Promise<void> {
+    const again = await TestMember.start({ disk, member: OPTIONS });
+    await this.expectAll(again);
+    await again.stop();
+  }
+
+  get rewriteCount(): number {
+    return this.log.with("saved snapshot to disk").filter(({ fields }) => fields.rewritten).length;
+  }
+}
+
+test("a long rewrite never blocks, holds few values, and lets checkpoints and snapshots pass", async () => {
+  const story = await Story.begin(30, 250_000);
+  const { server: { member, disk }, clock, log } = story;
+  const { store } = member.keyspace;
+  story.delayMs = 700;
+  const rewrite = member.defragment();
+  await story.writeUntil(new Promise<void>((resolve) => clock.after(1000, resolve)));
+  const { revision } = store;
+  const compacted = story.server.startCall(KV.method.compact, { revision: BigInt(revision), physical: true }).response;
+  const snapshot = member.openSnapshot();
+  await story.writeUntil(snapshot);
+  expect([(await snapshot).revision >= revision, story.rewriteCount]).toEqual([true, 0]);
+  await (await snapshot).close();
+  let unplacedSizeMax = 0;
+  let heldSizeMax = 0;
+  const before = store.revision;
+  await story.writeUntil(Promise.all([rewrite, compacted]), () => {
+    if (!log.with("still rewriting").some(({ fields }) => fields["catch-up"])) unplacedSizeMax = Math.max(unplacedSizeMax, store.unplacedSize);
+    heldSizeMax = Math.max(heldSizeMax, store.sizes().loaded);
+  });
+  expect(unplacedSizeMax).toBeLessThan((store.revision - before) * 2000 / 3);
+  expect(heldSizeMax).toBeWithin(1, READ_AHEAD_SIZE + 3 * 1024 * 1024);
+  expect([store.valueCounts.blockingReads, store.sizes().loaded, story.rewriteCount]).toEqual([0, 0, 1]);
+  expect(Object.keys(log.with("still rewriting the database")[0].fields)).toEqual(expect.arrayContaining(["bytes", "total-bytes", "rate", "remaining"]));
+  await story.expectAll(story.server);
+  await story.expectAllAfter(disk.crash({ seed: 1 }));
+}, 120_000);
+
+test("a power loss at any operation on the new file, or just after it, loses nothing", async () => {
+  let crashCount = 0;
+  for (let step = 0, isDone = false; !isDone; step++) {
+    let seen = 0;
+    let isArmed = false;
+    let isRenamed = false;
+    const story = await Story.begin(6, 3000, {
+      fault: ({ kind, path }) => {
+        const isCounted = isArmed && (path === NEW_FILE || isRenamed);
+        isRenamed ||= isArmed && kind === "rename" && [NEW_FILE, "data/member/snap/db"].includes(path);
+        return isCounted && seen++ === step ? "crash-after" : undefined;
+      },
+    });
+    const { member, disk } = story.server;
+    isArmed = true;
+    story.delayMs = 150;
+    await story.writeUntil(Promise.race([disk.crashed, member.defragment().then(() => isDone = true)]));
+    if (!isDone) crashCount++;
+    else expect(disk.trace.filter((line) => line.startsWith(`sync ${NEW_FILE}`)).length).toBeGreaterThan(4);
+    await story.expectAllAfter(disk.crash({ seed: step }));
+  }
+  expect(crashCount).toBeGreaterThan(12);
+}, 120_000);
+
+test("a rewrite that is due but has no space is put off, and made when there is space", async () => {
+  const story = await Story.begin(8, 250_000);
+  const { server, clock, log } = story;
+  for (let i = 0; i < 16; i++) await story.put(`key${i % 8}`, 250_000);
+  for (let i = 0; i < 8; i++) await story.put(`small${i}`, 10);
+  server.disk.capacity = 1e9;
+  server.disk.capacity += 2_500_000 - server.disk.room;
+  await server.call(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision), physical: true });
+  const savedCount = log.with("saved snapshot to disk").length;
+  for (let i = 0; i < 12; i++) await story.put(`small${i}`, 10);
+  expect([log.with("put off rewriting").length, log.with("cannot write").length, story.rewriteCount]).toEqual([1, 0, 0]);
+  expect(log.with("saved snapshot to disk").length).toBeGreaterThan(savedCount + 1);
+  expect(server.disk.contents().has(NEW_FILE)).toBe(false);
+  server.disk.capacity = Infinity;
+  await clock.advance(REWRITE_RETRY_MS);
+  for (let i = 0; i < 8; i++) await story.put(`small${i}`, 10);
+  await clock.advance(500);
+  expect([story.rewriteCount, server.fatal]).toEqual([1, []]);
+  await story.expectAllAfter(server.disk.crash({ seed: 1 }));
+}, 120_000);
