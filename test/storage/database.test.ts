@@ -5,7 +5,18 @@ import { Database, type WritePace } from "../../src/storage/database.ts";
 import { NoSpace, WRITE_BACK_SIZE } from "../../src/storage/free_space.ts";
 import { writeReceived } from "../../src/storage/received_file.ts";
 import { SimulatedDisk, type SimulatedDiskOptions, SimulatedRandom } from "../harness/simulated_disk.ts";
-import { appended, type Contents, difference, fileOf, GROWING, opened, readAll, sourceOf, sourcesOf, successiveRows } from "./bolt/support.ts";
+import {
+  appended,
+  type Contents,
+  difference,
+  fileOf,
+  GROWING,
+  opened,
+  readAll,
+  sourceOf,
+  sourcesOf,
+  successiveRows,
+} from "./bolt/support.ts";
 
 const PACE: WritePace = { turn: async () => {}, check() {} };
 const MIB = 1024 * 1024;
@@ -45,10 +56,16 @@ async function expectState(state: BoltDatabase, contents: Contents): Promise<voi
 }
 
 /** Cuts the power before and after every operation of `act`, and yields the database that a restart finds. */
-async function* afterCrashes(bytes: Uint8Array, act: (database: Database) => Promise<unknown>): AsyncGenerator<Database> {
+async function* afterCrashes(
+  bytes: Uint8Array,
+  act: (database: Database) => Promise<unknown>,
+): AsyncGenerator<Database> {
   for (let number = 1;; number++) {
     for (const moment of ["crash-before", "crash-after"] as const) {
-      const disk = diskWith(bytes, { seed: number, fault: (operation) => operation.number === number ? moment : undefined });
+      const disk = diskWith(bytes, {
+        seed: number,
+        fault: (operation) => operation.number === number ? moment : undefined,
+      });
       const isDone = await Promise.race([open(disk).then(act).then(() => true), disk.crashed.then(() => false)]);
       yield await open(disk.crash({ seed: number }));
       if (isDone) return;
@@ -57,18 +74,23 @@ async function* afterCrashes(bytes: Uint8Array, act: (database: Database) => Pro
 }
 
 // bbolt's two orders, and a snapshot's.
-test.each([[8, 7], [8, 9], [9, 8]])("a power loss while sealing (ids %i, %i) leaves the state, sealed or sealable", async (...txids) => {
-  const outcomes = new Set<string>();
-  for await (const database of afterCrashes(await foreignFile(txids.slice(0, 2), 20_000), (each) => each.seal(PACE))) {
-    await expectState(database.state!, first);
-    outcomes.add(database.state!.checksums);
-    if (!database.isAppendable) await database.seal(PACE);
-    await database.append(appendix.growing, appendix.others, PACE);
-    await expectState((await database.read())!, second);
-    expect(database.isAppendable).toBe(true);
-  }
-  expect([...outcomes].sort()).toEqual(["absent", "verified"]);
-});
+test.each([[8, 7], [8, 9], [9, 8]])(
+  "a power loss while sealing (ids %i, %i) leaves the state, sealed or sealable",
+  async (...txids) => {
+    const outcomes = new Set<string>();
+    for await (
+      const database of afterCrashes(await foreignFile(txids.slice(0, 2), 20_000), (each) => each.seal(PACE))
+    ) {
+      await expectState(database.state!, first);
+      outcomes.add(database.state!.checksums);
+      if (!database.isAppendable) await database.seal(PACE);
+      await database.append(appendix.growing, appendix.others, PACE);
+      await expectState((await database.read())!, second);
+      expect(database.isAppendable).toBe(true);
+    }
+    expect([...outcomes].sort()).toEqual(["absent", "verified"]);
+  },
+);
 
 test("a power loss while a rewrite catches up never leaves a file that is behind the old one", async () => {
   let isAppended = false;
@@ -95,7 +117,9 @@ const large = [sourceOf(GROWING, Array.from({ length: 12 }, (_, i) => ({ key: Ui
 test("a rewrite that would take the WAL's reserve writes nothing", async () => {
   const disk = diskWith(await fileOf(first), { seed: 1, capacity: 13 * MIB });
   const database = await open(disk);
-  await expect(database.rewrite(large, PACE)).rejects.toThrow(/no space left on device \(13 MB needed, .* reserved for the WAL/);
+  await expect(database.rewrite(large, PACE)).rejects.toThrow(
+    /no space left on device \(13 MB needed, .* reserved for the WAL/,
+  );
   expect([await disk.list("snap"), disk.trace.filter((line) => line.startsWith("write"))]).toEqual([["db"], []]);
 });
 

@@ -25,7 +25,7 @@ import { type Places, type RevisionCursor, revisionKey, type Store } from "../..
 import type { ConfState } from "../../raft/mod.ts";
 import { type BoltRow, bucketOfRows, type BucketSource } from "../../storage/bolt/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
-import { ValueWindows } from "./value_windows.ts";
+import { ReadAhead } from "./read_ahead.ts";
 
 /** Names of the buckets. */
 export const Bucket = {
@@ -143,7 +143,7 @@ export class KeyBucket implements BucketSource {
   readonly #store: Store;
   readonly #open: () => RevisionCursor;
   #cursor: RevisionCursor | undefined;
-  #windows: ValueWindows | undefined;
+  #readAhead: ReadAhead | undefined;
 
   private constructor(store: Store, open: () => RevisionCursor) {
     this.#store = store;
@@ -169,13 +169,13 @@ export class KeyBucket implements BucketSource {
 
   /** A writer that calls this calls `release` in the end. */
   prepare(size: number): Promise<void> | undefined {
-    this.#windows ??= new ValueWindows(this.#store, this.#open());
-    return this.#windows.prepare(this.passedSize, size);
+    this.#readAhead ??= new ReadAhead(this.#store, this.#open());
+    return this.#readAhead.prepare(this.passedSize, size);
   }
 
   /** Releases the values that `prepare` has loaded. */
   release(): void {
-    this.#windows?.release();
+    this.#readAhead?.release();
   }
 
   /** Where in the file its rows are, once it is written. */

@@ -3,14 +3,20 @@ import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { REWRITE_RETRY_MS } from "../../../src/member/database/checkpoint_writer.ts";
-import { READ_AHEAD_SIZE } from "../../../src/member/database/value_windows.ts";
+import { READ_AHEAD_SIZE } from "../../../src/member/database/read_ahead.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 
 const NEW_FILE = "data/member/snap/tmp-db";
-const OPTIONS = { snapshotCount: 4, checkpointLogSize: 1, valueCacheSize: 10_000, walSegmentSize: 256 * 1024, walsMax: 1 };
+const OPTIONS = {
+  snapshotCount: 4,
+  checkpointLogSize: 1,
+  valueCacheSize: 10_000,
+  walSegmentSize: 256 * 1024,
+  walsMax: 1,
+};
 
 /** A member, and what its clients were told. */
 class Story {
@@ -28,7 +34,9 @@ class Story {
     const disk = new SimulatedDisk({
       seed: 1,
       latency: async ({ path }) => {
-        if (path === NEW_FILE && story.delayMs > 0) await new Promise<void>((resolve) => clock.after(story.delayMs, resolve));
+        if (path === NEW_FILE && story.delayMs > 0) {
+          await new Promise<void>((resolve) => clock.after(story.delayMs, resolve));
+        }
       },
       cachedSize: () => 0,
       ...options,
@@ -42,7 +50,10 @@ class Story {
   async put(key: string, size: number): Promise<void> {
     const number = ++this.#count;
     const value = new Uint8Array(size).fill(number);
-    this.server.startCall(KV.method.put, { key: utf8(key), value }).response.then(() => this.acknowledged.set(key, number), () => {});
+    this.server.startCall(KV.method.put, { key: utf8(key), value }).response.then(
+      () => this.acknowledged.set(key, number),
+      () => {},
+    );
     await this.clock.settle();
   }
 
@@ -61,7 +72,8 @@ class Story {
   async expectAll(server: TestMember): Promise<void> {
     const { kvs } = await server.call(KV.method.range, { key: utf8("a"), rangeEnd: utf8("z") });
     const found = new Map(kvs.map(({ key, value }) => [utf8Text(key), value]));
-    const isRight = (key: string, number: number) => found.get(key)?.[0] === number % 256 && found.get(key)!.at(-1) === number % 256;
+    const isRight = (key: string, number: number) =>
+      found.get(key)?.[0] === number % 256 && found.get(key)!.at(-1) === number % 256;
     expect([...this.acknowledged].filter(([key, number]) => !isRight(key, number))).toEqual([]);
   }
 
@@ -93,13 +105,17 @@ test("a long rewrite never blocks, holds few values, and lets checkpoints and sn
   let heldSizeMax = 0;
   const before = store.revision;
   await story.writeUntil(Promise.all([rewrite, compacted]), () => {
-    if (!log.with("still rewriting").some(({ fields }) => fields["catch-up"])) unplacedSizeMax = Math.max(unplacedSizeMax, store.unplacedSize);
+    if (!log.with("still rewriting").some(({ fields }) => fields["catch-up"])) {
+      unplacedSizeMax = Math.max(unplacedSizeMax, store.unplacedSize);
+    }
     heldSizeMax = Math.max(heldSizeMax, store.sizes().loaded);
   });
   expect(unplacedSizeMax).toBeLessThan((store.revision - before) * 2000 / 3);
   expect(heldSizeMax).toBeWithin(1, READ_AHEAD_SIZE + 3 * 1024 * 1024);
   expect([store.valueCounts.blockingReads, store.sizes().loaded, story.rewriteCount]).toEqual([0, 0, 1]);
-  expect(Object.keys(log.with("still rewriting the database")[0].fields)).toEqual(expect.arrayContaining(["bytes", "total-bytes", "rate", "remaining"]));
+  expect(Object.keys(log.with("still rewriting the database")[0].fields)).toEqual(
+    expect.arrayContaining(["bytes", "total-bytes", "rate", "remaining"]),
+  );
   await story.expectAll(story.server);
   await story.expectAllAfter(disk.crash({ seed: 1 }));
 }, 120_000);
@@ -138,7 +154,11 @@ test("a rewrite that is due but has no space is put off, and made when there is 
   await server.call(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision), physical: true });
   const savedCount = log.with("saved snapshot to disk").length;
   for (let i = 0; i < 12; i++) await story.put(`small${i}`, 10);
-  expect([log.with("put off rewriting").length, log.with("cannot write").length, story.rewriteCount]).toEqual([1, 0, 0]);
+  expect([log.with("put off rewriting").length, log.with("cannot write").length, story.rewriteCount]).toEqual([
+    1,
+    0,
+    0,
+  ]);
   expect(log.with("saved snapshot to disk").length).toBeGreaterThan(savedCount + 1);
   expect(server.disk.contents().has(NEW_FILE)).toBe(false);
   server.disk.capacity = Infinity;

@@ -14,7 +14,7 @@ interface Window {
 }
 
 /** Loads the values that a writer is about to copy, as a scan: the cache stays as it is, and no read blocks. */
-export class ValueWindows {
+export class ReadAhead {
   readonly #store: Store;
   readonly #scout: RevisionCursor;
   readonly #windows: Window[] = [];
