@@ -1,0 +1,166 @@
+/** Databases that are too large to be copied in a moment: rewritten and received, with and without disk space for it. */
+import { join } from "node:path";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { bytes, CallError, Client, pathOf } from "../client.ts";
+import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
+import { LocalNetwork } from "../cluster/local_network.ts";
+import { type Case, check, type Context, megabytes } from "../context.ts";
+import { delay, type Server } from "../server.ts";
+import { requireNamespaces, SmallDisk } from "../small_disk.ts";
+
+const MIB = 2 ** 20;
+const VALUE_SIZE = 16 * 1024;
+const WRITERS = 16;
+const DISK_SIZE = 900 * MIB;
+/** A tenth of the disk. */
+const RESERVE_SIZE = 90 * MIB;
+const DATA_SIZE = 80 * MIB;
+const FLAGS = ["--value-cache-bytes=8MiB", "--quota-backend-bytes=8000000000"];
+const WAIT_MS_MAX = 240_000;
+
+export const rewriteSpace: Case = {
+  name: "rewrite_space",
+  about:
+    "a rewrite that would take the WAL's space is put off and leaves no file; with space it reads without blocking",
+  async run(context) {
+    requireNamespaces();
+    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
+    const server = context.server({ wrapper: disk.wrapper, dataDirectory: join(disk.path, "data"), flags: FLAGS });
+    await server.start();
+    const client = await Client.open(server.port);
+    context.onEnd(() => client.close());
+    await write(context, client, 0, DATA_SIZE);
+    await client.call(Maintenance.method.defragment, {});
+    const { hash, hashRevision: revision } = await client.call(Maintenance.method.hashKV, {});
+
+    // The new file would fit, but not beside the reserve.
+    await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);
+    const refusal = await client.call(Maintenance.method.defragment, {}).catch((error) => error);
+    check(refusal instanceof CallError && /reserved for the WAL/.test(refusal.message), `it ended so: ${refusal}`);
+    check(linesOf(server, "put off rewriting the database").length === 1, "the log has no warning");
+    await checkNoLeftovers(disk, server);
+    await write(context, client, DATA_SIZE, MIB);
+
+    await disk.makeRoom();
+    await Promise.all([client.call(Maintenance.method.defragment, {}), write(context, client, DATA_SIZE, 4 * MIB)]);
+    check((await server.metrics()).keelson_value_blocking_reads_total === 0, "a read has blocked");
+    await server.stop("SIGKILL");
+    await server.start();
+    const after = await withClient(server, (again) => again.call(Maintenance.method.hashKV, { revision }));
+    check(after.hash === hash, `the hash at ${revision} was ${hash} and is ${after.hash}`);
+    return refusal.message;
+  },
+};
+
+export const rewriteEarly: Case = {
+  name: "rewrite_early",
+  about: "a file that is a third unused is rewritten while the new one still fits on the disk",
+  nightly: "writes 130 MiB",
+  async run(context) {
+    requireNamespaces();
+    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
+    const server = context.server({ wrapper: disk.wrapper, dataDirectory: join(disk.path, "data"), flags: FLAGS });
+    await server.start();
+    const client = await Client.open(server.port);
+    context.onEnd(() => client.close());
+    const checkpoint = async (): Promise<void> => {
+      const stream = client.connection.open(pathOf(Maintenance.method.snapshot));
+      stream.onData = () => {};
+      stream.sendMessage(new Uint8Array(0), true);
+      check((await stream.done).code === 0, "the snapshot has failed");
+    };
+    await write(context, client, 0, DATA_SIZE);
+    await checkpoint();
+    const freshSize = Number((await client.call(Maintenance.method.status, {})).dbSize);
+    await write(context, client, 0, DATA_SIZE * 0.625);
+    const { header } = await client.call(KV.method.range, { key: bytes("any") });
+    await client.call(KV.method.compact, { revision: header!.revision, physical: true });
+    await checkpoint();
+    check(linesOf(server, '"rewritten":true').length === 0, "it was rewritten although the disk has space");
+    await disk.fillUp(Math.round(RESERVE_SIZE + 1.12 * freshSize));
+    await write(context, client, 0, VALUE_SIZE);
+    await checkpoint();
+    const size = Number((await client.call(Maintenance.method.status, {})).dbSize);
+    check(size < 1.1 * freshSize, `the file has ${size} bytes, and needs ${freshSize}`);
+    return megabytes(size);
+  },
+};
+
+export const snapshotSpace: Case = {
+  name: "snapshot_space",
+  about:
+    "a follower without space for a snapshot refuses it and lives; with space it gets it compressed, and appends to it",
+  nightly: "waits for the sender's retries",
+  async run(context) {
+    requireNamespaces();
+    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
+    const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
+      flags: FLAGS,
+      placeOf: (member) => member === 2 ? { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } : undefined,
+    });
+    await cluster.start();
+    const follower = cluster.members[2]!;
+    await cluster.kill(2);
+    await cluster.works([0, 1]);
+    await withClient(cluster.members[0]!, (each) => write(context, each, 0, DATA_SIZE), WAIT_MS_MAX);
+    // A leader sends no entries from before its process started.
+    await cluster.kill(0, 1);
+    await Promise.all([0, 1].map((member) => cluster.members[member]!.start()));
+    const leader = cluster.members[await cluster.untilLeader()]!;
+    const client = await Client.open(leader.port, { host: leader.host });
+    context.onEnd(() => client.close());
+    await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);
+    follower.spawn();
+    await until("refusals", () => linesOf(follower, "reserved for the WAL").length >= 4);
+    check(follower.isRunning, `the follower has ended: ${follower.lastLogLine()}`);
+    await checkNoLeftovers(disk, follower);
+
+    const before = await wireSizeOf(leader);
+    await disk.makeRoom();
+    await follower.ready();
+    const wireSize = await wireSizeOf(leader) - before;
+    check(wireSize > 0 && wireSize < DATA_SIZE / 3, `${wireSize} bytes on the wire for ${DATA_SIZE}`);
+    await write(context, client, DATA_SIZE, 40 * MIB);
+    await until("a checkpoint", () => linesOf(follower, "saved snapshot to disk").length > 0);
+    check(linesOf(follower, '"rewritten":true').length === 0, "the received database was rewritten");
+    await follower.stop("SIGKILL");
+    await follower.start();
+    const { hash, hashRevision: revision } = await client.call(Maintenance.method.hashKV, {});
+    const own = await withClient(follower, (each) => each.call(Maintenance.method.hashKV, { revision }));
+    check(own.hash === hash, `the leader's hash is ${hash}, the follower's ${own.hash}`);
+    return `${megabytes(DATA_SIZE)} as ${megabytes(wireSize)} on the wire`;
+  },
+};
+
+/** Writes values of which a quarter is random, to the keys of the bytes [start, start + size). */
+async function write({ random }: Context, client: Client, start: number, size: number): Promise<void> {
+  let next = start;
+  await Promise.all(Array.from({ length: WRITERS }, async () => {
+    while (next < start + size) {
+      const value = new Uint8Array(VALUE_SIZE);
+      value.set(random.bytes(VALUE_SIZE / 4));
+      await client.call(KV.method.put, { key: bytes(`/large/${next += VALUE_SIZE}`), value });
+    }
+  }));
+}
+
+function linesOf(server: Server, text: string): string[] {
+  return server.logLines().filter((line) => line.includes(text));
+}
+
+async function wireSizeOf(server: Server): Promise<number> {
+  const samples = Object.entries(await server.metrics());
+  return samples.reduce((sum, [name, size]) => sum + (name.startsWith("keelson_snapshot_sent_wire") ? size : 0), 0);
+}
+
+async function checkNoLeftovers(disk: SmallDisk, { dataDirectory }: Server): Promise<void> {
+  const found = await disk.run(["find", join(dataDirectory, "member", "snap"), "-name", "tmp*db", "-size", "+0"]);
+  check(found === "", `a partial file is left: ${found}`);
+}
+
+async function until(what: string, isSo: () => boolean): Promise<void> {
+  for (const endMs = performance.now() + WAIT_MS_MAX; !isSo(); await delay(100)) {
+    check(performance.now() < endMs, `waited in vain for ${what}`);
+  }
+}
