@@ -1,22 +1,43 @@
+import { join } from "node:path";
 import { etcdCommand, executeOrThrow } from "../process.ts";
+import { SMALL_CACHE_FLAGS, withColdReads } from "../small_cache.ts";
 import { programPath } from "../tools.ts";
-import type { Case } from "../context.ts";
+import type { Case, Context } from "../context.ts";
 
 /** The longest a run of 100,000 operations may take on a slow machine. */
 const TIMEOUT_MS = 20 * 60_000;
+/** The run with a small cache has this share of the operations, since each takes longer. */
+const SMALL_CACHE_SHARE = 1 / 10;
+/** Enough for several checkpoints between two restarts. */
+const SMALL_CACHE_OPERATIONS_MIN = 4000;
 
 export const differential: Case = {
   name: "differential",
   isTimed: true,
   about: "a long random sequence of requests, restarts inside it, answered as etcd answers it",
-  async run(context) {
-    const { subject, seed, operations, port } = context.settings;
-    const { stdout } = await executeOrThrow(programPath("differential"), [
-      // Nothing here tests etcd's own durability, and a process killed does not lose the page cache.
-      ...["--reference", `${etcdCommand()} --unsafe-no-fsync`, "--subject", subject, "--dir", context.directory],
-      ...["--seed", String(seed), "--ops", String(operations), "--port", String(port)],
-    ], { timeoutMs: TIMEOUT_MS });
-    const outcome = stdout.split("\n").find((line) => line.startsWith("no difference"));
-    return `seed ${seed}: ${outcome}`;
+  run: (context) => compare(context, context.settings.subject, context.settings.operations),
+};
+
+export const differentialSmallCache: Case = {
+  name: "differential_small_cache",
+  isTimed: true,
+  about: "the same with large values and a cache of a few; no read blocks the member",
+  nightly: "takes half a minute",
+  run(context) {
+    const { subject, operations, port } = context.settings;
+    const count = Math.max(SMALL_CACHE_OPERATIONS_MIN, Math.ceil(operations * SMALL_CACHE_SHARE));
+    const run = compare(context, [subject, ...SMALL_CACHE_FLAGS].join(" "), count, "--large-values", "--restarts=2");
+    return withColdReads(`http://127.0.0.1:${port + 2}`, join(context.directory, "subject.etcd"), run);
   },
 };
+
+async function compare(context: Context, subject: string, operations: number, ...flags: string[]): Promise<string> {
+  const { seed, port } = context.settings;
+  const { stdout } = await executeOrThrow(programPath("differential"), [
+    // Nothing here tests etcd's own durability, and a process killed does not lose the page cache.
+    ...["--reference", `${etcdCommand()} --unsafe-no-fsync`, "--subject", subject, "--dir", context.directory],
+    ...["--seed", String(seed), "--ops", String(operations), "--port", String(port), ...flags],
+  ], { timeoutMs: TIMEOUT_MS });
+  const outcome = stdout.split("\n").find((line) => line.startsWith("no difference"));
+  return `seed ${seed}: ${outcome}`;
+}

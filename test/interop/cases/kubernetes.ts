@@ -6,46 +6,69 @@ import { ApiServer, type IdentityFiles } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
 import { underLoad } from "../kubernetes/load.ts";
 import { beginToRead, tellStory } from "../kubernetes/story.ts";
-import type { ServerKind } from "../process.ts";
+import type { Server, ServerKind } from "../process.ts";
+import { SMALL_CACHE_FLAGS, withColdReads } from "../small_cache.ts";
 
 export const kubernetes: Case = {
   name: "kubernetes",
   about: "API servers of Kubernetes keep custom resources over mutual TLS, compact, and outlive a kill, as on etcd",
   nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER],
-  async run(context) {
-    const file = (name: string) => join(context.directory, name);
-    const write = (name: string, { certificate, key }: Identity): IdentityFiles => {
-      const files = { authority: file("ca.crt"), certificate: file(`${name}.crt`), key: file(`${name}.key`) };
-      writeFileSync(files.certificate, certificate);
-      writeFileSync(files.key, key);
-      return files;
-    };
-    const authority = await Authority.create("authority");
-    writeFileSync(file("ca.crt"), authority.certificate);
-    const names = ["127.0.0.1"];
-    const member = write("member", await authority.issue("member", { names }));
-    const client = write("api-server", await authority.issue("api-server", { names }));
-    const [etcd, subject] = await Promise.all([
-      runOn(context, "etcd", member, client),
-      runOn(context, "subject", member, client),
-    ]);
-    expectEqual("answers of Kubernetes", etcd.answers.join("\n"), subject.answers.join("\n"));
-    return `${subject.answers.length} answers; ${subject.load}`;
-  },
+  run: (context) => compare(context, false),
 };
 
-async function runOn(context: Context, kind: ServerKind, member: IdentityFiles, client: IdentityFiles) {
+export const kubernetesSmallCache: Case = {
+  name: "kubernetes_small_cache",
+  about: "the same with a value cache of a few objects; no read blocks the member",
+  nightly: "needs the API server of Kubernetes",
+  needs: [API_SERVER],
+  run: (context) => compare(context, true),
+};
+
+async function compare(context: Context, hasSmallCache: boolean): Promise<string> {
+  const file = (name: string) => join(context.directory, name);
+  const write = (name: string, { certificate, key }: Identity): IdentityFiles => {
+    const files = { authority: file("ca.crt"), certificate: file(`${name}.crt`), key: file(`${name}.key`) };
+    writeFileSync(files.certificate, certificate);
+    writeFileSync(files.key, key);
+    return files;
+  };
+  const authority = await Authority.create("authority");
+  writeFileSync(file("ca.crt"), authority.certificate);
+  const names = ["127.0.0.1"];
+  const member = write("member", await authority.issue("member", { names }));
+  const client = write("api-server", await authority.issue("api-server", { names }));
+  const [etcd, subject] = await Promise.all([
+    runOn(context, "etcd", member, client, false),
+    runOn(context, "subject", member, client, hasSmallCache),
+  ]);
+  expectEqual("answers of Kubernetes", etcd.answers.join("\n"), subject.answers.join("\n"));
+  return `${subject.answers.length} answers; ${subject.load}`;
+}
+
+async function runOn(
+  context: Context,
+  kind: ServerKind,
+  member: IdentityFiles,
+  client: IdentityFiles,
+  hasSmallCache: boolean,
+) {
   const [cleartext, secure] = [context.takePort(), context.takePort()];
   const urls = `http://127.0.0.1:${cleartext},https://127.0.0.1:${secure}`;
   const storage = await context.start(kind, [
     ...["--listen-client-urls", urls, "--advertise-client-urls", urls],
     ...["--cert-file", member.certificate, "--key-file", member.key],
     ...["--trusted-ca-file", member.authority, "--client-cert-auth"],
+    ...hasSmallCache ? SMALL_CACHE_FLAGS : [],
   ], cleartext);
+  const work = useStorage(context, storage, `https://127.0.0.1:${secure}`, client);
+  return await (hasSmallCache ? withColdReads(storage.url, storage.dataDirectory, work) : work);
+}
+
+async function useStorage(context: Context, storage: Server, url: string, client: IdentityFiles) {
   const start = (compactionInterval: string, ...flags: string[]) => {
     const all = ["--etcd-compaction-interval", compactionInterval, ...flags];
-    return ApiServer.start(context, `https://127.0.0.1:${secure}`, client, all);
+    return ApiServer.start(context, url, client, all);
   };
   // One answers from its own copy of the storage wherever it can, the other asks the storage for everything.
   const [cached, direct] = await Promise.all([start("0"), start("0", "--watch-cache=false")]);

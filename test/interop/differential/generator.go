@@ -210,6 +210,9 @@ func (g *generator) end(key []byte) []byte {
 
 func (g *generator) value() []byte {
 	size := g.random.IntN(40)
+	if g.options.large && !g.flip(5) {
+		size = 1024 + g.random.IntN(2048)
+	}
 	switch g.random.IntN(60) {
 	case 0:
 		size = 0

@@ -30,6 +30,7 @@ type options struct {
 	shrink     bool
 	keepGoing  int
 	access     bool
+	large      bool
 	verbose    bool
 }
 
@@ -46,6 +47,7 @@ func main() {
 	flag.BoolVar(&o.shrink, "shrink", false, "after a difference, looks for a shorter sequence that still shows one")
 	flag.IntVar(&o.keepGoing, "keep-going", 0, "reports up to this many differences before giving up (the states may have diverged by then)")
 	flag.BoolVar(&o.access, "access", false, "several users at once, with access control on and off, instead of one client who may do everything")
+	flag.BoolVar(&o.large, "large-values", false, "most values have 1 to 3 KB, so that they may leave the subject's memory")
 	flag.BoolVar(&o.verbose, "verbose", false, "prints every step")
 	flag.Parse()
 	if o.reference == "" || o.subject == "" || o.directory == "" {

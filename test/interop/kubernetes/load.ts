@@ -6,6 +6,8 @@ import { define, widget, widgetsPath } from "./story.ts";
 const GROUP = "load";
 const PATH = widgetsPath(GROUP);
 const NAMES = Array.from({ length: 24 }, (_, i) => `w${String(i).padStart(2, "0")}`);
+/** They make an object large enough to leave the storage's memory. */
+const LABELS = Object.fromEntries(Array.from({ length: 16 }, (_, i) => [`label-${i}`, "x".repeat(60)]));
 /** How often the storage is compacted before it is killed, and again after it. */
 const COMPACTIONS = 3;
 const PAGE = 4;
@@ -18,7 +20,7 @@ const EXPIRED = 410;
 /** Clients of each API server write, page and follow. Returns what they did, and throws if one was told what cannot be. */
 export async function underLoad(storage: Server, servers: readonly ApiServer[]): Promise<string> {
   await define(servers[0]!, GROUP);
-  for (const name of NAMES) await servers[0]!.call("POST", PATH, widget(GROUP, name, 0));
+  for (const name of NAMES) await servers[0]!.call("POST", PATH, widget(GROUP, name, 0, LABELS));
   const [writing, following] = [new AbortController(), new AbortController()];
   const writers = servers.map((server) => new Writer(server));
   const pagers = servers.map((server) => new Pager(server));
