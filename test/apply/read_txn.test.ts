@@ -1,7 +1,7 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
 import type { Steps } from "../../src/base/steps.ts";
-import { type Outcome, readTxn } from "../../src/apply/mod.ts";
+import { type BodyPart, type Outcome, readTxn } from "../../src/apply/mod.ts";
 import { concatBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Reservation } from "../../src/admission/reservation.ts";
 import {
@@ -11,7 +11,7 @@ import {
   TxnRequestSchema,
   TxnResponseSchema,
 } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { decodeTxnRequest, type Part } from "../../src/wire/mod.ts";
+import { decodeTxnRequest } from "../../src/wire/mod.ts";
 import { World } from "./world.ts";
 
 /** More keys than one step visits. */
@@ -45,7 +45,7 @@ function run(steps: Steps<Outcome>, between: () => void): { outcome: Outcome; st
   }
 }
 
-function decode(parts: readonly Part[]) {
+function decode(parts: readonly BodyPart[]) {
   return fromBinary(TxnResponseSchema, concatBytes(parts as Uint8Array[]));
 }
 

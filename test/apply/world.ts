@@ -8,7 +8,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { expect } from "bun:test";
-import { Applier, type ApplyError, type Outcome } from "../../src/apply/mod.ts";
+import { Applier, type ApplyError, type BodyPart, DeferredCopy, type Outcome } from "../../src/apply/mod.ts";
 import type { Requester } from "../../src/auth/mod.ts";
 import { Budget } from "../../src/admission/budget.ts";
 import { concatBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
@@ -35,7 +35,8 @@ import { AlarmRequestSchema, AlarmResponseSchema } from "../../src/gen/etcdserve
 import { Keyspace } from "../../src/keyspace/mod.ts";
 import { Membership } from "../../src/membership/mod.ts";
 import { RecordView } from "../../src/mvcc/mod.ts";
-import { type Part, RaftOperation } from "../../src/wire/mod.ts";
+import { assert } from "../../src/base/assert.ts";
+import { RaftOperation } from "../../src/wire/mod.ts";
 
 export interface Applied<Response> {
   readonly error: ApplyError | undefined;
@@ -155,7 +156,8 @@ export class World {
   }
 }
 
-function wholePart(part: Part): Uint8Array {
+export function wholePart(part: BodyPart): Uint8Array {
+  assert(!(part instanceof DeferredCopy), "all values are in memory");
   if (part instanceof Uint8Array) return part;
   const bytes = new Uint8Array(part.size);
   for (let offset = 0; offset < bytes.length;) offset += part.read(bytes.subarray(offset));

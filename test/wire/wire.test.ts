@@ -230,6 +230,7 @@ describe("a response in parts", () => {
         let offset = 0;
         return {
           size: bytes.length,
+          whenReadable: () => Promise.resolve(),
           read(target: Uint8Array) {
             const count = Math.min(target.length, bytes.length - offset, 2);
             target.set(bytes.subarray(offset, offset + count));

@@ -13,7 +13,8 @@ import { Membership } from "../../../src/membership/mod.ts";
 import type { CompactionJob } from "../../../src/mvcc/mod.ts";
 import { type ConfState } from "../../../src/raft/mod.ts";
 import { BoltDatabase, BoltWriter } from "../../../src/storage/bolt/mod.ts";
-import type { Part } from "../../../src/wire/mod.ts";
+import { runThrough } from "../../../src/base/steps.ts";
+import { wholePart } from "../world.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { recordsOf } from "../../lease/support.ts";
 import type { FuzzedEntry } from "./requests.ts";
@@ -76,8 +77,8 @@ export class Machine {
       requester: request,
     };
     const result = this.#applier.apply(request.operation, request.body, context);
-    const { error, revision, body, compaction } = "next" in result ? finish(result) : result;
-    for (const part of body) read(part);
+    const { error, revision, body, compaction } = "next" in result ? runThrough(result) : result;
+    for (const part of body) wholePart(part);
     answer?.end();
     if (this.#client.used > 0) throw new Error("an answer that is over still holds something");
     if (compaction !== undefined) finishCompaction(compaction);
@@ -95,7 +96,7 @@ export class Machine {
   /** Over every bucket of the database. */
   hash(): number {
     const state = { keyspace: this.#keyspace, membership: this.#membership, confState: confStateOf(this.#membership) };
-    return finish(hashState(state));
+    return runThrough(hashState(state));
   }
 
   /** Leases with their keys, which are in no bucket. */
@@ -152,19 +153,9 @@ function newKeyspace({ hashSeed, slabSize, quotaBackendBytes, isPrimary }: Machi
   return keyspace;
 }
 
-function finish<T>(steps: Generator<undefined, T>): T {
-  for (let step = steps.next();; step = steps.next()) if (step.done === true) return step.value;
-}
-
 /** Nothing is being read, so that nothing may hold it up. */
 function finishCompaction(job: CompactionJob): void {
   for (let state = job.step(1000); state !== "done"; state = job.step(1000)) {
     if (state === "waiting") throw new Error("a response that was read to its end still pins revisions");
   }
-}
-
-function read(part: Part): void {
-  if (part instanceof Uint8Array) return;
-  const bytes = new Uint8Array(part.size);
-  for (let offset = 0; offset < bytes.length;) offset += part.read(bytes.subarray(offset));
 }

@@ -24,9 +24,11 @@ import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 import { untilEqual } from "../cluster_support.ts";
 
+const DATABASE = "data/member/snap/db";
 const READ_MS = 100;
 const VALUE_SIZE = 20_000;
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
+const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
 
 const keyOf = (i: number) => utf8(`k${String(i).padStart(3, "0")}`);
 /** Values are in another order than their keys. */
@@ -111,6 +113,13 @@ class Cold {
 
   swap(i: number, j = i) {
     return this.server.startCall(KV.method.txn, swapOf(i, j)).response;
+  }
+
+  /** Changes a byte of a value in the file. */
+  async damage(i: number): Promise<void> {
+    const { disk } = this.server;
+    const position = Buffer.from(disk.contents().get(DATABASE)!).indexOf(valueOf(i));
+    await (await disk.open(DATABASE, { write: true })).write(utf8("!"), position + 100);
   }
 
   expectNothingBlockedOrHeld(): void {
@@ -242,8 +251,7 @@ test("a cold list of everything holds one window at a time, and evicts no hot ke
 test("sorts, range comparisons, streams, histories and searches wait for their values", async () => {
   const cold = await Cold.start(30);
   const { server } = cold;
-  const sort = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
-  expect(namesOf((await cold.call(KV.method.range, { ...ALL, ...sort })).kvs))
+  expect(namesOf((await cold.call(KV.method.range, { ...ALL, ...BY_VALUE })).kvs))
     .toEqual(expected(...upTo(30)).sort().reverse());
   for (const [text, holds] of [["value", true], ["value 001", false]] as const) {
     const targetUnion = { case: "value", value: utf8(text) } as const;
@@ -286,6 +294,37 @@ test("a long namespace definition takes effect when it has been read", async () 
   const cold = await Cold.start(1, 0, { "__keelson/namespaces/a": definition });
   expect(await cold.server.errorOf(KV.method.put, { key: keyOf(1) })).toContain("quota");
   cold.expectNothingBlockedOrHeld();
+});
+
+test.each([
+  ["a get", (cold: Cold) => cold.get(1)],
+  [
+    "a put with prev_kv",
+    ({ server }: Cold) => server.startCall(KV.method.put, { key: keyOf(1), prevKv: true }).response,
+  ],
+  ["a comparison", ({ server }: Cold) => server.startCall(KV.method.txn, { compare: swapOf(1).compare }).response],
+  ["a sort", ({ server }: Cold) => server.startCall(KV.method.range, { ...ALL, ...BY_VALUE }).response],
+  ["HashKV", ({ server }: Cold) => server.startCall(Maintenance.method.hashKV, {}).response],
+  ["Hash", ({ server }: Cold) => server.startCall(Maintenance.method.hash, {}).response],
+  ["a watch", async ({ server }: Cold) => {
+    const watch = server.stream(Watch.method.watch);
+    watch.send({ requestUnion: { case: "createRequest", value: { ...ALL, startRevision: 2n } } });
+    await watch.receive();
+    return await watch.receive();
+  }],
+])("%s that meets a damaged value fails with UNAVAILABLE", async (_, request) => {
+  const cold = await Cold.start(3);
+  await cold.damage(1);
+  const { code } = await cold.run<unknown>(request(cold)).catch((error) => error);
+  expect(code).toBe(Code.UNAVAILABLE);
+});
+
+test("an entry that compares a damaged value is not applied, and the member ends", async () => {
+  const cold = await Cold.start(3);
+  await cold.damage(1);
+  cold.swap(1);
+  await cold.run(cold.server.failure);
+  expect(cold.store.revision).toBe(4);
 });
 
 test("clients that leave during their reads leave nothing behind", async () => {
