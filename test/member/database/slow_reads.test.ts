@@ -315,8 +315,7 @@ test.each([
 ])("%s that meets a damaged value fails with UNAVAILABLE", async (_, request) => {
   const cold = await Cold.start(3);
   await cold.damage(1);
-  const { code } = await cold.run<unknown>(request(cold)).catch((error) => error);
-  expect(code).toBe(Code.UNAVAILABLE);
+  await expect(cold.run<unknown>(request(cold))).rejects.toMatchObject({ code: Code.UNAVAILABLE });
 });
 
 test("an entry that compares a damaged value is not applied, and the member ends", async () => {
