@@ -171,7 +171,11 @@ export class TestMember {
     const call = startUnary(found, bytes, { ...shown, budget: this.#connection });
     this.#calls.push(call);
     bytes.fill(0xff);
-    const response = call.response.then(async (message) => fromBinary(method.output, await gatherMessage(message)));
+    const decode = (message: Uint8Array): MessageShape<O> => fromBinary(method.output, message);
+    // A whole message takes no further microtask, or the error of a later call would overtake it.
+    const response = call.response.then((message) =>
+      message instanceof Uint8Array ? decode(message) : gatherMessage(message).then(decode)
+    );
     // A test may look at the answer much later, or never.
     response.catch(() => {});
     return { response, call };
