@@ -76,10 +76,10 @@ async function* afterCrashes(
 // bbolt's two orders, and a snapshot's.
 test.each([[8, 7], [8, 9], [9, 8]])(
   "a power loss while sealing (ids %i, %i) leaves the state, sealed or sealable",
-  async (...txids) => {
+  async (txid0, txid1) => {
     const outcomes = new Set<string>();
     for await (
-      const database of afterCrashes(await foreignFile(txids.slice(0, 2), 20_000), (each) => each.seal(PACE))
+      const database of afterCrashes(await foreignFile([txid0, txid1], 20_000), (each) => each.seal(PACE))
     ) {
       await expectState(database.state!, first);
       outcomes.add(database.state!.checksums);
