@@ -89,6 +89,12 @@ export class RecordWriter {
     if (this.bytes.length > retainedSize) this.bytes = new Uint8Array(retainedSize);
   }
 
+  /** `[0, length)` followed by `size` zeros, which do not count as encoded. */
+  withZeros(size: number): Uint8Array {
+    this.#reserve(size);
+    return this.bytes.fill(0, this.length, this.length + size).subarray(0, this.length + size);
+  }
+
   metadata(metadata: WalMetadata): void {
     const data = encodeMetadata(metadata);
     this.#record(RecordType.METADATA, data, data.length, EMPTY_BYTES);

@@ -42,6 +42,16 @@ const WAL_BUFFER_SIZE = 1 << 20;
 /** Log: bytes of records that need no sync (commit indexes) waiting for the next append. More are written at once. */
 const WAL_UNSYNCED_SIZE_MAX = 128 << 10;
 
+/**
+ * A write that reaches a preallocated block for the first time makes the file system sync its own metadata too. With entries
+ * of kilobytes that is every append, and nearly doubles its latency on ext4. So such an append also writes this many zeros
+ * after its end, over the zeros that are there, and the next ones find their blocks initialized.
+ */
+const ZERO_AHEAD_SIZE = 128 << 10;
+/** Small entries share blocks, and for a large append the second write of its bytes costs more than the metadata. */
+const ZERO_AHEAD_ENTRY_SIZE_MIN = 1024;
+const ZERO_AHEAD_APPEND_SIZE_MAX = 32 << 10;
+
 /** A sync that takes longer is worth a warning (etcd's threshold). */
 const SLOW_SYNC_MS = 1000;
 /** After the next segment could not be allocated, the current one goes on by this fraction before it is tried again. */
@@ -117,6 +127,8 @@ export class Wal {
   #lastIndex: number;
   /** The next cut is not tried before this offset. */
   #cutOffset: number;
+  /** The last segment was written up to here, if that is beyond `#offset`. See ZERO_AHEAD_SIZE. */
+  #zeroedOffset = 0;
   #writtenSize = 0;
   /** The preallocated next segment. Rejections are held as values until a cut needs it. */
   #next: Promise<File | DiskError>;
@@ -225,10 +237,12 @@ export class Wal {
       const tail = reader.finish();
       const { metadata, hardState, lastIndex, snapshots, crc } = reader;
       assert(metadata !== undefined, "every segment has metadata");
-      await prepareTail(disk, options, segments[segments.length - 1], end);
+      const isAllocated = await prepareTail(disk, options, segments[segments.length - 1], end);
       await disk.syncDirectory(directory);
       await syncParent(disk, directory);
       const wal = new Wal(disk, options, { metadata, segments, hardState, lastIndex, offset: end.offset, crc });
+      // On a full disk, zeros would take the space of entries.
+      if (!isAllocated) wal.#zeroedOffset = Infinity;
       return { wal, metadata, hardState, tail, lastIndex, snapshots };
     } catch (error) {
       for (const { file } of segments) await file.close();
@@ -283,7 +297,7 @@ export class Wal {
       }
       if (entries.length > 0) this.#lastIndex = entries[entries.length - 1].index;
       if (!mustSync && writer.length < WAL_UNSYNCED_SIZE_MAX) return;
-      await this.#flush();
+      await this.#flush(this.#zeroAhead(entries.length));
       if (waiting !== undefined) writer.state(waiting);
     } catch (error) {
       throw this.#fail(error);
@@ -367,8 +381,18 @@ export class Wal {
     return this.#failure;
   }
 
+  /** How many zeros to write after the buffer. They never extend the segment. */
+  #zeroAhead(entryCount: number): number {
+    const { length } = this.#writer;
+    if (entryCount === 0 || length < entryCount * ZERO_AHEAD_ENTRY_SIZE_MIN) return 0;
+    const end = this.#offset + length;
+    if (length > ZERO_AHEAD_APPEND_SIZE_MAX || end <= this.#zeroedOffset || end >= this.#segmentSize) return 0;
+    this.#zeroedOffset = Math.min(end + ZERO_AHEAD_SIZE, this.#segmentSize);
+    return this.#zeroedOffset - end;
+  }
+
   /** Makes the buffer durable at the end of the log, and cuts where the segment is full. */
-  async #flush(): Promise<void> {
+  async #flush(zeroCount = 0): Promise<void> {
     const writer = this.#writer;
     if (writer.length === 0) return;
     const { file } = this.#tail;
@@ -381,7 +405,7 @@ export class Wal {
       await this.#timed(file.writeDurable(writer.bytes.subarray(start, start + size), position));
       start += size;
     }
-    const rest = writer.bytes.subarray(start, writer.length);
+    const rest = zeroCount > 0 ? writer.withZeros(zeroCount) : writer.bytes.subarray(start, writer.length);
     const end = this.#offset + writer.length;
     const next = end < this.#cutOffset ? undefined : await this.#takeNext(end);
     if (next === undefined) {
@@ -441,6 +465,7 @@ export class Wal {
 
     this.#segments.push({ name: { name: segmentName(sequence, firstIndex), sequence, firstIndex }, file: next });
     this.#offset = writer.length;
+    this.#zeroedOffset = 0;
     this.#cutOffset = this.#segmentSize;
     writer.reset(WAL_BUFFER_SIZE);
     this.#next = this.#allocateNext();
@@ -497,8 +522,11 @@ async function lock(file: File, path: string): Promise<void> {
   throw new WalError(path, 0, "locked by another process", "stop it, or choose another data directory");
 }
 
-/** Makes the last segment ready to be appended to: a torn tail is cut off, and all that was read is durable. */
-async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, end: SegmentEnd): Promise<void> {
+/**
+ * Makes the last segment ready to be appended to: a torn tail is cut off, and all that was read is durable. Returns false
+ * if its space could not be preallocated.
+ */
+async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, end: SegmentEnd): Promise<boolean> {
   const { directory, log } = options;
   const { file, name } = segment;
   const path = `${directory}/${name.name}`;
@@ -517,14 +545,16 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
   if (end.tornEnd !== undefined) log.info("repaired", { "path": path, "offset": end.offset, "size": end.size });
 
   const segmentSize = options.segmentSize ?? SEGMENT_SIZE;
-  if (end.offset >= segmentSize || (end.tornEnd === undefined && end.size >= segmentSize)) return;
+  if (end.offset >= segmentSize || (end.tornEnd === undefined && end.size >= segmentSize)) return true;
   try {
     await file.allocate(segmentSize);
+    return true;
   } catch (error) {
     // Ignored: the next append reports a full disk itself.
     if (!(error instanceof DiskError)) throw error;
     log.warn("cannot preallocate the WAL segment", { "path": path, "error": error.message });
     await file.truncate(end.offset);
+    return false;
   }
 }
 

@@ -206,3 +206,24 @@ test("a directory that exists is used in place, whatever operation of an earlier
     expect((await Wal.open(after, openOptions, collect())).metadata).toEqual(metadata);
   }
 });
+
+test("appends of large entries write zeros ahead, but not beyond the segment, and read back whole", async () => {
+  const segmentSize = 200_000;
+  const disk = new SimulatedDisk({ seed: 1 });
+  const wal = await Wal.create(disk, { ...options, segmentSize, metadata });
+  // The first is too large for it, and leaves its bytes in the buffer.
+  const entries = Array.from({ length: 70 }, (_, i) => entry(i + 1, i === 0 ? 40_000 : 4000));
+  for (const next of entries) {
+    await wal.append(state(next.index - 1), [next], true);
+    if (next.index !== 2 && next.index !== 38) continue;
+    const [segment] = [...disk.contents()].filter(([path]) => path.endsWith(".wal")).map(([, bytes]) => bytes);
+    expect(segment.length).toBe(segmentSize);
+    expect(segment.findLastIndex((byte) => byte !== 0)).toBeLessThan(wal.writtenSize + 100);
+  }
+  const sizes = disk.trace.map((line) => /^write .*\[(\d+), (\d+)\)/.exec(line)).map((at) => at ? +at[2] - +at[1] : 0);
+  // The large entry; zeros twice in the first segment, the second time up to its end; and once in the next.
+  expect(sizes.filter((size) => size > 5000).length).toBe(4);
+  const visitor = collect();
+  const { tail } = await Wal.open(disk.crash({ seed: 2 }), { ...openOptions, segmentSize }, visitor);
+  expect([...visitor.entries, ...tail]).toEqual(entries);
+});
