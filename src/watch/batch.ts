@@ -13,7 +13,7 @@ const WATCH_BATCH_SIZE = 128 << 10;
 /** ... and the same for one that is too large to be encoded at once (etcd has no such bound). */
 const WATCH_LARGE_BATCH_SIZE = 16 << 20;
 
-/** Encoded events of one response, shared by all watchers that get the same. Never changed once `copy` is complete. */
+/** Encoded events of one response, shared by all watchers that get the same. Once `copy` is complete, not changed while it is queued. */
 export class Block {
   /** The header's revision. */
   readonly revision: number;
@@ -33,12 +33,26 @@ export class Block {
   }
 }
 
+/** Watch: bytes of the buffer for published events, and the size from which an event goes there. Smaller arrays are cheap. */
+export const WATCH_EVENT_BUFFER_SIZE = 1 << 20;
+const WATCH_BUFFERED_EVENT_SIZE_MIN = 1000;
+
 /**
  * Events of the revision being published, each encoded once even where several interests share it: a key and the ranges
- * around it.
+ * around it. Clients mostly take an event in the turn that publishes it, so large ones are cut from one buffer that is
+ * reused; arrays of their own were the largest part of an update's garbage. While a slow client keeps that buffer full,
+ * events get their own arrays.
  */
 export class EventCache {
   readonly #events = new Map<number, Uint8Array>();
+  #buffer: Uint8Array | undefined = undefined;
+  #usedSize = 0;
+
+  /** No event that `get` has returned is in use any more, so their bytes may be overwritten. */
+  recycle(): void {
+    assert(this.#events.size === 0, "events are recycled between revisions");
+    this.#usedSize = 0;
+  }
 
   /** Forgets everything: another revision is published. */
   clear(): void {
@@ -50,11 +64,18 @@ export class EventCache {
     const name = row * 2 + withPrevious;
     let event = this.#events.get(name);
     if (event === undefined) {
-      event = new Uint8Array(selectedSize(history, row, selection));
+      event = this.#allocate(selectedSize(history, row, selection));
       writeSelected(history, row, selection, event, 0);
       this.#events.set(name, event);
     }
     return event;
+  }
+
+  #allocate(size: number): Uint8Array {
+    const start = this.#usedSize;
+    if (size < WATCH_BUFFERED_EVENT_SIZE_MIN || start + size > WATCH_EVENT_BUFFER_SIZE) return new Uint8Array(size);
+    this.#buffer ??= new Uint8Array(WATCH_EVENT_BUFFER_SIZE);
+    return this.#buffer.subarray(start, this.#usedSize += size);
   }
 }
 

@@ -25,7 +25,7 @@ export class WatchHub {
   /** `hashSeed`: any number. It keeps clients from choosing keys that collide in the hash table. */
   constructor(history: History, hashSeed = 0) {
     this.#registry = new Registry(history, hashSeed);
-    this.#publication = new Publication(this.#registry);
+    this.#publication = new Publication(this.#registry, this.#output);
     this.#catchUp = new CatchUp(this.#registry);
   }
 

@@ -3,6 +3,7 @@ import { WATCH_FOUND_MAX } from "./limits.ts";
 import { NO_ROW, RecordView } from "../mvcc/mod.ts";
 import { Batch, EventCache } from "./batch.ts";
 import type { HistoryPin } from "./history.ts";
+import type { Output } from "./outbox.ts";
 import type { Registry } from "./registry.ts";
 import type { Interest, Watcher } from "./watcher.ts";
 
@@ -19,6 +20,7 @@ export class Publication {
   /** Synced watchers have all events up to here queued. */
   revision: number;
   readonly #registry: Registry;
+  readonly #output: Output;
   /** The rows [#row, #endRow) are committed and not gathered yet. */
   #row = NO_ROW;
   #endRow = NO_ROW;
@@ -40,7 +42,8 @@ export class Publication {
   readonly #record = new RecordView();
   readonly #cache = new EventCache();
 
-  constructor(registry: Registry) {
+  constructor(registry: Registry, output: Output) {
+    this.#output = output;
     this.#registry = registry;
     this.revision = registry.history.revision;
   }
@@ -99,6 +102,8 @@ export class Publication {
     let left = budget;
     let row = this.#row;
     if (this.#main === 0) {
+      // Only outboxes keep the events of earlier revisions.
+      if (this.#output.queuedSize === 0) this.#cache.recycle();
       this.#main = history.rowMain(row);
       this.#firstRow = row;
       this.#compactRevision = history.compactRevision;

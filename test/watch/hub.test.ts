@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../src/base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../src/base/limits.ts";
-import { WATCH_BATCH_REVISIONS_MAX } from "../../src/watch/batch.ts";
+import { WATCH_BATCH_REVISIONS_MAX, WATCH_EVENT_BUFFER_SIZE } from "../../src/watch/batch.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "../../src/watch/limits.ts";
 import { WATCH_GATHERED_ROWS_MAX } from "../../src/watch/sweep.ts";
 import { WATCH_OUTBOX_SIZE_MAX, WATCH_QUEUED_SIZE_MAX } from "../../src/watch/outbox.ts";
@@ -852,4 +852,28 @@ test("a watcher's bytes are what protobuf makes of the response", () => {
     "300@3 k=2:3 was k=1:2",
     "-5@3 k=1:2, k=2:3",
   ]);
+});
+
+test("large events that wait for a slow client keep their bytes while later ones are published", () => {
+  const { world, client: fast } = start();
+  const slow = world.client();
+  fast.watch("a", { end: "z" });
+  slow.watch("slow");
+  fast.take(), slow.take();
+  const size = 50_000;
+  const put = (key: string, letter: number) => {
+    const value = String.fromCharCode(65 + letter).repeat(size);
+    const revision = world.put(key, value);
+    const line = `0@${revision} ${key}=${value}:${revision}`;
+    expect(fast.take()).toEqual([line]);
+    return line;
+  };
+  for (let round = 0; round < 2; round++) {
+    put("other", round);
+    slow.room = 0;
+    const waiting = [put("slow", 2 + round), put("slow", 4 + round)];
+    for (let i = 0; i * size <= WATCH_EVENT_BUFFER_SIZE; i++) put("other", 6 + i);
+    slow.resume();
+    expect(slow.take()).toEqual(waiting);
+  }
 });
