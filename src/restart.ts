@@ -32,6 +32,12 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
    */
   BUN_JSC_gcMaxHeapSize: "8000000",
   /**
+   * Milliseconds for which the allocator keeps freed pages, instead of 100. Buffers of large values are freed by each
+   * collection and needed again at once. With the default nearly every page of them was a page fault; now a quarter are.
+   */
+  MIMALLOC_PURGE_DELAY: "1000",
+  MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
+  /**
    * Threads for file operations, started when needed. The default is one per core, so on a small machine a checkpoint and
    * one slow read of a value would make the WAL wait. See io/system/read_threads.ts.
    */
