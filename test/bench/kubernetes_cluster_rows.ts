@@ -185,6 +185,8 @@ async function addMember({ cluster, profile }: Bench): Promise<Figures> {
   const during = async () => {
     const before = await metricSum(leader, WIRE_BYTES);
     figures = await catchUp(await cluster.add(), leader);
+    // A small store may be sent as its WAL.
+    if (figures["snapshots"] === 0) return;
     // etcd sends its database file as it is.
     const size = leader.kind === "etcd"
       ? fileSize * figures["snapshots"]!

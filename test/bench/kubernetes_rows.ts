@@ -218,10 +218,10 @@ export async function runProfile(store: Store, profile: Profile, { kubernetesSec
 /** A server that has just started still compiles its code, so the first period is reported apart. */
 async function cpuAtFixedRate(store: Store, profile: Profile, { besideSeconds }: Scale): Promise<Figures> {
   const { pid } = store.servers[0]!;
-  const period = () => perSecond(() => cpuMicroseconds(pid) / 1e6, () => delay(besideSeconds * 1000));
+  const period = (seconds: number) => perSecond(() => cpuMicroseconds(pid) / 1e6, () => delay(seconds * 1000));
   let figures: Figures = {};
   const during = async () => {
-    figures = { cold: await period(), cpu: await period() };
+    figures = { cold: await period(1.5 * besideSeconds), cpu: await period(besideSeconds) };
   };
   const { writes } = await run(store, profile, { during });
   return { ...figures, p99: writes.p99! };

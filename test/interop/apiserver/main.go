@@ -18,6 +18,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -38,7 +39,12 @@ type settings struct {
 
 var commands = map[string]func(settings) (any, error){"fill": fill, "age": age, "run": run, "hash": hash}
 
+// The generator shares the CPUs with the servers, and would spend much of its time collecting a small heap.
+const heapSizeMax = 2 << 30
+
 func main() {
+	debug.SetGCPercent(1000)
+	debug.SetMemoryLimit(heapSizeMax)
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
 		fmt.Fprintln(os.Stderr, "usage: apiserver fill|age|run|hash --endpoints HOST:PORT,... [flags]")
 		os.Exit(2)
