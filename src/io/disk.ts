@@ -21,6 +21,9 @@ export class DiskError extends Error {
   }
 }
 
+/** The code of a DiskError for a stored value that cannot be read. File systems use it for a wrong checksum. */
+export const DAMAGED_VALUE = "EBADMSG";
+
 export interface FileStat {
   readonly size: number;
   readonly isDirectory: boolean;

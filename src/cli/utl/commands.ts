@@ -131,6 +131,12 @@ export const SNAPSHOT_RESTORE: Command = {
     },
     { name: "skip-wal", kind: "bool", defaultValue: false, usage: "restore a database file without applying its WAL" },
     {
+      name: "drop-damaged",
+      kind: "bool",
+      defaultValue: false,
+      usage: "restore a damaged database file: delete the keys whose values are damaged, and compact the history",
+    },
+    {
       name: "initial-memory-map-size",
       kind: "uint64",
       defaultValue: MEMORY_MAP_SIZE,

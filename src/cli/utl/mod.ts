@@ -14,7 +14,7 @@
  * is an error, where etcdutl may end in a panic.
  *
  * Read in this order: commands, schema, database, digest, rewrite, staging, data_directory; then what the
- * commands do: snapshot_status, hashkv, initial_cluster, source_wal, snapshot_restore, defrag, schema_version, log_version,
+ * commands do: snapshot_status, hashkv, initial_cluster, source_wal, salvage, snapshot_restore, defrag, schema_version, log_version,
  * migrate; for other commands from_state, snapshot_state.
  */
 

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { systemDisk } from "../../io/system/mod.ts";
+import { OfflineState } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import {
   CommandError,
@@ -21,7 +22,8 @@ import {
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
-import { applySourceWal } from "./source_wal.ts";
+import { salvageState } from "./salvage.ts";
+import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
 export async function restoreSnapshot({ flags, arguments: paths, console }: Invocation): Promise<number> {
   const { source, bump } = readSourceFlags(flags, paths);
@@ -70,6 +72,15 @@ function readSourceFlags(flags: FlagValues, paths: readonly string[]): { source:
   if (flags.boolean("skip-wal") && flags.string("source-wal-dir") !== "") {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "--skip-wal and --source-wal-dir cannot be used together");
   }
+  if (
+    flags.boolean("drop-damaged") &&
+    new Set(flags.string("initial-cluster").split(",").map((part) => part.split("=")[0])).size > 1
+  ) {
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      "--drop-damaged restores a single member, because all must start from the same data; add the others with --join",
+    );
+  }
   return { source: paths[0], bump };
 }
 
@@ -80,19 +91,27 @@ async function restoreFrom(
   console: Console,
   interruption: Interruption,
 ): Promise<void> {
-  const { progress } = interruption;
-  if (!flags.boolean("skip-hash-check")) await checkDigest(database.file, progress);
-  await progress.reading("verifying", database.size, () => database.verifyAll());
-  // Only a saved snapshot has a digest. Any other file comes from a data directory.
-  const mayHaveWal = !hasDigest(await database.file.size()) || flags.string("source-wal-dir") !== "";
-  const log = await console.log();
-  const state = mayHaveWal ? await applySourceWal(database, { flags, log, interruption, plan }) : undefined;
+  if (!flags.boolean("skip-hash-check")) await checkDigest(database.file, interruption.progress);
+  const options = { flags, log: await console.log(), interruption, plan };
+  const state =
+    await (flags.boolean("drop-damaged") ? salvageState(database, options) : verifiedState(database, options));
   try {
     const buckets = state === undefined ? await Buckets.ofDatabase(database) : Buckets.ofState(state.buckets());
     await writeMember(plan, buckets, console, interruption);
   } finally {
     await state?.close();
   }
+}
+
+/** Undefined if there is no WAL to apply, so that the rows can be copied as they are. */
+async function verifiedState(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState | undefined> {
+  const { flags, log, plan, interruption: { progress } } = options;
+  await progress.reading("verifying", database.size, () => database.verifyAll());
+  // Only a saved snapshot has a digest. Any other file comes from a data directory.
+  if (hasDigest(await database.file.size()) && flags.string("source-wal-dir") === "") return undefined;
+  const spill = await spillFor(plan);
+  const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, log, spill));
+  return await applySourceWal(database, options, load);
 }
 
 /** Checks that the file has a digest, as etcdutl does before it reads the rest. Throws a CommandError. */

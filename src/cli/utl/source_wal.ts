@@ -8,9 +8,9 @@
 import * as fs from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { timeText } from "../../base/time_text.ts";
-import { DiskError } from "../../io/disk.ts";
+import { DAMAGED_VALUE, type Disk, DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { MetaKey, OfflineState, OldRequestError } from "../../member/mod.ts";
+import { MetaKey, type OfflineState, OldRequestError } from "../../member/mod.ts";
 import { idText } from "../../membership/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
@@ -44,6 +44,7 @@ interface Remainder {
 export async function applySourceWal(
   database: BoltDatabase,
   options: SourceWalOptions,
+  load: () => Promise<OfflineState>,
 ): Promise<OfflineState | undefined> {
   const { flags, log, interruption, plan } = options;
   const { path } = database.file;
@@ -59,6 +60,7 @@ export async function applySourceWal(
   };
   if (flags.boolean("skip-wal")) return await skip("--skip-wal is set");
   let state: OfflineState | undefined;
+  let isRead = false;
   try {
     if (directory === "" || !await Wal.exists(systemDisk, directory)) {
       return await skip(
@@ -66,13 +68,9 @@ export async function applySourceWal(
       );
     }
     const { memberId, entries, problem } = await readRemainder(database, directory);
+    isRead = true;
     if (entries.length === 0) return problem === undefined ? undefined : await skip(problem);
-    const spill = { disk: systemDisk, path: await spillPathFor(plan.dataDirectory) };
-    state = await interruption.progress.reading(
-      "loading",
-      database.size,
-      () => OfflineState.load(database, log, spill),
-    );
+    state = await load();
     // The database of a member that has just begun lists no members yet.
     if (state.index > 0 && !state.members.some(({ id }) => id === memberId)) {
       await state.close();
@@ -80,9 +78,17 @@ export async function applySourceWal(
     }
     if (plan.members.length > 1 && named === "") throw ambiguousSource(directory, entries.length);
     const before = state.revision;
-    for (const entry of entries) {
-      interruption.check();
-      await state.apply(entry);
+    const damage = await applyAll(state, entries, interruption);
+    if (damage !== undefined) {
+      // That entry is half applied. The member stopped at it too, so it has acknowledged none from there on.
+      const { index } = state;
+      await state.close();
+      state = await load();
+      await applyAll(state, entries.filter((entry) => entry.index <= index), interruption);
+      log.warn("a WAL entry needs a damaged value: it and all later ones are left out", {
+        "entry": index + 1,
+        "reason": damage.message,
+      });
     }
     const fields = { "source-wal-dir": directory, "file-revision": before, "revision": state.revision };
     if (problem === undefined) log.info("applied the WAL to the database file", fields);
@@ -94,17 +100,35 @@ export async function applySourceWal(
   } catch (error) {
     await state?.close();
     // Once the WAL has been read, a disk that fails is no reason to leave its writes out.
-    const isUnreadable = error instanceof DiskError && state === undefined;
+    const isUnreadable = error instanceof DiskError && !isRead;
     if (!(isUnreadable || error instanceof DataDirectoryError || error instanceof OldRequestError)) throw error;
     return await skip(error.message);
   }
 }
 
+/** Stops at an entry that needs a damaged value, and returns that error. */
+async function applyAll(
+  state: OfflineState,
+  entries: readonly Entry[],
+  interruption: Interruption,
+): Promise<Error | undefined> {
+  for (const entry of entries) {
+    interruption.check();
+    try {
+      await state.apply(entry);
+    } catch (error) {
+      if (error instanceof DiskError && error.code === DAMAGED_VALUE) return error;
+      throw error;
+    }
+  }
+  return undefined;
+}
+
 /** On the file system of the new data directory: the temporary directory may be read-only, or in memory. */
-async function spillPathFor(dataDirectory: string): Promise<string> {
+export async function spillFor({ dataDirectory }: MemberPlan): Promise<{ disk: Disk; path: string }> {
   let directory = resolve(dataDirectory);
   while (await systemDisk.stat(directory) === undefined) directory = dirname(directory);
-  return join(directory, `keelson-restore-${randomSuffix()}.tmp`);
+  return { disk: systemDisk, path: join(directory, `keelson-restore-${randomSuffix()}.tmp`) };
 }
 
 async function readRemainder(database: BoltDatabase, directory: string): Promise<Remainder> {

@@ -4,7 +4,7 @@
  */
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { type Disk, DiskError, type File } from "../../io/disk.ts";
+import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../io/disk.ts";
 import type { ShelfFile, Store, ValueDamage } from "../../mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { requireFreeSpace } from "../../storage/required_space.ts";
@@ -27,6 +27,8 @@ export interface SpillPlace {
 
 export class OfflineShelf implements ShelfFile {
   readonly cacheSizeMax: number;
+  /** The error of the last read that failed. */
+  error: Error | undefined;
   readonly #database: BoltDatabase;
   readonly #place: SpillPlace | undefined;
   #spill: File | undefined;
@@ -61,7 +63,8 @@ export class OfflineShelf implements ShelfFile {
 
   onDamage(damage: ValueDamage): Error {
     const { file, start } = this.#fileAt(damage.position);
-    return new DiskError("EIO", "read", file.path, damagedValueText({ ...damage, position: damage.position - start }));
+    const text = damagedValueText({ ...damage, position: damage.position - start });
+    return this.error = new DiskError(DAMAGED_VALUE, "read", file.path, text);
   }
 
   /** The state closes the files. */

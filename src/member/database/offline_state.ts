@@ -14,11 +14,13 @@ import { type ClusterMember, Membership } from "../../membership/mod.ts";
 import type { File } from "../../io/disk.ts";
 import type { Entry } from "../../raft/mod.ts";
 import type { BoltDatabase, BucketSource } from "../../storage/bolt/mod.ts";
+import type { IndexFile } from "../../storage/index_file.ts";
 import { Bucket, captureState, KeyBucket, otherBuckets } from "./buckets.ts";
 import { confStateOf, ReplayedState } from "../core/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
 import { OfflineShelf, type SpillPlace } from "./offline_shelf.ts";
 import { readMeta, restoreState } from "./restore.ts";
+import { dropDamaged, type DroppedValue, type IsSuspect } from "./salvage.ts";
 
 /** Checksums that are equal where two states are, whichever program and version wrote their databases. */
 export interface StateDigest {
@@ -62,13 +64,14 @@ export class OfflineState {
 
   /**
    * The database's file must stay open as long as the state is used. Without `spill`, the values of entries that are applied
-   * stay in memory. Rejects with BoltError and DataDirectoryError where the database cannot be used.
+   * stay in memory. With `index`, large values are not read until they are needed.
+   * Rejects with BoltError and DataDirectoryError where the database cannot be used.
    */
-  static async load(database: BoltDatabase, log: Logger, spill?: SpillPlace): Promise<OfflineState> {
+  static async load(database: BoltDatabase, log: Logger, spill?: SpillPlace, index?: IndexFile): Promise<OfflineState> {
     const shelf = new OfflineShelf(database, spill);
     const state = new OfflineState(log, shelf);
     const meta = await readMeta(database);
-    const target = { keyspace: state.#keyspace, membership: state.#membership, log: silentLogger, shelf };
+    const target = { keyspace: state.#keyspace, membership: state.#membership, log: silentLogger, shelf, index };
     state.#state.compaction = (await restoreState(database, meta, target)).compaction;
     state.#index = meta.index;
     state.#term = meta.term;
@@ -137,6 +140,12 @@ export class OfflineState {
     }
   }
 
+  /** See `dropDamaged`. No entry may be applied afterwards. */
+  dropDamaged(isSuspect: IsSuspect): DroppedValue[] {
+    this.#state.finishCompaction();
+    return dropDamaged(this.#keyspace.store, isSuspect);
+  }
+
   /** The buckets of a database with this state in it, to be read before anything else is applied. */
   buckets(): BucketSource[] {
     this.#state.finishCompaction();
@@ -158,7 +167,9 @@ export class OfflineState {
     const { store } = this.#keyspace;
     const job = store.hashKv(0);
     if (typeof job === "string") throw new Error(`no hash of revision ${store.revision}: ${job}`);
-    while (job.step(JOB_STEP_BUDGET) !== "done");
+    for (let step = job.step(JOB_STEP_BUDGET); step !== "done"; step = job.step(JOB_STEP_BUDGET)) {
+      if (step === "unreadable") throw this.#shelf.error;
+    }
     const access = [Bucket.AUTH, Bucket.AUTH_ROLES, Bucket.AUTH_USERS].map((name) => buckets.get(name)!);
     return {
       revision: store.revision,

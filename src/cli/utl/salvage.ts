@@ -1,0 +1,121 @@
+/**
+ * `snapshot restore --drop-damaged`: the state of a damaged database file, without the values that cannot be trusted.
+ *
+ * The member's index file has every key, and a checksum for each large value, so with it exactly the damaged values are lost.
+ * Without it, only the file's own checksums tell where the damage is, and every row near it is dropped.
+ */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { dirname, join } from "node:path";
+import { hex, utf8, utf8Text } from "../../base/bytes.ts";
+import { updateCrc32c } from "../../base/crc32c.ts";
+import { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
+import { systemDisk } from "../../io/system/mod.ts";
+import { Bucket, OfflineState } from "../../member/mod.ts";
+import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
+import { DataDirectoryError } from "../../storage/error.ts";
+import { IndexFile } from "../../storage/index_file.ts";
+import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
+
+/** The caller closes the state. Throws a CommandError if more than values is damaged. */
+export async function salvageState(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState> {
+  try {
+    if (database.damage !== undefined) throw database.damage;
+    const index = new IndexFile(systemDisk, join(dirname(database.file.path), "..", ".."));
+    return await salvage(database, index, new Set(), options).catch(async (error) => {
+      if (!(error instanceof BoltError)) throw error;
+      return await salvageWithoutIndex(database, options);
+    });
+  } catch (error) {
+    if (!(error instanceof BoltError || error instanceof DataDirectoryError)) throw error;
+    throw new CommandError(
+      ExitCode.ERROR,
+      `${error.message}\n--drop-damaged cannot help, because more than values is damaged. Restore a backup.`,
+    );
+  }
+}
+
+async function salvageWithoutIndex(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState> {
+  const { log, interruption: { progress } } = options;
+  // Users, roles and leases are used only if their checksums match.
+  for (const source of await database.sources()) {
+    if (utf8Text(source.name) !== Bucket.KEY) { for (const cursor = source.open(); cursor.next();); }
+  }
+  const chunks = await progress.reading("verifying", database.size, () => damagedChunksOf(database));
+  const unverified = new BoltDatabase(database.file, database.meta, undefined, undefined, "absent", undefined);
+  const suspects = await progress.reading("reading", database.size, () => valuesIn(unverified, chunks));
+  log.warn(
+    "there is no usable index file, so all values near the damage are dropped; if it has hit a key or a page header, other " +
+      "keys may be missing or have an older value",
+    { "damaged-blocks": chunks.size, "block-size-bytes": CHUNK_SIZE },
+  );
+  return await salvage(unverified, undefined, suspects, options);
+}
+
+async function salvage(
+  database: BoltDatabase,
+  index: IndexFile | undefined,
+  suspects: ReadonlySet<string>,
+  options: SourceWalOptions,
+): Promise<OfflineState> {
+  const { log, plan, interruption: { progress } } = options;
+  const spill = await spillFor(plan);
+  const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, log, spill, index));
+  const state = await applySourceWal(database, options, load) ?? await load();
+  const isSuspect = (key: Uint8Array, value: Uint8Array) => suspects.size > 0 && suspects.has(nameOf(key, value));
+  const dropped = await progress.reading(
+    "verifying",
+    database.size,
+    () => Promise.resolve(state.dropDamaged(isSuspect)),
+  );
+  for (const { key, revision, wasCurrent } of dropped) {
+    const message = wasCurrent ? "deleted a key whose value is damaged" : "dropped a damaged revision from the history";
+    log.warn(message, { "key": utf8Text(key), revision });
+  }
+  if (dropped.length === 0) log.info("found no damaged value");
+  else log.warn("compacted the history", { "revision": state.revision });
+  return state;
+}
+
+async function damagedChunksOf({ file, size, compared }: BoltDatabase): Promise<Set<number>> {
+  const damaged = new Set<number>();
+  const bytes = new Uint8Array(CHUNK_SIZE);
+  for (let chunk = 0; compared !== undefined && chunk * CHUNK_SIZE < size; chunk++) {
+    await file.read(bytes, chunk * CHUNK_SIZE);
+    if (!compared.matches(chunk, bytes, 0)) damaged.add(chunk);
+  }
+  return damaged;
+}
+
+/** The values of all leaves that overlap these chunks. They are named by content, because a put in the WAL may copy one. */
+async function valuesIn(database: BoltDatabase, chunks: ReadonlySet<number>): Promise<Set<string>> {
+  const values = new Set<string>();
+  const walk = (await database.bucket(utf8(Bucket.KEY)))?.walk();
+  while (walk !== undefined && await walk.next()) {
+    const { node } = walk;
+    const start = node.page * database.pageSize;
+    let isDamaged = false;
+    for (let at = start - start % CHUNK_SIZE; at < start + node.end - node.start; at += CHUNK_SIZE) {
+      isDamaged ||= chunks.has(at / CHUNK_SIZE);
+    }
+    for (let i = 0; i < node.count; i++) {
+      walk.element(i);
+      if (!isDamaged) continue;
+      try {
+        const { key, value } = fromBinary(
+          KeyValueSchema,
+          node.bytes.subarray(node.valueStart, node.valueStart + node.valueSize),
+        );
+        values.add(nameOf(key, value));
+      } catch {
+        throw node.error(`element ${i} is not a key with its value`);
+      }
+    }
+  }
+  return values;
+}
+
+function nameOf(key: Uint8Array, value: Uint8Array): string {
+  return `${hex(key)} ${updateCrc32c(0, value)}`;
+}

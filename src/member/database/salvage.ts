@@ -1,0 +1,50 @@
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { DiskError } from "../../io/disk.ts";
+import { RecordView, type Store } from "../../mvcc/mod.ts";
+
+export interface DroppedValue {
+  readonly key: Uint8Array;
+  readonly revision: number;
+  /** It was the key's current value, so the key is deleted. */
+  readonly wasCurrent: boolean;
+}
+
+/** Whether a value may be damaged although it can be read. */
+export type IsSuspect = (key: Uint8Array, value: Uint8Array) => boolean;
+
+/**
+ * Removes the revisions that cannot be read or are suspect, from a store that no member runs. No revision may be missing
+ * between others, or an older value would return. So the keys are deleted in a new revision, and all history is compacted.
+ */
+export function dropDamaged(store: Store, isSuspect: IsSuspect): DroppedValue[] {
+  const dropped: DroppedValue[] = [];
+  const view = new RecordView();
+  for (const cursor = store.openRevisions(0, store.endRow, store.compactRevision); cursor.next();) {
+    const { row } = cursor;
+    if (canRead(store, row, view)) {
+      const { bytes, keyStart, keyEnd, valueStart, valueEnd } = view;
+      if (!isSuspect(bytes.subarray(keyStart, keyEnd), bytes.subarray(valueStart, valueEnd))) continue;
+    }
+    dropped.push({ key: store.key(row), revision: store.rowMain(row), wasCurrent: store.isLive(row) });
+  }
+  if (dropped.length === 0) return dropped;
+  const write = store.beginWrite();
+  for (const { key, wasCurrent } of dropped) {
+    if (wasCurrent) { for (const job = write.deleteRange(key, EMPTY_BYTES); !job.step(JOB_STEP_BUDGET);); }
+  }
+  write.commit();
+  const compaction = store.compact(store.revision, { cacheHash: false });
+  if (typeof compaction !== "string") { while (compaction.step(JOB_STEP_BUDGET) !== "done"); }
+  return dropped;
+}
+
+function canRead(store: Store, row: number, view: RecordView): boolean {
+  try {
+    store.readRecord(row, view);
+    return true;
+  } catch (error) {
+    if (error instanceof DiskError) return false;
+    throw error;
+  }
+}

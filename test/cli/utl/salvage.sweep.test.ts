@@ -1,0 +1,92 @@
+/** `snapshot restore --drop-damaged` of the directory of a killed member. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { TestMember } from "../../harness/member.ts";
+import { SimulatedDisk } from "../../harness/simulated_disk.ts";
+import { runTool } from "../tool.ts";
+
+const root = mkdtempSync(join(tmpdir(), "utl-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const DATABASE = "data/member/snap/db", INDEX = "data/member/index";
+const NAMES = [..."abcdefghijkl"];
+const valueOf = (name: string) => `value of ${name};`.padEnd(20_000, "x");
+
+let files: Map<string, Uint8Array>;
+beforeAll(async () => {
+  const server = await TestMember.start({ member: { indexedSizeMin: 0 } });
+  await server.call(KV.method.put, { key: utf8("b"), value: utf8(valueOf("old b")) });
+  for (const name of NAMES) await server.call(KV.method.put, { key: utf8(name), value: utf8(valueOf(name)) });
+  await server.clock.run(server.member.defragment());
+  await server.call(KV.method.put, { key: utf8("in the WAL"), value: utf8("1") });
+  await server.call(KV.method.put, { key: utf8("c"), ignoreValue: true });
+  await server.call(KV.method.put, { key: utf8("last"), value: utf8("1") });
+  files = server.disk.kill({ seed: 1 }).contents();
+  expect(files.has(INDEX)).toBe(true);
+});
+
+/** Damages the file where it has `text`. Returns the keys that the restored member lacks and the log, or the error. */
+async function salvage(text: string, { hasIndex = true, flags = ["--drop-damaged"] } = {}) {
+  const work = mkdtempSync(join(root, "work-"));
+  for (const [path, original] of files) {
+    if (path.endsWith("/") || (path === INDEX && !hasIndex)) continue;
+    const bytes = Buffer.from(original);
+    if (path === DATABASE) bytes[bytes.indexOf(text) + 3] ^= 1;
+    mkdirSync(dirname(join(work, path)), { recursive: true });
+    writeFileSync(join(work, path), bytes);
+  }
+  const target = join(work, "new");
+  const { error, logged } = await runTool(
+    ["snapshot", "restore", join(work, DATABASE), "--skip-hash-check", "--data-dir", target, ...flags],
+  );
+  if (error !== "") return { error };
+  const disk = new SimulatedDisk({ seed: 1 });
+  for (const path of ["snap/db", "wal/0000000000000000-0000000000000000.wal"]) {
+    disk.place(`data/member/${path}`, readFileSync(join(target, "member", path)).subarray(0, 1 << 20));
+  }
+  const server = await TestMember.start({ disk });
+  const { kvs } = await server.call(KV.method.range, { key: utf8("a"), rangeEnd: utf8("z") });
+  await server.stop();
+  const found = new Map(kvs.map(({ key, value }) => [utf8Text(key), utf8Text(value)]));
+  for (const name of NAMES) if (found.has(name)) expect(found.get(name) === valueOf(name)).toBe(true);
+  return {
+    missing: [...NAMES, "in the WAL", "last"].filter((name) => !found.has(name)),
+    log: JSON.stringify(logged.filter(({ level }) => level === "warn")),
+  };
+}
+
+test("only the key with the damaged value is lost, and its older value does not return", async () => {
+  expect((await salvage("value of b;", { flags: [] })).error).toContain("checksum");
+  expect(await salvage("value of b;")).toEqual({
+    missing: ["b"],
+    log: expect.stringMatching(/deleted a key whose value is damaged.*"key":"b"/),
+  });
+});
+
+test("a damaged revision in the history costs no key", async () => {
+  expect(await salvage("value of old b;")).toEqual({ missing: [], log: expect.stringContaining("from the history") });
+});
+
+test("the WAL is applied up to an entry that needs the damaged value", async () => {
+  expect(await salvage("value of c;")).toEqual({
+    missing: ["c", "last"],
+    log: expect.stringContaining("a WAL entry needs a damaged value"),
+  });
+});
+
+test("without an index the values near the damage are lost too, and so are their copies", async () => {
+  expect(await salvage("value of c;", { hasIndex: false })).toEqual({
+    missing: ["b", "c", "d", "e"],
+    log: expect.stringContaining("no usable index file"),
+  });
+});
+
+test("damage in other buckets is refused, and so is a cluster of several members", async () => {
+  expect((await salvage("consistent_index")).error).toContain("more than values is damaged");
+  const flags = ["--drop-damaged", "--initial-cluster", "default=http://localhost:2380,b=http://10.0.0.2:2380"];
+  expect((await salvage("value of b;", { flags })).error).toContain("restores a single member");
+});
