@@ -32,7 +32,7 @@ const COMPACTION_SECONDS = 300;
 const FREQUENT_COMPACTION_SECONDS = 10;
 const CLOSED_LOOP_WRITERS = 64;
 /** The load runs for this share of a measurement before it. */
-const WARM_UP_SHARE = 0.25;
+const WARM_UP_SHARE = 0.5;
 export const QUOTA_FLAGS = [`--quota-backend-bytes=${64 * 2 ** 30}`];
 
 export const figure = (title: string, unit: string, digits: number, bar?: Bar): FigureDefinition => ({
@@ -112,7 +112,9 @@ export const KUBERNETES_GROUPS: Group[] = [
       const quiet = await inClosedLoop(store, profile, 0, async (server) => {
         const figures = await quietRate(store, scale);
         const rewriting = await rateDuring(server, () => compactAndRewrite(server));
-        return { ...figures, rewriting: 100 * rewriting / figures.quiet };
+        // A server that is still warming up would make the share look better.
+        const after = await rateDuring(server, () => delay(scale.besideSeconds * WARM_UP_SHARE * 1000));
+        return { ...figures, rewriting: 100 * rewriting / Math.max(figures.quiet, after) };
       });
       const compactionSeconds = Math.min(FREQUENT_COMPACTION_SECONDS, scale.besideSeconds / 2);
       const compacting = await inClosedLoop(store, profile, compactionSeconds, async (server) => ({
