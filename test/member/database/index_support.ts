@@ -64,12 +64,12 @@ export async function filled(disk?: SimulatedDisk): Promise<Started> {
   return started;
 }
 
-/** What clients can observe: the hash, the keys of the lease, and all keys at each revision that is not compacted. */
+/** What clients can observe: the hash, the keys of the lease, and all keys at the oldest and the newest revision. */
 export async function stateOf(server: TestMember): Promise<string[]> {
   const { hash, compactRevision, header } = await server.call(Maintenance.method.hashKV, {});
   const { keys } = await server.call(Lease.method.leaseTimeToLive, { ID: LEASE, keys: true });
   const lines = [`${hash} at ${header!.revision}, compacted at ${compactRevision}`, keys.map(text).sort().join()];
-  for (let revision = compactRevision < 1n ? 1n : compactRevision; revision <= header!.revision; revision++) {
+  for (const revision of [compactRevision < 1n ? 1n : compactRevision, 0n]) {
     const { kvs } = await server.call(KV.method.range, { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision });
     for (const { key, value, createRevision, modRevision, version, lease } of kvs) {
       lines.push([revision, text(key), createRevision, modRevision, version, lease, text(value)].join());

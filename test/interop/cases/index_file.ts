@@ -1,0 +1,99 @@
+import { randomBytes } from "node:crypto";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { type Case, expectEqual } from "../context.ts";
+import { delay, executeOrThrow, Server } from "../process.ts";
+import { programPath } from "../tools.ts";
+
+/** Together above the size from which a database has an index. */
+const VALUE_COUNT = 70;
+const VALUE_SIZE = 1 << 20;
+const WAIT_MS_MAX = 60_000;
+const USED = "restored rows from the index file";
+const IGNORED = "the index file does not match the database";
+
+export const indexFile: Case = {
+  name: "index_file",
+  about: "etcd works on a directory with an index file; the index is used only while the database is unchanged",
+  async run(context) {
+    const dataDirectory = join(context.directory, "data");
+    const path = join(dataDirectory, "member", "index");
+    const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
+    const common = { directory: context.directory, dataDirectory, ...ports, flags: ["--log-level", "info"] };
+    const subject = context.adopt(new Server({ ...common, kind: "subject", command: context.settings.subject }));
+    const etcd = context.adopt(new Server({ ...common, kind: "etcd", command: programPath("server") }));
+    let hash = "";
+    /** Starts it, requires the state that was left, and returns what the start has logged. */
+    const take = async (server: Server): Promise<string> => {
+      const logged = existsSync(server.logPath) ? statSync(server.logPath).size : 0;
+      await server.start();
+      expectEqual(`${server.kind} does not find the state that was left`, hash, await hashOf(server));
+      return readFileSync(server.logPath).subarray(logged).toString();
+    };
+    const change = async (server: Server, count: number): Promise<void> => {
+      for (let i = 0; i < count; i++) await put(server, `key${i % 50}`, randomBytes(VALUE_SIZE));
+      await put(server, "small", randomBytes(10));
+      hash = await hashOf(server);
+    };
+
+    await subject.start();
+    await change(subject, VALUE_COUNT);
+    await until("no index file is written", () => existsSync(path) && readFileSync(path).includes("keelindx"));
+    check((statSync(path).mode & 0o777) === 0o600, "other users can read the index file");
+    await subject.stop("SIGKILL");
+    check((await take(subject)).includes(USED), "the index is not used after a kill");
+    await subject.stop();
+
+    const index = readFileSync(path);
+    check(!(await take(etcd)).includes(path), "etcd mentions the index file");
+    await change(etcd, 3);
+    await etcd.stop();
+    check(index.equals(readFileSync(path)), "etcd has changed the index file");
+    check((await take(subject)).includes(IGNORED), "the index is used although etcd has written");
+    await change(subject, 1);
+    await subject.stop();
+    check((await take(subject)).includes(USED), "no new index is written");
+    await subject.stop();
+
+    await take(etcd);
+    await etcd.stop("SIGKILL");
+    await take(subject);
+    await subject.stop();
+
+    const [program, ...words] = context.settings.subject.split(/\s+/);
+    check(existsSync(path), "no index file is written at shutdown");
+    await executeOrThrow(program!, [...words, "defrag", "--data-dir", dataDirectory]);
+    check(!existsSync(path), "an offline defragmentation leaves the old keys in the index file");
+    await take(subject);
+  },
+};
+
+async function post(server: Server, path: string, request: object): Promise<Record<string, unknown>> {
+  const response = await fetch(`${server.url}/v3/${path}`, {
+    method: "POST",
+    body: JSON.stringify(request),
+    keepalive: false,
+  });
+  const body = await response.text();
+  check(response.ok, `${path}: ${body}`);
+  return JSON.parse(body);
+}
+
+async function put(server: Server, key: string, value: Buffer): Promise<void> {
+  await post(server, "kv/put", { key: btoa(key), value: value.toString("base64") });
+}
+
+async function hashOf(server: Server): Promise<string> {
+  const { hash, hash_revision } = await post(server, "maintenance/hashkv", {});
+  return `${hash} at ${hash_revision}`;
+}
+
+async function until(failure: string, isReached: () => boolean): Promise<void> {
+  for (const endMs = performance.now() + WAIT_MS_MAX; !isReached(); await delay(50)) {
+    check(performance.now() < endMs, failure);
+  }
+}
+
+function check(condition: boolean, failure: string): void {
+  if (!condition) throw new Error(failure);
+}
