@@ -69,6 +69,7 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   "log: purged": 60,
   "log: saved snapshot to disk (appended)": 500,
   "log: saved snapshot to disk (rewritten)": 50,
+  "log: restored rows from the index file": 40,
   "log: resume scheduled compaction": 35,
   "log: received and saved database snapshot": 30,
   "log: failed to send database snapshot": 3,

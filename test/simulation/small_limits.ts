@@ -28,6 +28,11 @@ const LIMITS: Readonly<Record<string, number>> = {
   // Whoever is cut off in the midst of a question is asked again before a world ends.
   PEER_REPAIR_MS_MAX: 8000,
   INDEX_NODE_KEYS: 4,
+  INDEXED_SIZE_MIN: 500,
+  INDEX_PAYLOAD_SIZE: 128,
+  // Stubs are larger than most values here.
+  INDEX_SHARE_MAX: 2,
+  INDEX_RETRY_MS: 1000,
   LEASES_PER_STEP: 2,
   LEASE_KEYS_PER_STEP: 2,
   RELAY_ANSWERS_SIZE_MAX: 256,
