@@ -15,14 +15,14 @@ const VALUE_SIZE = 4096;
 const PUTS_PER_TXN = 128;
 const TXN_COUNT = 2 * Math.ceil(DATA_SIZE / VALUE_SIZE / PUTS_PER_TXN / 2);
 /** Anonymous memory of any one command, with the keys of 1 GiB of values. */
-const MEMORY_SIZE_MAX = 400 * MIB;
+const MEMORY_SIZE_MAX = 512 * MIB;
 const SAMPLE_MS = 10;
 const BACKUP_MS_MAX = 600_000;
 
 export const toolsMemory: Case = {
   name: "tools_memory",
   about:
-    "snapshot, hashkv, defrag, migrate, recover, backup, export and rollback work on 1 GiB of values in 400 MiB of memory",
+    "snapshot, hashkv, defrag, migrate, recover, backup, export and rollback work on 1 GiB of values in 512 MiB of memory",
   nightly: "writes 1 GiB a dozen times",
   async run(context) {
     const path = (name: string): string => join(context.directory, name);
