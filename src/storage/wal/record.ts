@@ -89,10 +89,13 @@ export class RecordWriter {
     if (this.bytes.length > retainedSize) this.bytes = new Uint8Array(retainedSize);
   }
 
-  /** `[0, length)` followed by `size` zeros, which do not count as encoded. */
-  withZeros(size: number): Uint8Array {
-    this.#reserve(size);
-    return this.bytes.fill(0, this.length, this.length + size).subarray(0, this.length + size);
+  /** `[start, length)` followed by `size` zeros, which do not count as encoded. */
+  withZeros(start: number, size: number): Uint8Array {
+    if (size > 0) {
+      this.#reserve(size);
+      this.bytes.fill(0, this.length, this.length + size);
+    }
+    return this.bytes.subarray(start, this.length + size);
   }
 
   metadata(metadata: WalMetadata): void {

@@ -405,7 +405,7 @@ export class Wal {
       await this.#timed(file.writeDurable(writer.bytes.subarray(start, start + size), position));
       start += size;
     }
-    const rest = zeroCount > 0 ? writer.withZeros(zeroCount) : writer.bytes.subarray(start, writer.length);
+    const rest = writer.withZeros(start, zeroCount);
     const end = this.#offset + writer.length;
     const next = end < this.#cutOffset ? undefined : await this.#takeNext(end);
     if (next === undefined) {
