@@ -42,6 +42,18 @@ export async function requireSpace(disk: Disk, path: string, size: number): Prom
   if (size + reserveSize > freeSize) throw new NoSpace(path, size, freeSize, reserveSize);
 }
 
+/**
+ * As `requireSpace` for a tool, which has no WAL and so no reserve: rejects with ENOSPC unless `size` bytes fit on the file
+ * system of `path`. Otherwise it would fill the disk for minutes only to fail, and take a member on that disk with it.
+ */
+export async function requireFreeSpace(disk: Disk, path: string, size: number): Promise<void> {
+  const { freeSize, totalSize } = await disk.space(path);
+  // Some network and FUSE file systems report no sizes.
+  if (freeSize >= size || totalSize === 0) return;
+  const detail = `no space left on device (${formatSize(size)} needed, ${formatSize(freeSize)} free)`;
+  throw new DiskError("ENOSPC", "write", path, detail);
+}
+
 async function spaceOf(disk: Disk, path: string): Promise<{ freeSize: number; reserveSize: number }> {
   const { freeSize, totalSize } = await disk.space(path).catch(() => ({ freeSize: Infinity, totalSize: 0 }));
   return { freeSize, reserveSize: Math.min(Math.floor(totalSize * RESERVE_SHARE), RESERVE_SIZE_MAX) };

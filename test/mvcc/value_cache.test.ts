@@ -34,7 +34,10 @@ function byteOf(store: Store, row: number): number {
   return view.value()[VALUE_SIZE - 1];
 }
 
-test.each([1, 2, 3, 4])("a store with a small cache agrees with the model, seed %d", (seed) => runCacheModel(seed, 800));
+test.each([1, 2, 3, 4])(
+  "a store with a small cache agrees with the model, seed %d",
+  (seed) => runCacheModel(seed, 800),
+);
 
 describe("the value cache", () => {
   test("keeps a database that fits, and evicts the rest without reading", () => {
@@ -61,16 +64,19 @@ describe("the value cache", () => {
     expect([resident(), before.includes(rows[0])]).toEqual([before, true]);
   });
 
-  test.each([4, 16, 100])("keeps hot keys while others are written or read once, with %d values a slab", (slabCount) => {
-    const { store, disk, rows, write, read } = filled(200, 40, slabCount);
-    for (const i of numbers(5)) read([rows[i]], "point");
-    for (const round of numbers(60)) {
-      expect(numbers(5).every((i) => store.isResident(store.getRow(key(i), 0)))).toBe(true);
-      numbers(3, 200 + 3 * round).forEach(write);
-      disk.checkpoint();
-      for (const i of numbers(3, 10 + 3 * round)) read([rows[i]], "point");
-    }
-  });
+  test.each([4, 16, 100])(
+    "keeps hot keys while others are written or read once, with %d values a slab",
+    (slabCount) => {
+      const { store, disk, rows, write, read } = filled(200, 40, slabCount);
+      for (const i of numbers(5)) read([rows[i]], "point");
+      for (const round of numbers(60)) {
+        expect(numbers(5).every((i) => store.isResident(store.getRow(key(i), 0)))).toBe(true);
+        numbers(3, 200 + 3 * round).forEach(write);
+        disk.checkpoint();
+        for (const i of numbers(3, 10 + 3 * round)) read([rows[i]], "point");
+      }
+    },
+  );
 
   test("evicts outdated values before older current ones, once watchers have had them", () => {
     const { store, disk, rows, write } = filled(80, 100);

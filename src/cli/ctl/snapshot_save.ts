@@ -6,7 +6,7 @@ import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
-import { requireFreeSpace } from "../../storage/required_space.ts";
+import { requireFreeSpace } from "../../storage/free_space.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { TransferProgress } from "../../terminal/output/mod.ts";
 import { existsSync, statSync } from "node:fs";

@@ -13,7 +13,7 @@ import {
   type BucketSource,
   ContinuedCursor,
 } from "../../storage/bolt/mod.ts";
-import { requireFreeSpace } from "../../storage/required_space.ts";
+import { requireFreeSpace } from "../../storage/free_space.ts";
 import type { FileProgress } from "../file_progress.ts";
 
 /** The buckets of a database, to be changed before they are written. Their source must stay open until then. */

@@ -7,7 +7,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../io/disk.ts";
 import type { ShelfFile, Store, ValueDamage } from "../../mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { requireFreeSpace } from "../../storage/required_space.ts";
+import { requireFreeSpace } from "../../storage/free_space.ts";
 import { damagedValueText } from "./damaged_value.ts";
 
 /** Bytes of values in memory: those that a file has, and those that wait to be spilled. */

@@ -13,7 +13,13 @@ const CASES: [about: string, mounts: string, groups: string, files: Record<strin
   ["systemd's MemoryHigh", V2, "0::/a", { "/cg/a/memory.max": "max\n", "/cg/a/memory.high": "4096\n" }, 4096],
   ["v1 on a host", v1("/"), "4:memory:/a\n1:cpu:/b", { "/cg/memory/a/memory.limit_in_bytes": "4096\n" }, 4096],
   ["a container of v1", v1("/pod/a"), "4:memory:/pod/a", { "/cg/memory/memory.limit_in_bytes": "4096\n" }, 4096],
-  ["v1 without a limit", v1("/"), "4:memory:/", { "/cg/memory/memory.limit_in_bytes": "9223372036854771712" }, Infinity],
+  [
+    "v1 without a limit",
+    v1("/"),
+    "4:memory:/",
+    { "/cg/memory/memory.limit_in_bytes": "9223372036854771712" },
+    Infinity,
+  ],
   ["both versions", `${v1("/")}\n${V2}`, "4:memory:/a\n0::/", { "/cg/memory/a/memory.limit_in_bytes": "4096" }, 4096],
   ["a system without cgroups", "", "", {}, Infinity],
 ];
