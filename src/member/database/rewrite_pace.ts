@@ -9,6 +9,11 @@ const CATCH_UP_ROUNDS_MAX = 4;
 /** A rewrite holds back compactions. It gets the second figure as its share once one has waited for the first. */
 const COMPACTION_WAIT_MS = 60_000;
 const URGENT_SHARE = 0.5;
+/**
+ * A rewrite is not throttled until it has copied this many times the bytes that were put meanwhile. So each round of
+ * catching up is at most half as long as the one before. At its least share alone, it fell behind 64 writers.
+ */
+const LEAD_MIN = 2;
 
 export interface RewriteLinks {
   /** Whether the old file can take checkpoints. */
@@ -33,6 +38,9 @@ export class RewritePace implements WritePace {
   #interruptAtMs: number;
   #compactionSinceMs: number | undefined;
   #roundCount = 0;
+  /** Bytes copied in this round, and bytes that had been put when it began. */
+  #copiedSize = 0;
+  #putSize: number;
 
   constructor(options: MemberOptions, replica: Replica, base: WritePace, links: RewriteLinks) {
     this.#options = options;
@@ -42,6 +50,7 @@ export class RewritePace implements WritePace {
     this.#throttle = new Throttle(options.clock, replica);
     this.#progress = new ProgressLog(options, "still rewriting the database");
     this.#interruptAtMs = options.clock.monotonicMs() + REWRITE_STRETCH_MS;
+    this.#putSize = replica.keyspace.store.operations.putSize;
   }
 
   /** The new file is about to get what the old one has received since the last round. */
@@ -49,6 +58,8 @@ export class RewritePace implements WritePace {
     const { clock } = this.#options;
     this.#progress = new ProgressLog(this.#options, "still rewriting the database", { "catch-up": ++this.#roundCount });
     this.#interruptAtMs = clock.monotonicMs() + REWRITE_STRETCH_MS;
+    this.#copiedSize = 0;
+    this.#putSize = this.#replica.keyspace.store.operations.putSize;
   }
 
   async turn(): Promise<void> {
@@ -73,11 +84,14 @@ export class RewritePace implements WritePace {
   }
 
   onProgress(size: number, totalSize: number): void {
+    this.#copiedSize = size;
     this.#progress.update(size, totalSize);
   }
 
   #shareMin(nowMs: number): number {
-    this.#compactionSinceMs = this.#replica.keyspace.store.isCompacting ? this.#compactionSinceMs ?? nowMs : undefined;
+    const { store } = this.#replica.keyspace;
+    this.#compactionSinceMs = store.isCompacting ? this.#compactionSinceMs ?? nowMs : undefined;
+    if (this.#copiedSize < LEAD_MIN * (store.operations.putSize - this.#putSize)) return 1;
     const waitedMs = nowMs - (this.#compactionSinceMs ?? nowMs);
     const isUrgent = this.#roundCount > 1 || waitedMs >= COMPACTION_WAIT_MS || this.#links.isAwaited();
     return isUrgent ? URGENT_SHARE : THROTTLE_SHARE_MIN;
