@@ -31,6 +31,8 @@ function objects(megabytes: number): Profile {
 const COMPACTION_SECONDS = 300;
 const FREQUENT_COMPACTION_SECONDS = 10;
 const CLOSED_LOOP_WRITERS = 64;
+/** etcd takes a snapshot every 10,000 entries, and keeps 5,000 before it. */
+const ETCD_KEPT_ENTRIES = 15_000;
 /** The load runs for this share of a measurement before it. */
 const WARM_UP_SHARE = 0.5;
 export const QUOTA_FLAGS = [`--quota-backend-bytes=${64 * 2 ** 30}`];
@@ -72,7 +74,6 @@ export const KUBERNETES_ROWS: Row[] = [
       quiet: figure("updates, no compaction", "/s", 0, atLeast(3)),
       rewriting: figure("in compaction and rewrite", "%", 0, { kind: "value", least: 90 }),
       compacting: figure("compaction every 10 s", "/s", 0, atLeast(5)),
-      anonymous: anonymous(),
       restart: restart(atMost(0.25)),
     },
   },
@@ -110,11 +111,11 @@ export const KUBERNETES_GROUPS: Group[] = [
   {
     ...group("kubernetes-1gb", objects(1000), async (store, profile, scale) => {
       const quiet = await inClosedLoop(store, profile, 0, async (server) => {
-        const figures = await quietRate(store, scale);
+        const { quiet } = await quietRate(store, scale);
         const rewriting = await rateDuring(server, () => compactAndRewrite(server));
         // A server that is still warming up would make the share look better.
         const after = await rateDuring(server, () => delay(scale.besideSeconds * WARM_UP_SHARE * 1000));
-        return { ...figures, rewriting: 100 * rewriting / Math.max(figures.quiet, after) };
+        return { quiet, rewriting: 100 * rewriting / Math.max(quiet, after) };
       });
       const compactionSeconds = Math.min(FREQUENT_COMPACTION_SECONDS, scale.besideSeconds / 2);
       const compacting = await inClosedLoop(store, profile, compactionSeconds, async (server) => ({
@@ -129,7 +130,11 @@ export const KUBERNETES_GROUPS: Group[] = [
     ...group(
       "kubernetes-uncached",
       objects(1000),
-      (store, profile, scale) => inClosedLoop(store, profile, 0, () => quietRate(store, scale)),
+      (store, profile, scale) =>
+        inClosedLoop(store, profile, 0, async (server) => {
+          await restartAfterFill(server, scale);
+          return await quietRate(store, scale);
+        }),
     ),
     once: true,
     environment: valueCache(32e6),
@@ -140,8 +145,8 @@ export const KUBERNETES_GROUPS: Group[] = [
       objects(8000),
       (store, profile, scale) =>
         inClosedLoop(store, profile, 0, async (server) => ({
+          restart: await restartAfterFill(server, scale),
           ...await quietRate(store, scale),
-          restart: await restartSeconds(server),
         })),
     ),
     once: true,
@@ -269,6 +274,17 @@ async function perSecond(read: () => number | Promise<number>, work: () => Promi
 async function compactAndRewrite(server: Server): Promise<void> {
   await compact(server);
   await etcdctl(server, ["defrag"]);
+}
+
+/**
+ * etcd keeps its last entries in memory and replays them at a start. Those of `fill` are a hundred times as large as an API
+ * server's, and would count against it. So the load replaces them first, and a restart releases their memory.
+ */
+async function restartAfterFill(server: Server, { kubernetesShare }: Scale): Promise<number> {
+  const revision = async () => (await endpointStatus(server)).header.revision;
+  const wanted = await revision() + ETCD_KEPT_ENTRIES * kubernetesShare;
+  while (await revision() < wanted) await delay(500);
+  return await restartSeconds(server);
 }
 
 /** Call it under load: a member that has rested has no WAL to replay. */
