@@ -162,6 +162,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
     saveSnapshot: database.saveSnapshot,
+    holdsWrites: (nowMs) => database.backPressure.holdsWrites(nowMs),
     installSnapshot: (snapshot) => database.install.install(snapshot),
     applyConfChange: (entry) => cluster.ownMembership.apply(entry),
     publish: (firstRow, endRow) => keyspace.watchHub.publish(firstRow, endRow),

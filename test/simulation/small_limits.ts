@@ -28,6 +28,8 @@ const LIMITS: Readonly<Record<string, number>> = {
   // Whoever is cut off in the midst of a question is asked again before a world ends.
   PEER_REPAIR_MS_MAX: 8000,
   INDEX_NODE_KEYS: 4,
+  BACK_PRESSURE_FREE_SIZE: 300,
+  BACK_PRESSURE_STALL_MS: 50,
   INDEXED_SIZE_MIN: 500,
   INDEX_PAYLOAD_SIZE: 128,
   // Stubs are larger than most values here.

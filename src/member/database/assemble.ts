@@ -4,6 +4,7 @@ import type { CompactionJob } from "../../mvcc/mod.ts";
 import type { Snapshot } from "../../raft/mod.ts";
 import type { Wal } from "../../storage/wal/mod.ts";
 import { type Core, type DatabaseSizes, databaseSizes, newKeyspace, newMembership } from "../core/mod.ts";
+import { BackPressure } from "./back_pressure.ts";
 import type { CheckpointState } from "./checkpoint_state.ts";
 import { Checkpointer, type CheckpointerParts } from "./checkpointer.ts";
 import { shelfOf, Shelving } from "./shelving.ts";
@@ -19,6 +20,7 @@ export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" 
 export interface DatabaseSubsystem {
   readonly shelving: Shelving;
   readonly checkpointer: Checkpointer;
+  readonly backPressure: BackPressure;
   readonly install: SnapshotInstall;
   /** Writes the `.snap` file that records the position of a snapshot. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
@@ -34,8 +36,10 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     return saved;
   };
   const shelving = new Shelving({ ...core, database: directory.database });
+  const backPressure = new BackPressure({ ...core, wal: links.wal });
   const checkpointer = new Checkpointer({
     ...core,
+    backPressure,
     shelving,
     confState: () => raft.confState,
     wal: links.wal,
@@ -54,5 +58,5 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     onInstalled: links.onInstalled,
   });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);
-  return { shelving, checkpointer, install, saveSnapshot, sizes };
+  return { shelving, checkpointer, backPressure, install, saveSnapshot, sizes };
 }

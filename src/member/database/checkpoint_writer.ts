@@ -6,6 +6,7 @@ import type { DataDirectory } from "../../storage/data_directory.ts";
 import { type Database, WriteGivenUp, type WritePace, type Written } from "../../storage/database.ts";
 import { isDiskFull } from "../../storage/free_space.ts";
 import { type MemberOptions, ProgressLog, type Replica, StateReplaced } from "../core/mod.ts";
+import type { BackPressure } from "./back_pressure.ts";
 import type { Capture, CheckpointFile } from "./checkpoint_file.ts";
 import { IndexWriter } from "./index_writer.ts";
 import { type RewriteLinks, RewritePace } from "./rewrite_pace.ts";
@@ -25,6 +26,7 @@ export interface CheckpointWriterParts extends Omit<RewriteLinks, "canAppend"> {
   readonly directory: DataDirectory;
   readonly database: Database;
   readonly file: CheckpointFile;
+  readonly backPressure: BackPressure;
   /** Captures the state; call it between two entries. */
   readonly take: () => Capture;
   /** Throws if the member is being stopped. */
@@ -55,7 +57,10 @@ export class CheckpointWriter {
 
   async append(capture: Capture): Promise<Saved> {
     const pace = this.#pace(capture);
-    const written = await this.#parts.file.append(capture, pace);
+    const { file, backPressure } = this.#parts;
+    backPressure.onBegin(capture.logSize);
+    const written = await file.append(capture, { ...pace, onProgress: (size) => backPressure.onProgress(size) })
+      .finally(() => backPressure.onEnd());
     await this.#updateIndex(capture, pace);
     return { ...written, capture };
   }

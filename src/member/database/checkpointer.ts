@@ -37,6 +37,7 @@ import {
 import { captureState } from "./buckets.ts";
 import { type Capture, CheckpointFile, LEASE_SIZE } from "./checkpoint_file.ts";
 import { isCheckpointDue } from "./checkpoint_policy.ts";
+import type { BackPressure } from "./back_pressure.ts";
 import type { CheckpointState } from "./checkpoint_state.ts";
 import { CheckpointWriter, RewritePutOff, type Saved } from "./checkpoint_writer.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";
@@ -62,6 +63,7 @@ export interface CheckpointerParts {
   readonly state: CheckpointState;
   readonly statistics: Statistics;
   readonly shelving: Shelving;
+  readonly backPressure: BackPressure;
   /** Writes the file that says where a snapshot stands; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
   /** Pins were released, so jobs that waited for them may go on. */

@@ -11,6 +11,8 @@ export interface ProposerParts {
   readonly log: LogWriter;
   readonly proposals: Proposals;
   readonly reconfiguration: Reconfiguration;
+  /** Checkpoints are behind, so the writes of this member's clients wait. */
+  readonly holdsWrites: (nowMs: number) => boolean;
 }
 
 /** Hands raft all that is to enter the log: what clients of this member ask for, and what other members pass on. */
@@ -43,11 +45,11 @@ export class Proposer {
    * its disk, and it could never start again (see joining).
    */
   propose(nowMs: number): void {
-    const { raft, leadership, log, proposals, reconfiguration } = this.#parts;
+    const { raft, leadership, log, proposals, reconfiguration, holdsWrites } = this.#parts;
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
     this.#forwarded.release(nowMs, (data) => raft.propose(data));
-    proposals.drain((data) => raft.propose(data));
+    if (!holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
     reconfiguration.propose();
   }
 
