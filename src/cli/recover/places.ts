@@ -68,13 +68,14 @@ export async function placesOf(dataDirectory: string, walDirectory: string, time
         "the mount from /etc/fstab.",
     );
   }
-  return {
-    dataDirectory,
-    walDirectory,
-    walName,
-    lostData: await lostPathOf(dataDirectory, time),
-    lostWal: walDirectory === "" || walName !== "" ? "" : await lostPathOf(walDirectory, time),
-  };
+  // A run that was interrupted in the same second has left these names.
+  for (let count = 1;; count++) {
+    const name = count === 1 ? time : `${time}_${count}`;
+    const lostData = await lostPathOf(dataDirectory, name);
+    const lostWal = walDirectory === "" || walName !== "" ? "" : await lostPathOf(walDirectory, name);
+    const found = await Promise.all([lostData, lostWal].map((path) => fs.lstat(path).catch(() => undefined)));
+    if (found.every((stat) => stat === undefined)) return { dataDirectory, walDirectory, walName, lostData, lostWal };
+  }
 }
 
 /** The new directories take the places of the old ones. */
