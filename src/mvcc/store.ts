@@ -343,8 +343,9 @@ export class Store {
     if (revision <= state.compactRevision) return "compacted";
     if (revision > state.revision) return "future";
     const previousRevision = state.compactRevision;
-    // If an earlier compaction is unfinished, its rows are still there, and the hash would differ from etcd's.
-    const isHashed = (options?.cacheHash ?? true) && this.#compactions.length === 0;
+    // Like etcd, keep no hash while an earlier compaction is running. One that still waits for a checkpoint does not
+    // count: members wait at different times, and would have no hash in common to compare.
+    const isHashed = (options?.cacheHash ?? true) && this.#compactions[0]?.hasBegun !== true;
     state.compactRevision = revision;
     if (options?.force === true) state.pins.breakBelow(revision);
     const job = new CompactionJob(state, this.#compactions, revision, previousRevision, isHashed);

@@ -288,10 +288,30 @@ describe("compaction", () => {
     expect(store.sizes().slabAllocated).toBeLessThan(3 * SLAB_SIZE);
   });
 
-  test("runs one after another, and remembers a hash only where the one before had finished", () => {
+  test("has the same hash whether or not the one before was still waiting", () => {
+    const [prompt, waiting] = [false, true].map((isHeld) => {
+      const store = filled(100);
+      const pin = isHeld ? store.pin(1) : undefined;
+      const jobs = [10, 30, 50].map((count) => {
+        for (let i = 0; i < count; i++) put(store, numbered(i), utf8(`of ${count}`));
+        remove(store, numbered(count - 5), numbered(count + 5));
+        const job = scheduled(store, store.revision - count % 20 + 10);
+        expect(job.step(1e6)).toBe(isHeld ? "waiting" : "done");
+        return job;
+      });
+      pin?.release();
+      expect(jobs.at(-1)!.step(1e6)).toBe("done");
+      return store.compactionHashes;
+    });
+    expect(prompt).toHaveLength(3);
+    expect(waiting).toEqual(prompt);
+  });
+
+  test("runs one after another, and remembers no hash where the one before was running", () => {
     const store = filled(100);
     for (let i = 0; i < 100; i++) put(store, numbered(i), utf8("two"));
     const first = scheduled(store, 50);
+    expect(first.step(1)).toBe("running");
     const second = scheduled(store, 150);
     expect(store.compactRevision).toBe(150);
     expect(second.step(1e6)).toBe("done");
