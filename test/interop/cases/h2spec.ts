@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { DEFAULT_WINDOW_SIZE } from "../../../src/rpc/common/mod.ts";
 import { execute, type Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 import type { Case, Context } from "../context.ts";
@@ -11,12 +12,11 @@ const EXCEPTIONS: Record<string, string> = {
 };
 
 /**
- * How often a section with a failure is tried again. h2spec asks for "/", where nothing is, and RFC 9113 section 8.1 lets a
- * server answer before it has the whole request: if the answer's end overtakes the frame that is wrong, the stream is
- * closed when that arrives, and h2spec, which expects an error, reports a failure. Which is first is a matter of chance;
- * a server that really accepts the frame fails every time.
+ * Many checks open a stream, send an invalid frame on it, and expect an error. A short response can end the stream before
+ * that frame arrives, and the server must then ignore it (RFC 9113, sections 5.1 and 8.1). A response that exceeds the flow
+ * control window keeps the stream open until h2spec reads, which it does only after it has sent all its frames.
  */
-const ATTEMPTS = 20;
+const PATH = "/metrics";
 
 export const h2spec: Case = {
   name: "h2spec",
@@ -24,13 +24,9 @@ export const h2spec: Case = {
   nightly: "slow, and guards no data",
   async run(context) {
     const server = await context.start("subject");
-    const { failures, totals } = await runSections(context, server, []);
-    const unexpected: string[] = [];
-    const retried: string[] = [];
-    for (const failure of failures) {
-      if (failure in EXCEPTIONS) continue;
-      (await failsAgain(context, server, failure) ? unexpected : retried).push(failure);
-    }
+    await expectLargeResponses(server);
+    const { failures, totals } = await runChecks(context, server);
+    const unexpected = failures.filter((name) => !(name in EXCEPTIONS));
     const outdated = Object.keys(EXCEPTIONS).filter((name) => !failures.includes(name));
     if (unexpected.length > 0 || outdated.length > 0) {
       throw new Error([
@@ -39,26 +35,24 @@ export const h2spec: Case = {
         ...outdated.map((name) => `passes now, so take it off the exceptions: ${name}`),
       ].join("\n"));
     }
-    return `${totals}; ${Object.keys(EXCEPTIONS).length} by design, ${retried.length} passed when tried again`;
+    return `${totals}; ${Object.keys(EXCEPTIONS).length} by design`;
   },
 };
 
-async function failsAgain(context: Context, server: Server, failure: string): Promise<boolean> {
-  const section = failure.slice(0, failure.indexOf(":"));
-  for (let attempt = 1; attempt < ATTEMPTS; attempt++) {
-    const { failures } = await runSections(context, server, [section]);
-    if (!failures.includes(failure)) return false;
+async function expectLargeResponses(server: Server): Promise<void> {
+  for (const method of ["GET", "POST"]) {
+    const { byteLength } = await (await fetch(`http://${server.endpoint}${PATH}`, { method })).arrayBuffer();
+    if (byteLength <= DEFAULT_WINDOW_SIZE) throw new Error(`${method} ${PATH} fits the window: ${byteLength} bytes`);
   }
-  return true;
 }
 
-/** Runs some sections ("http2/8.1"), or all; returns the cases that failed and h2spec's last line. */
-async function runSections(context: Context, server: Server, sections: string[]) {
+/** Returns the checks that failed and h2spec's last line. */
+async function runChecks(context: Context, server: Server) {
   const [host, port] = server.endpoint.split(":") as [string, string];
   const report = join(context.directory, "h2spec.xml");
   const { stdout } = await execute(
     programPath("h2spec"),
-    ["--host", host, "--port", port, "--timeout", "3", "--junit-report", report, ...sections],
+    ["--host", host, "--port", port, "--path", PATH, "--timeout", "3", "--junit-report", report],
     { timeoutMs: 600_000 },
   );
   return { failures: failedCases(readFileSync(report, "utf8")), totals: stdout.trimEnd().split("\n").at(-1)! };
