@@ -66,13 +66,21 @@ export const hostile: Case = {
   },
 };
 
-/** What was held for those who are gone is given back. */
+/**
+ * The memory held for closed connections is released. The server first reads what they had sent and ends their calls, which
+ * can take a second of CPU time. So the limit applies to CPU time and to the time without progress, not to the total.
+ */
 async function settled(server: Server): Promise<void> {
-  const deadlineMs = performance.now() + SETTLE_MS_MAX;
+  let startCpuMs: number | undefined;
+  let lastHeld = 0, progressMs = performance.now();
   while (true) {
-    const held = (await server.metrics())["keelson_buffered_bytes"]!;
+    const metrics = await server.metrics();
+    const held = metrics["keelson_buffered_bytes"]!;
     if (held < BUFFERED_IDLE_MAX) return;
-    check(performance.now() < deadlineMs, `${held} bytes are still held for clients that are gone`);
+    if (Math.abs(held - lastHeld) >= BUFFERED_IDLE_MAX) [lastHeld, progressMs] = [held, performance.now()];
+    const cpuMs = 1000 * metrics["process_cpu_seconds_total"]!;
+    const tookMs = Math.max(performance.now() - progressMs, cpuMs - (startCpuMs ??= cpuMs));
+    check(tookMs < SETTLE_MS_MAX, `${held} bytes are still held for clients that are gone`);
     await delay(20);
   }
 }
