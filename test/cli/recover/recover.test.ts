@@ -1,5 +1,5 @@
 /** `recover` on the directory of one of three members, made from a backup that its cluster has left. */
-import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
+import { afterAll, beforeAll, beforeEach, expect, setSystemTime, test } from "bun:test";
 import { linkSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { spawnSync } from "node:child_process";
 import { createServer } from "node:net";
@@ -102,6 +102,21 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
 
   const again = await recover(["--yes"]);
   expect(again.error).toContain("nothing is lost: b is the only voter of its cluster\nStart b as before.");
+});
+
+test.each(["data", "WAL"])("the %s directory of a run interrupted in the same second is left alone", async (kind) => {
+  const wal = `${data}-wal`;
+  await makeMember("--wal-dir", wal);
+  const hash = await hashOf(data);
+  const suffix = ".lost-20300102T030405Z";
+  const left = join((kind === "data" ? data : wal) + suffix, "member");
+  mkdirSync(left, { recursive: true });
+  setSystemTime(new Date("2030-01-02T03:04:05Z"));
+  const { code, error } = await recover(["--yes", "--wal-dir", wal]).finally(() => setSystemTime());
+  expect([code, error]).toEqual([0, ""]);
+  expect(await hashOf(`${data}${suffix}_2`)).toBe(hash);
+  expect(readdirSync(`${wal}${suffix}_2`)).toEqual([expect.stringMatching(/\.wal$/)]);
+  expect([readdirSync(dirname(left)), readdirSync(left)]).toEqual([["member"], []]);
 });
 
 test("members with --cluster-peers are not told to use --join", async () => {
