@@ -24,8 +24,10 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 
 const KEY_COUNT = 150_000;
 const DOWN_MS = 25_000;
-/** Only a member that never returns fails the case. How long it takes depends on the machine, and is reported. */
+/** Recovery takes 30 to 90 s, depending on the disk. So its time is only reported, and snapshots are counted instead. */
 const AWAITED_MS_MAX = 300_000;
+/** One is needed, and a change of leader costs another. A member that gets more is not catching up. */
+const SNAPSHOTS_MAX = 2;
 const LOG_LINES_MAX = 200;
 
 /** The defaults, instead of the small log of other cluster cases, and a quota with room for the history. */
@@ -90,27 +92,35 @@ async function comeBack(who: string, member: Server, leader: Server, writer: Ste
   const acknowledgedCount = writer.acknowledgedCount;
   member.spawn();
   const tookMs = await timed(async () => {
-    const { expected, count, revision } = await eventually(
+    const read = await eventually(
       `a linearizable read on ${who}`,
       AWAITED_MS_MAX,
       async () => {
+        if (!member.isRunning || snapshotsOf(member) > SNAPSHOTS_MAX) return undefined;
         const expected = writer.revision;
         const range = { key: bytes(PREFIX), rangeEnd: prefixEnd(PREFIX), countOnly: true };
         const { count, header } = await probe(member, (client) => client.call(KV.method.range, range));
         return { expected, count, revision: header!.revision };
       },
     );
+    check(member.isRunning, `${who} exited: ${member.lastLogLine()}`);
+    check(read !== undefined, `${who} received ${snapshotsOf(member)} snapshots and still does not serve`);
+    const { expected, count, revision } = read;
     check(count === BigInt(KEY_COUNT), `${who} has ${count} of ${KEY_COUNT} keys`);
     check(revision >= expected, `${who} read at revision ${revision} after ${expected} was acknowledged`);
   });
   const lines = member.logLines();
   const leaderLines = leader.logLines().length - leaderLineCount;
-  const snapshotCount = lines.filter((line) => line.includes('"applied snapshot"')).length;
+  const snapshotCount = snapshotsOf(member);
   const rate = (writer.acknowledgedCount - acknowledgedCount) / (tookMs / 1000);
   check(snapshotCount > 0, `${who} needed no snapshot: the writes did not outrun the leader's log`);
   const summary = `${who} served after ${seconds(tookMs)} (snapshots: ${snapshotCount}, log lines: ${lines.length}, ` +
     `the leader's: ${leaderLines}, writes a second: ${rate.toFixed(0)})`;
   return { lineCount: Math.max(lines.length, leaderLines), summary };
+}
+
+function snapshotsOf(member: Server): number {
+  return member.logLines().filter((line) => line.includes('"applied snapshot"')).length;
 }
 
 /** Removes the member with this peer URL and adds a new one in its place. Each step can be repeated after a timeout. */
