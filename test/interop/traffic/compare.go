@@ -2,14 +2,20 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
+
+// roundTimeout limits one round of requests to all members.
+const roundTimeout = 5 * time.Second
 
 // description is what all members must have in common.
 type description struct {
@@ -23,8 +29,7 @@ func compareCommand(arguments []string) error {
 	endpoints := flags.String("endpoints", "", "the members")
 	timeout := flags.Duration("timeout", 20*time.Second, "how long to wait for all to agree")
 	_ = flags.Parse(arguments)
-	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
-	defer cancel()
+	deadline := time.Now().Add(*timeout)
 	clients := map[string]*clientv3.Client{}
 	for _, endpoint := range split(*endpoints) {
 		client, err := newClient(endpoint)
@@ -35,7 +40,7 @@ func compareCommand(arguments []string) error {
 		clients[endpoint] = client
 	}
 	for {
-		revision, descriptions, err := describeAll(ctx, split(*endpoints), clients)
+		revision, descriptions, err := describeAll(split(*endpoints), clients)
 		if err == nil {
 			if err = compare(descriptions); err == nil {
 				first := descriptions[split(*endpoints)[0]]
@@ -47,39 +52,57 @@ func compareCommand(arguments []string) error {
 				return fmt.Errorf("at revision %d: %w", revision, err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if time.Now().After(deadline) {
 			return fmt.Errorf("not equal after %s: %w", *timeout, err)
-		case <-time.After(100 * time.Millisecond):
 		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-func describeAll(ctx context.Context, endpoints []string, clients map[string]*clientv3.Client) (int64, map[string]description, error) {
-	head := int64(0)
-	for _, endpoint := range endpoints {
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		answer, err := clients[endpoint].Get(attempt, "none")
-		cancel()
-		if err != nil {
-			return 0, nil, fmt.Errorf("%s: %w", endpoint, err)
+// describeAll asks all members at the same time. One after the other, they would be compacted differently under load.
+func describeAll(endpoints []string, clients map[string]*clientv3.Client) (int64, map[string]description, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+	defer cancel()
+	revisions := make([]int64, len(endpoints))
+	err := forAll(endpoints, func(i int) error {
+		// Linearizable, so that a member that has just returned catches up first.
+		response, err := clients[endpoints[i]].Get(ctx, "none")
+		if err == nil {
+			revisions[i] = response.Header.Revision
 		}
-		head = max(head, answer.Header.Revision)
+		return err
+	})
+	if err != nil {
+		return 0, nil, err
 	}
+	head := slices.Max(revisions)
+	found := make([]description, len(endpoints))
+	err = forAll(endpoints, func(i int) (err error) {
+		found[i], err = describe(ctx, endpoints[i], clients[endpoints[i]], head)
+		return err
+	})
 	descriptions := map[string]description{}
-	for _, endpoint := range endpoints {
-		d, err := describe(ctx, endpoint, clients[endpoint], head)
-		if err != nil {
-			return 0, nil, fmt.Errorf("%s: %w", endpoint, err)
-		}
-		descriptions[endpoint] = d
+	for i, endpoint := range endpoints {
+		descriptions[endpoint] = found[i]
 	}
-	return head, descriptions, nil
+	return head, descriptions, err
+}
+
+func forAll(endpoints []string, call func(i int) error) error {
+	failures := make([]error, len(endpoints))
+	var calls sync.WaitGroup
+	for i, endpoint := range endpoints {
+		calls.Go(func() {
+			if err := call(i); err != nil {
+				failures[i] = fmt.Errorf("%s: %w", endpoint, err)
+			}
+		})
+	}
+	calls.Wait()
+	return errors.Join(failures...)
 }
 
 func describe(ctx context.Context, endpoint string, client *clientv3.Client, revision int64) (description, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
 	// Linearizable, so that this member has applied the revision.
 	if _, err := client.Get(ctx, "none"); err != nil {
 		return description{}, err
