@@ -164,6 +164,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     saveSnapshot: database.saveSnapshot,
     holdsWrites: (nowMs) => database.backPressure.holdsWrites(nowMs),
     installSnapshot: (snapshot) => database.install.install(snapshot),
+    onBroken: (error) => integrity.quarantine.onBroken(error),
     applyConfChange: (entry) => cluster.ownMembership.apply(entry),
     publish: (firstRow, endRow) => keyspace.watchHub.publish(firstRow, endRow),
     serveWatchers,

@@ -73,6 +73,12 @@ export class Lifecycle {
     const { lineage, firstContact, quarantine } = this.#parts.integrity;
     await lineage.load();
     await quarantine.load();
+    if (bootstrapped.breakage !== undefined) {
+      const { replica } = this.#parts.core;
+      replica.beginSteps();
+      replica.failSteps();
+      quarantine.onBroken(bootstrapped.breakage);
+    }
     this.#ticks = options.clock.every(options.tickMs, () => this.#tick());
     await this.#applyCommitted();
     ownMembership.update();

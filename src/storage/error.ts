@@ -5,3 +5,14 @@ export class DataDirectoryError extends Error {
     this.name = "DataDirectoryError";
   }
 }
+
+/** What the reader of a damaged value gets. */
+export class DamagedValueError extends DataDirectoryError {
+  /** The file, the key and the cause, without the advice. */
+  readonly finding: string;
+
+  constructor(finding: string, advice: string) {
+    super(`${finding}. ${advice}`);
+    this.finding = finding;
+  }
+}

@@ -87,7 +87,8 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     inbox: new Inbox(),
     appliedWaits,
     tokenWaits: new AppliedWaits(),
-    whenCaughtUp: (settle) => appliedWaits.add(raft.commitIndex, replica.appliedIndex, nowMs(), settle),
+    whenCaughtUp: (settle) =>
+      replica.isBroken ? settle(false) : appliedWaits.add(raft.commitIndex, replica.appliedIndex, nowMs(), settle),
   };
 }
 

@@ -30,7 +30,7 @@ export { PendingReads, type Read } from "./pending_reads.ts";
 export { type BackupFigures, NO_PROCESS_FIGURES, type ProcessFigures } from "./process_figures.ts";
 export { ProgressLog } from "./progress_log.ts";
 export { ReplayedState } from "./replayed_state.ts";
-export { Replica, StateReplaced } from "./replica.ts";
+export { Replica, StateBroken, StateReplaced } from "./replica.ts";
 export { RequestIds } from "./request_ids.ts";
 export { type Begin, SharedWork } from "./shared_work.ts";
 export { type OperationTimes, READ_ONLY_TXN, Statistics } from "./statistics.ts";

@@ -18,7 +18,7 @@ export interface ReplicaParts {
 
 /**
  * - "whole": the state is the one after `applied`.
- * - "applying": the next entry is being applied, in steps.
+ * - "applying": the next entry is being applied, in steps, or could not be applied (`isBroken`).
  * - "installing": a snapshot from the leader is about to take the place of the state.
  */
 export type ReplicaPhase = "whole" | "applying" | "installing";
@@ -40,6 +40,7 @@ export class Replica {
   #appliedIndex: number;
   #appliedTerm: number;
   #phase: ReplicaPhase = "whole";
+  #isBroken = false;
   #waiting: (() => void)[] = [];
   #captures: Capture[] = [];
   /** While a snapshot is being installed. */
@@ -54,6 +55,15 @@ export class Replica {
 
   get phase(): ReplicaPhase {
     return this.#phase;
+  }
+
+  /**
+   * An entry could not be applied, because it needs a value that is lost. Until another state is installed, only membership
+   * changes are applied and other entries are skipped. So the member keeps voting and its log leaves memory, but the
+   * keyspace is older than `applied`, and must be neither served nor saved.
+   */
+  get isBroken(): boolean {
+    return this.#isBroken;
   }
 
   /** The last entry that the state holds; while the next one is being applied, some of that is in it too. */
@@ -78,11 +88,12 @@ export class Replica {
 
   /**
    * Copies something of the whole state, at once or after the entry at hand. Rejects when a snapshot is installed first: that
-   * may have to wait for whoever wants the copy.
+   * may have to wait for whoever wants the copy. It also rejects if the state is broken.
    */
   capture<T>(take: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#phase === "installing") reject(new StateReplaced());
+      else if (this.#isBroken) reject(new StateBroken());
       else if (this.#phase === "whole") resolve(take());
       else this.#captures.push({ take: () => resolve(take()), giveUp: reject });
     });
@@ -114,6 +125,13 @@ export class Replica {
     this.#appliedTerm = term;
   }
 
+  /** The entry that is being applied in steps cannot be completed: see `isBroken`. */
+  failSteps(): void {
+    assert(this.#phase === "applying", "an entry was being applied in steps");
+    this.#isBroken = true;
+    this.dropCaptures(new StateBroken());
+  }
+
   /** The callers that waited for the entry's result have it. Now those that waited for its end take their turn. */
   endSteps(): void {
     assert(this.#phase === "applying", "an entry was being applied in steps");
@@ -141,6 +159,7 @@ export class Replica {
     this.keyspace.replaceBy(keyspace);
     this.#appliedIndex = applied.index;
     this.#appliedTerm = applied.term;
+    this.#isBroken = false;
     this.#installation!.resolve();
     this.#installation = undefined;
     this.#becomeWhole();
@@ -161,6 +180,13 @@ export class Replica {
     this.#captures = [];
     for (const { take } of captures) take();
     for (const callback of reads) callback();
+  }
+}
+
+/** See Replica.isBroken. */
+export class StateBroken extends WriteGivenUp {
+  constructor() {
+    super("this member has lost a value that an entry needs, and waits for its repair");
   }
 }
 

@@ -31,6 +31,7 @@ import {
   type MemberOptions,
   type Replica,
   sizeFields,
+  StateBroken,
   StateReplaced,
   type Statistics,
 } from "../core/mod.ts";
@@ -126,7 +127,7 @@ export class Checkpointer {
 
   /** Begins a checkpoint if one is due. Call it often. `nowMs` is on the monotonic clock. */
   consider(nowMs: number): void {
-    if (this.#isBusy || this.#isStopped) return;
+    if (this.#isBusy || this.#isStopped || this.#parts.replica.isBroken) return;
     if (nowMs < this.#retryAtMs) {
       // A compaction may be what makes room on the disk. But it forces a rewrite, for which a large file has no space then.
       if (this.#file.isCompactionHeld && !this.#file.isLarge) this.#letCompact();
@@ -331,6 +332,7 @@ export class Checkpointer {
 
   #checkGoesOn(): void {
     if (this.#isStopped) throw stopped();
+    if (this.#parts.replica.isBroken) throw new StateBroken();
   }
 
   #start(cause: Cause): Promise<void> {

@@ -2,7 +2,7 @@
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type ShelfFile, type Store } from "../../mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
-import { DataDirectoryError } from "../../storage/error.ts";
+import { DamagedValueError } from "../../storage/error.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 import type { MemberOptions, Replica } from "../core/mod.ts";
 import { damagedValueText, LOST_VALUE_ADVICE } from "./damaged_value.ts";
@@ -34,7 +34,7 @@ export function heldShelf(held: HeldFile, path: string, options: MemberOptions):
     },
     onDamage(damage) {
       onValueDamage?.(damage);
-      return new DataDirectoryError(`${path}: ${damagedValueText(damage)}. ${LOST_VALUE_ADVICE}`);
+      return new DamagedValueError(`${path}: ${damagedValueText(damage)}`, LOST_VALUE_ADVICE);
     },
     // Nothing was written through it, so nothing is lost if it cannot be closed.
     release: () => void held.release().catch(() => {}),

@@ -100,7 +100,7 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
   const quarantine = new Quarantine({
     ...core,
     damage,
-    isUnreadable: () => keyspace.store.damagedCount > 0,
+    isUnreadable: () => keyspace.store.damagedCount > 0 || replica.isBroken,
     others: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
     isActive: links.isActive,
     onFatal: links.onFatal,
@@ -110,7 +110,10 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
     repairsItself: settings.repairsItself ?? true,
     hasJoined,
     hasAgreed: () => lineage.record.hasAgreed,
-    state,
+    // A broken state stays so until the quarantine repairs it, so the quarantine must not wait for a whole one.
+    state: () =>
+      replica.whenInstalled.then(() => replica.capture(() => positioned(keyspace.store, replica.appliedIndex))),
+    canJudge: () => majority.canJudge(),
     judge: (prepare) => majority.judge(prepare),
     handOver: links.handOver,
     raiseAlarm: () => checks.raiseAlarm(memberId),

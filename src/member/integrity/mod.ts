@@ -7,8 +7,9 @@
  * Invariants:
  *  1. Members that started from different states exchange no Raft messages.
  *  2. A member's data is replaced only if it once matched that of a quorum of other members, and differs from it now; or
- *     by data with the same checksums, if its own cannot be read.
- *  3. A quarantine ends only by a comparison with other members, or when the values that were lost can be read or are gone.
+ *     by data with the same checksums, if its own cannot be read; or by that of a quorum, if an entry could not be applied.
+ *  3. A quarantine ends only by a comparison with other members, or when the values that were lost can be read or are gone,
+ *     and never while the state is broken.
  *  4. A database that was found to differ is kept until an operator deletes it.
  *
  * Read: kv_hash, state_hash, position, corruption, majority, lineage (json_file), first_contact, agreement, quarantine

@@ -3,7 +3,7 @@ import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../membership/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
-import { DataDirectoryError } from "../../storage/error.ts";
+import { type DamagedValueError, DataDirectoryError } from "../../storage/error.ts";
 import { LOST_VALUE_ADVICE } from "../database/mod.ts";
 import type { RepairAnswer } from "./corruption.ts";
 import type { Damage } from "./damage.ts";
@@ -18,7 +18,7 @@ import {
   type QuarantineRecord,
 } from "./quarantine_record.ts";
 import { NotOwnStateError, type StateRebuild, StillDifferentError } from "./state_rebuild.ts";
-import type { Statistics } from "../core/mod.ts";
+import type { Replica, Statistics } from "../core/mod.ts";
 
 /** Whoever reaches the peer port can have a member compare all that it holds with the others: not again within so long. */
 const STATE_JUDGEMENT_PAUSE_MS = 10_000;
@@ -31,6 +31,8 @@ const QUARANTINE_REPEATED_MS = 3_600_000;
 export type QuarantineHold = "never_agreed" | "repair_disabled" | "repeated";
 
 const REPLACE = "remove the member and add it again with an empty data directory";
+const TOO_MANY_COPIES =
+  `${DIVERGED_COPIES_MAX} diverged databases are kept in member/snap; delete one to allow the repair`;
 
 /** The cause and the remedy, for operators. */
 export const QUARANTINE_HOLD_TEXTS: Readonly<Record<QuarantineHold, string>> = {
@@ -45,6 +47,7 @@ export interface QuarantineParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly raft: Raft;
+  readonly replica: Pick<Replica, "isBroken">;
   readonly statistics: Statistics;
   readonly file: QuarantineFile;
   readonly rebuild: Pick<StateRebuild, "run" | "save" | "stop">;
@@ -63,9 +66,10 @@ export interface QuarantineParts {
   readonly hasJoined: () => boolean;
   /** See LineageRecord. */
   readonly hasAgreed: () => boolean;
-  /** The next state in which no entry is half applied. */
+  /** The next state in which no entry is half applied. Rejects if the state is broken or replaced first. */
   readonly state: () => Promise<PositionedStore>;
-  /** See Majority.judge. */
+  /** See Majority. */
+  readonly canJudge: () => Promise<boolean>;
   readonly judge: (prepare: () => Promise<PositionedStore>) => Promise<Judgement>;
   /** Hands the leadership over, where this member has it. */
   readonly handOver: () => Promise<void>;
@@ -99,6 +103,8 @@ export class Quarantine {
   #foundMs = -Infinity;
   #pause: Timer | undefined;
   #isMending = false;
+  /** The damaged value that last broke the state. */
+  #breakage = "";
   #writing: Promise<void> | undefined;
 
   constructor(parts: QuarantineParts) {
@@ -202,7 +208,6 @@ export class Quarantine {
 
   /** Stops serving, because a value that the state needs cannot be read. */
   async onLost(value: LostValue): Promise<void> {
-    const { clock, log, statistics } = this.#parts;
     if (this.#isStopped) return;
     if (this.#isOn) {
       const { lost } = this.#record;
@@ -211,10 +216,29 @@ export class Quarantine {
       this.#record = { ...this.#record, lost: [...lost, value] };
       return await this.#write();
     }
+    await this.#enterWithLost([value]);
+  }
+
+  /** Stops serving at once: see Replica.isBroken. Throws `error` if there is no other member. */
+  onBroken(error: DamagedValueError): void {
+    const { log, others } = this.#parts;
+    if (others().length === 0) throw error;
+    this.#breakage = error.finding;
+    log.error(
+      "a committed entry needs a damaged value; this member keeps voting, and applies no writes until it is repaired",
+      {
+        "error": error.finding,
+      },
+    );
+    if (!this.#isOn && !this.#isStopped) void this.#enterWithLost([]);
+  }
+
+  async #enterWithLost(lost: readonly LostValue[]): Promise<void> {
+    const { clock, log, statistics } = this.#parts;
     log.error("this member cannot read a value from its disk; it is in quarantine and serves no clients");
     statistics.quarantineCount++;
     const foundMs = Math.round(clock.wallMs());
-    this.#record = { foundMs, previousMs: this.#record.foundMs, isOver: false, copy: 0, lost: [value] };
+    this.#record = { foundMs, previousMs: this.#record.foundMs, isOver: false, copy: 0, lost };
     this.#begin();
     await this.#write();
     if (this.#isStarted) void this.#mend();
@@ -228,13 +252,18 @@ export class Quarantine {
 
   /** The order matters: a crash before the last write finds a member in quarantine, whatever its database holds. */
   async #end(): Promise<void> {
-    const { rebuild, raft, log } = this.#parts;
+    const { rebuild, raft, replica, log } = this.#parts;
     if (this.#isUnsaved) await rebuild.save();
     this.#isUnsaved = false;
     this.#checkGoesOn();
     const { lost } = this.#record;
     this.#record = { ...this.#record, isOver: true, lost: undefined };
     await this.#write();
+    if (replica.isBroken) {
+      this.#record = { ...this.#record, isOver: false, lost: [] };
+      await this.#write();
+      throw new Error(this.#breakage);
+    }
     this.#isOn = false;
     raft.isReluctant = false;
     const finding = lost === undefined ? "matches that of the majority" : "can be read again";
@@ -291,11 +320,7 @@ export class Quarantine {
     const { hold } = this;
     if (hold === "repeated" || (hold !== undefined && this.#isProven)) return await this.#stay(hold);
     // Before the comparison, which is too expensive to repeat while an operator is awaited.
-    if (hold === undefined && !await this.#chooseCopy()) {
-      throw new Error(
-        `${DIVERGED_COPIES_MAX} diverged databases are kept in member/snap; delete one to allow the repair`,
-      );
-    }
+    if (hold === undefined && !await this.#chooseCopy()) throw new Error(TOO_MANY_COPIES);
     const judgement: Judgement = this.#parts.isUnreadable()
       ? { kind: "unknown", reason: "this member's data cannot be read, and so not compared", members: this.#sources }
       : await this.#judge();
@@ -320,8 +345,8 @@ export class Quarantine {
 
   /** Rejects where it has to be tried again. That includes every hold: a compaction may remove the lost revisions. */
   async #tryToRecover(lost: readonly LostValue[], count: number): Promise<void> {
-    const { log, damage, others, onFatal, handOver, rebuild, statistics } = this.#parts;
-    const problem = await damage.stillLost(lost);
+    const { log, replica, damage, others, onFatal, handOver, canJudge, rebuild, statistics } = this.#parts;
+    const problem = await damage.stillLost(lost) ?? (replica.isBroken ? this.#breakage : undefined);
     this.#checkGoesOn();
     if (problem === undefined) {
       // Nothing was repaired, so the next finding is no repetition.
@@ -339,8 +364,11 @@ export class Quarantine {
     if (hold !== undefined) throw new Error(`${problem}; ${QUARANTINE_HOLD_TEXTS[hold]}`);
     const sources = this.#sources;
     if (sources.length === 0) throw new Error(`${problem}; no other member can be reached`);
+    if (replica.isBroken && !await canJudge()) {
+      throw new Error(`${problem}; too few other members respond to verify a repair. Start them, or ${REPLACE}`);
+    }
     try {
-      await rebuild.run(sources[count % sources.length], "own");
+      await rebuild.run(sources[count % sources.length], "own", () => this.#keepUnlessAgreed());
     } catch (error) {
       if (!(error instanceof NotOwnStateError)) throw error;
       log.error("this member's data is damaged, and also differs from another member's; the majority must decide");
@@ -351,6 +379,13 @@ export class Quarantine {
     this.#isUnsaved = true;
     statistics.rebuildCount++;
     await this.#end();
+  }
+
+  /** Data that was never seen to match that of the others, and cannot be compared any more, may be the only correct copy. */
+  async #keepUnlessAgreed(): Promise<void> {
+    if (this.#parts.hasAgreed()) return;
+    if (!await this.#chooseCopy()) throw new Error(TOO_MANY_COPIES);
+    await this.#keepDatabase();
   }
 
   get #sources(): bigint[] {

@@ -93,8 +93,11 @@ export class StateRebuild {
     return this.#isRunning;
   }
 
-  /** Steps 1 to 3. Rejects if it came to nothing: this member's state is as it was. */
-  async run(from: bigint, reference: Reference): Promise<void> {
+  /**
+   * Steps 1 to 3. Rejects if it came to nothing: this member's state is as it was. A state that is broken, or breaks meanwhile,
+   * is no reference: `onOwnBroken` is awaited, and the majority decides.
+   */
+  async run(from: bigint, reference: Reference, onOwnBroken?: () => Promise<void>): Promise<void> {
     const { clock, log, replica } = this.#parts;
     const startMs = clock.monotonicMs();
     this.#isRunning = true;
@@ -108,7 +111,10 @@ export class StateRebuild {
       if (index === undefined) throw new Error(`the database of member ${idText(from)} did not arrive`);
       const built = await this.#load(index);
       store = built.keyspace.store;
-      await (reference === "own" ? this.#compareWithOwn(built) : this.#compareWithMajority(built));
+      if (reference === "majority" || !await this.#compareWithOwn(built)) {
+        await onOwnBroken?.();
+        await this.#compareWithMajority(built);
+      }
       await this.#follow(built, () => this.#install(built));
       log.info("rebuilt this member's data", {
         "from": idText(from),
@@ -141,15 +147,19 @@ export class StateRebuild {
     if (judgement.kind !== "same") throw new Error(`the rebuilt data cannot be compared: ${judgement.reason}`);
   }
 
-  async #compareWithOwn(built: Built): Promise<void> {
+  /** Returns false if this member's state is broken. */
+  async #compareWithOwn(built: Built): Promise<boolean> {
     let digests: Promise<string[]> | undefined;
     await this.#follow(built, () => {
+      if (this.#parts.replica.isBroken) return true;
       const stores = [this.#parts.replica.keyspace.store, built.keyspace.store];
       digests = Promise.all(stores.map((store) => digestRows(store, () => this.#turn())));
       return true;
     });
-    const [own, rebuilt] = await digests!;
+    if (digests === undefined) return false;
+    const [own, rebuilt] = await digests;
     if (own !== rebuilt) throw new NotOwnStateError("the other member's data is not what this member had written");
+    return true;
   }
 
   /** A large database takes long. So it is not the time that counts, but whether its sender is still there. */
@@ -210,9 +220,14 @@ export class StateRebuild {
         await built.replay.applyAfterReads(raft.log.entry(built.index + 1));
         built.index++;
         if (count++ % REBUILD_ENTRIES_PER_TURN === 0) await this.#turn();
-      } else if (replica.phase === "whole" && !checkpointer.isRunning && onEven()) return;
+      } else if (this.#isBetweenEntries && !checkpointer.isRunning && onEven()) return;
       else await this.#pause();
     }
+  }
+
+  get #isBetweenEntries(): boolean {
+    const { phase, isBroken } = this.#parts.replica;
+    return phase === "whole" || (phase === "applying" && isBroken);
   }
 
   /** Nothing is applied, and nobody reads the old state in steps, within the turn in which this happens. */

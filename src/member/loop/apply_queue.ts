@@ -4,6 +4,7 @@ import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { CompactionJob } from "../../mvcc/mod.ts";
 import { type Entry, EntryType, type Raft } from "../../raft/mod.ts";
+import { DamagedValueError } from "../../storage/error.ts";
 import type { RaftRequest } from "../../wire/mod.ts";
 import type { Proposals, Replica, Timeline } from "../core/mod.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
@@ -23,6 +24,8 @@ export interface ApplyQueueParts {
   readonly isCheckingRights: () => boolean;
   /** Values that an entry waited for have been read. */
   readonly onLoaded: () => void;
+  /** An entry needs a damaged value, so the state is broken. If this throws, the loop ends. */
+  readonly onBroken: (error: DamagedValueError) => void;
   /** A change of the membership was committed. */
   readonly applyConfChange: (entry: Entry) => void;
   /** An entry without an operation was applied, as each leader's first one is. */
@@ -71,7 +74,7 @@ export class ApplyQueue {
 
   /** These entries are being appended, and will probably be committed. */
   expect(entries: readonly Entry[]): void {
-    this.#prefetch.add(entries);
+    if (!this.#parts.replica.isBroken) this.#prefetch.add(entries);
   }
 
   add(page: readonly Entry[]): void {
@@ -150,6 +153,7 @@ export class ApplyQueue {
       this.#advance(entry);
       return onEmptyEntry(entry);
     }
+    if (this.#parts.replica.isBroken) return this.#advance(entry);
     const request = readEntry(entry.data);
     const waiter = proposals.waiterFor(request.member, request.sequence);
     const startMs = clock.monotonicMs();
@@ -169,8 +173,10 @@ export class ApplyQueue {
 
   /** Runs steps of an entry. Returns false if it needs another turn. */
   #continue(running: Running, isTimeUp: () => boolean): boolean {
-    const { entry, request, startMs, steps } = running;
-    for (let step = steps.next();; step = steps.next()) {
+    const { entry, request, startMs } = running;
+    for (;;) {
+      const step = this.#step(running);
+      if (step === undefined) return true;
       if (step.done === true) {
         this.#running = undefined;
         this.#finish(entry, request, startMs, step.value);
@@ -186,6 +192,21 @@ export class ApplyQueue {
         return false;
       }
       if (isTimeUp()) return false;
+    }
+  }
+
+  /** Undefined if the entry has broken the state. */
+  #step({ entry, steps }: Running): ReturnType<Steps<Outcome>["next"]> | undefined {
+    try {
+      return steps.next();
+    } catch (error) {
+      if (!(error instanceof DamagedValueError)) throw error;
+      this.#running = undefined;
+      this.#prefetch.clear();
+      this.#parts.replica.failSteps();
+      this.#parts.onBroken(error);
+      this.#advance(entry);
+      return undefined;
     }
   }
 

@@ -164,7 +164,7 @@ export class Loop {
     // The disk works on the next append while the entries of the last one are applied.
     this.log.start();
     this.#apply();
-    reads.release(replica.appliedIndex);
+    if (!replica.isBroken) reads.release(replica.appliedIndex);
     const isBehind = serveWatchers(this.#isCatchUpDue);
     this.#isCatchUpDue = false;
     this.#scheduler.setApplyBehind(this.#queue.hasWork);
@@ -192,7 +192,7 @@ export class Loop {
     this.#queue.run(this.#isApplyTimeUp);
     if (this.#queue.isCommitAwaited) this.log.syncCommit();
     this.#memory.compact();
-    this.#parts.onProgress(this.#turn.startMs);
+    if (!this.#parts.replica.isBroken) this.#parts.onProgress(this.#turn.startMs);
   }
 
   /** An append is durable: what waited for it leaves, and the next turn begins at once. */

@@ -37,6 +37,7 @@ import {
 import type { Keyspace } from "../../keyspace/mod.ts";
 import type { CompactionJob } from "../../mvcc/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
+import { DamagedValueError } from "../../storage/error.ts";
 import {
   findSnapshot,
   type OpenedWal,
@@ -64,6 +65,8 @@ export interface Bootstrapped {
   readonly compaction: CompactionJob | undefined;
   /** Entries of the log that were executed again; 0 for a new member. */
   readonly replayedCount: number;
+  /** Why one of them could not be applied: see Replica.isBroken. */
+  readonly breakage?: DamagedValueError | undefined;
   /** There was a log already. */
   readonly isRestart: boolean;
   /** The members of the cluster that this one joins, as long as its own log says nothing of them. */
@@ -264,6 +267,8 @@ async function resume(
 ): Promise<Bootstrapped> {
   const { memberId, clusterId } = metadata;
   const { forcesNewCluster = false, log } = options;
+  const { count: replayedCount, breakage } = replay;
+  if (breakage !== undefined && forcesNewCluster) throw breakage;
   // The commit index in the log is a hint and may be behind; what is in the database was committed.
   const applied = Math.max(hardState.commit, state.checkpoint.index);
   const kept = forcesNewCluster ? tail.filter(({ index }) => index <= applied) : tail;
@@ -291,7 +296,7 @@ async function resume(
     ...(forcesNewCluster && { "wal-commit-index": hardState.commit }),
     "commit-index": commit,
   });
-  return { memberId, clusterId, raft, wal, ...state, replayedCount: replay.count, isRestart: true, others: [] };
+  return { memberId, clusterId, raft, wal, ...state, replayedCount, breakage, isRestart: true, others: [] };
 }
 
 function tellDiscarded({ log }: MemberOptions, count: number, commit: number): void {
@@ -330,6 +335,8 @@ const NO_SNAPSHOT: WalSnapshot = { index: 0, term: 0, confState: undefined };
 class Replay {
   readonly log: RaftLog;
   count = 0;
+  /** From here on, only membership changes are applied. */
+  breakage: DamagedValueError | undefined;
   readonly #options: MemberOptions;
   readonly #state: ReplayedState;
   /** Entries up to here are part of the state already. */
@@ -363,8 +370,14 @@ class Replay {
     if (this.log.size > LOG_MEMORY_SIZE_MAX) this.log.compact(entry.index);
     else if (entry.index % 1024 === 0) this.log.compact(entry.index - this.#options.snapshotCatchUpEntries);
     if (entry.index <= this.#appliedIndex) return;
+    if (this.breakage !== undefined && entry.type === EntryType.NORMAL) return;
     this.count++;
-    this.#state.apply(entry);
+    try {
+      this.#state.apply(entry);
+    } catch (error) {
+      if (!(error instanceof DamagedValueError)) throw error;
+      this.breakage = error;
+    }
   }
 }
 

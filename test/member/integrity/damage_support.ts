@@ -2,7 +2,12 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { CompactionRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import {
+  CompactionRequestSchema,
+  Compare_CompareTarget,
+  PutRequestSchema,
+  TxnRequestSchema,
+} from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANYBODY, type MemberOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
@@ -68,4 +73,22 @@ export async function compactAll(cluster: Cluster, { running: { facade, keyspace
   await cluster.clockUntilSettled((settle) =>
     facade.propose(ANYBODY, RaftOperation.COMPACTION, toBinary(CompactionRequestSchema, request), settle)
   );
+}
+
+/** Proposes an entry whose effect depends on a value: a put that keeps it, or a transaction that sets "swapped" if it is intact. */
+export function proposeUseOf({ running: { facade } }: ClusterMember, index: number, use: "keep" | "compare"): void {
+  const key = utf8(`key${index}`);
+  if (use === "keep") {
+    const body = toBinary(PutRequestSchema, create(PutRequestSchema, { key, ignoreValue: true }));
+    return facade.propose(ANYBODY, RaftOperation.PUT, body, () => {});
+  }
+  const txn = create(TxnRequestSchema, {
+    compare: [{
+      key,
+      target: Compare_CompareTarget.VALUE,
+      targetUnion: { case: "value", value: utf8(valueOf(index)) },
+    }],
+    success: [{ request: { case: "requestPut", value: { key: utf8("swapped"), value: utf8("yes") } } }],
+  });
+  facade.propose(ANYBODY, RaftOperation.TXN, toBinary(TxnRequestSchema, txn), () => {});
 }

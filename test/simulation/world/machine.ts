@@ -412,9 +412,6 @@ export class Machine {
       checkpointLogSize: CHECKPOINT_LOG_SIZE,
       slabSize: SLAB_SIZE,
       valueCacheSize: world.setup.valueCacheSize,
-      // A start from the index leaves values on disk. Spoiled ones would then count as damaged, and end the member when an
-      // entry compares them.
-      indexedSizeMin: world.setup.isSpoiled ? Infinity : undefined,
       walsMax: 5,
       snapshotsMax: 5,
       requestSizeMax: REQUEST_SIZE_MAX,
