@@ -71,35 +71,35 @@ func garbageCases() []testCase {
 			path := fmt.Sprintf("/%s/%s", name, method.Name())
 			for _, g := range garbage {
 				cases = append(cases, testCase{
-					name: path + ": " + g.name, method: path,
-					run: func(endpoint string) string { return rawCall(endpoint, path, g.data, method.IsStreamingServer()) },
+					name: path + ": " + g.name,
+					run:  func(endpoint string) string { return rawCall(endpoint, path, g.data, method.IsStreamingServer()) },
 				})
 			}
 		}
 	}
 	cases = append(cases,
-		testCase{"KV/Txn nested 200 deep", "", func(endpoint string) string {
+		testCase{"KV/Txn nested 200 deep", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Txn", nestedTxn(200), false)
 		}},
-		testCase{"KV/Txn nested 6000 deep", "", func(endpoint string) string {
+		testCase{"KV/Txn nested 6000 deep", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Txn", nestedTxn(6000), false)
 		}},
-		testCase{"KV/Put of 1 byte beyond the receive bound", "", func(endpoint string) string {
+		testCase{"KV/Put of 1 byte beyond the receive bound", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Put", make([]byte, 2097153), false)
 		}},
-		testCase{"Auth/UserAdd with a name that is no UTF-8", "/etcdserverpb.Auth/UserAdd", func(endpoint string) string {
+		testCase{"Auth/UserAdd with a name that is no UTF-8", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.Auth/UserAdd", []byte{0x0a, 0x02, 0xc3, 0x28}, false)
 		}},
-		testCase{"KV/Range with unknown fields and groups", "", func(endpoint string) string {
+		testCase{"KV/Range with unknown fields and groups", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Range", []byte{0x0a, 0x01, 'k', 0xa3, 0x1f, 0x08, 0x01, 0xa4, 0x1f, 0xfa, 0x3f, 0x01, 'x'}, false)
 		}},
-		testCase{"KV/Range with key twice, of which the last counts", "", func(endpoint string) string {
+		testCase{"KV/Range with key twice, of which the last counts", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Range", []byte{0x0a, 0x01, 'k', 0x0a, 0x00}, false)
 		}},
-		testCase{"KV/Range with key as a varint", "", func(endpoint string) string {
+		testCase{"KV/Range with key as a varint", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Range", []byte{0x08, 0x01}, false)
 		}},
-		testCase{"KV/Range with a bool of two", "", func(endpoint string) string {
+		testCase{"KV/Range with a bool of two", func(endpoint string) string {
 			return rawCall(endpoint, "/etcdserverpb.KV/Range", []byte{0x0a, 0x01, 'k', 0x48, 0x02}, false)
 		}},
 	)

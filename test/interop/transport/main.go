@@ -7,36 +7,34 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"sort"
-	"strings"
 )
 
-// allowed lists the cases in which the servers differ by design, and why. A case listed here that no longer differs is
-// reported, so that the list cannot outlive its reasons.
-var allowed = map[string]string{
-	"no message and the end with the headers": "grpc-go does not answer at all before the client gives up",
+// byDesign holds the cases in which the servers differ on purpose, with the response that the subject must give. etcd is
+// not asked: in some of them its response depends on whether grpc-go has read the frame in question by then.
+var byDesign = map[string]string{
+	// grpc-go does not respond before the client gives up.
+	"no message and the end with the headers": `[:status 200; content-type application/grpc; grpc-status 2; grpc-message "EOF"], end`,
 
-	"WINDOW_UPDATE of zero on the connection": noGoAway,
-	"a frame beyond the maximum size":         noGoAway,
-	"a header block that is no HPACK":         noGoAway,
+	// etcd closes the connection without the GOAWAY that RFC 9113 section 5.4.1 asks for.
+	"WINDOW_UPDATE of zero on the connection": "GOAWAY PROTOCOL_ERROR, connection closed",
+	"a frame beyond the maximum size":         "GOAWAY FRAME_SIZE_ERROR, connection closed",
+	"a header block that is no HPACK":         "GOAWAY COMPRESSION_ERROR, connection closed",
 
-	"an empty path": malformedRequest,
-	"no :path":      malformedRequest,
-	"no :method":    malformedRequest,
-	"no :scheme":    malformedRequest,
+	// RFC 9113 section 8.3.1 makes these malformed requests, a stream error; grpc-go responds to them.
+	"an empty path": "RST_STREAM 1 PROTOCOL_ERROR",
+	"no :path":      "RST_STREAM 1 PROTOCOL_ERROR",
+	"no :method":    "RST_STREAM 1 PROTOCOL_ERROR",
+	"no :scheme":    "RST_STREAM 1 PROTOCOL_ERROR",
 
-	"no content-type":         notGRPC,
-	"content-type text/plain": notGRPC,
+	// HTTP/2 requests that are not gRPC go to the HTTP router: Connect, gRPC-Web, the gateway.
+	"no content-type":         "[:status 415], end, with a message",
+	"content-type text/plain": "[:status 415], end, with a message",
 
-	"trailers from the client":               "RFC 9113 section 8.1 lets a request end with trailers; grpc-go closes the connection",
-	"DATA on a stream that was never opened": "RFC 9113 section 5.1 makes this a connection error; grpc-go ignores it",
+	// RFC 9113 section 8.1 lets a request end with trailers; grpc-go closes the connection.
+	"trailers from the client": "[:status 200; content-type application/grpc], [grpc-status 0], end, with a message",
+	// RFC 9113 section 5.1 makes this a connection error; grpc-go ignores it.
+	"DATA on a stream that was never opened": "GOAWAY PROTOCOL_ERROR, connection closed",
 }
-
-const (
-	noGoAway         = "etcd closes the connection without the GOAWAY that RFC 9113 section 5.4.1 asks for"
-	malformedRequest = "RFC 9113 section 8.3.1 makes this a malformed request, a stream error; grpc-go answers it"
-	notGRPC          = "HTTP/2 requests that are not gRPC are answered too, by the HTTP router: Connect, gRPC-Web, the gateway"
-)
 
 func main() {
 	reference := flag.String("reference", "", "host:port of etcd")
@@ -48,45 +46,22 @@ func main() {
 		os.Exit(2)
 	}
 	cases := append(frameCases(), garbageCases()...)
-	endpoints := [2]string{*reference, *subject}
-	differences, excused := 0, 0
-	unimplemented := map[string]bool{}
+	differences := 0
 	for _, c := range cases {
-		var results [2]string
-		reason, isAllowed := allowed[c.name]
-		// grpc-go now and then answers before it reads the frame in question, and then as the subject does.
-		for attempt := 0; attempt == 0 || isAllowed && results[0] == results[1] && attempt < 5; attempt++ {
-			for i, endpoint := range endpoints {
-				results[i] = c.run(endpoint)
-			}
+		expected, isByDesign := byDesign[c.name]
+		source := "design: "
+		if !isByDesign {
+			expected, source = c.run(*reference), "etcd:   "
 		}
 		if *verbose {
-			fmt.Printf("%-60s %s\n", c.name, results[0])
+			fmt.Printf("%-60s %s\n", c.name, expected)
 		}
-		switch {
-		case results[0] == results[1]:
-			if isAllowed {
-				fmt.Printf("DIFFERS NO LONGER %s: take it off the list (%s)\n", c.name, reason)
-				differences++
-			}
-		case isAllowed:
-			excused++
-		case c.method != "" && strings.Contains(results[1], "grpc-status 12"):
-			unimplemented[c.method] = true
-		default:
+		if actual := c.run(*subject); actual != expected {
 			differences++
-			fmt.Printf("DIFFERENCE %s\n  etcd:    %s\n  subject: %s\n", c.name, results[0], results[1])
+			fmt.Printf("DIFFERENCE %s\n  %s %s\n  subject: %s\n", c.name, source, expected, actual)
 		}
 	}
-	if len(unimplemented) > 0 {
-		names := make([]string, 0, len(unimplemented))
-		for name := range unimplemented {
-			names = append(names, name)
-		}
-		sort.Strings(names)
-		fmt.Printf("not built yet, so not compared (%d): %s\n", len(names), strings.Join(names, " "))
-	}
-	fmt.Printf("%d cases, %d differences, %d by design\n", len(cases), differences, excused)
+	fmt.Printf("%d cases, %d differences, %d by design\n", len(cases), differences, len(byDesign))
 	if differences > 0 {
 		os.Exit(1)
 	}
@@ -94,7 +69,6 @@ func main() {
 
 // testCase describes one exchange; run returns everything about the answer that must be the same, as text.
 type testCase struct {
-	name   string
-	method string // set where the case is about this method, which may not be built yet
-	run    func(endpoint string) string
+	name string
+	run  func(endpoint string) string
 }
