@@ -14,7 +14,7 @@ import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
-import { Loop, Requests, WalCatchUp } from "./loop/mod.ts";
+import { BacklogLimit, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { type Bootstrapped, Publication } from "./startup/mod.ts";
 import { Figures } from "./stats/mod.ts";
@@ -117,8 +117,11 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   });
   const { leadership } = leading;
 
+  const backlog = new BacklogLimit({ ...core, handOver: () => void leading.handOverToMostCurrent() });
+
   const requests: Requests = new Requests({
     ...core,
+    backlog,
     leadership,
     addAsLeader: (data) => loop.proposer.addAsLeader(data),
   });
@@ -152,6 +155,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     ...core,
     wal,
     walCatchUp,
+    backlog,
     applier,
     leadership,
     reconfiguration: cluster.reconfiguration,

@@ -24,6 +24,7 @@ export type {
   InitialMember,
   MemberOptions,
 } from "./options.ts";
+export { backlogSizeMax } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError, Proposals, type Settle } from "./pending_proposals.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";

@@ -153,6 +153,16 @@ export interface MemberOptions extends AccessOptions {
   readonly keepsOldValues?: boolean;
   /** Bytes of memory for large values that the database file has. Default: no limit; only outdated values leave. */
   readonly valueCacheSize?: number;
+  /** See `backlogSizeMax`. */
+  readonly backlogSizeMax?: number;
+}
+
+/** Twice what a bulk load leaves in memory while checkpoints work. */
+const BACKLOG_SIZE_MIN = 256 << 20;
+
+/** Bytes of large values that may wait for a checkpoint, and of entries that may wait to be applied. */
+export function backlogSizeMax({ backlogSizeMax, valueCacheSize = Infinity }: MemberOptions): number {
+  return backlogSizeMax ?? Math.max(BACKLOG_SIZE_MIN, Number.isFinite(valueCacheSize) ? valueCacheSize / 2 : 0);
 }
 
 /** How long etcd waits for a proposal or a leader: 5 s, and two elections on top. */

@@ -27,6 +27,7 @@ import type { DataDirectory } from "../../storage/data_directory.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../storage/wal/mod.ts";
 import {
+  backlogSizeMax,
   databaseSizes,
   type MemberOptions,
   type Replica,
@@ -154,10 +155,16 @@ export class Checkpointer {
       wholeSize,
       tookMs: this.#isHurried ? 0 : this.#tookMs,
     });
-    if (isDue) return "due";
+    if (isDue || (growth.entryCount > 0 && this.#hasManyValues)) return "due";
     const isRefreshDue = options.refreshesDatabase === true && replica.appliedIndex > index &&
       this.#refresh.isDue(nowMs, replica.appliedIndex, wholeSize);
     return isRefreshDue ? "refresh" : undefined;
+  }
+
+  /** Puts that keep a large value fill memory without filling the WAL. */
+  get #hasManyValues(): boolean {
+    const { options, replica } = this.#parts;
+    return options.keepsOldValues !== true && replica.keyspace.store.unplacedSize > backlogSizeMax(options) / 2;
   }
 
   /** A client waits until a compaction has been carried out: nothing is put off for the sake of the disk. */

@@ -17,7 +17,7 @@ export interface LoopParts
     Omit<LogMemoryParts, "onCompacting">,
     Pick<LogWriterParts, "wal" | "saveSnapshot">,
     Pick<ProposerParts, "holdsWrites">,
-    Pick<RaftMessagesParts, "inbox" | "send">,
+    Pick<RaftMessagesParts, "inbox" | "send" | "backlog">,
     Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;
   readonly reconfiguration: Reconfiguration;
@@ -108,6 +108,7 @@ export class Loop {
   tick(): void {
     this.#parts.raft.tick();
     this.log.tick();
+    this.#parts.backlog.tick(this.#parts.clock.monotonicMs());
     this.#parts.walCatchUp.tick();
     this.jobs.retryWaiting();
     this.wake();

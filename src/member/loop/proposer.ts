@@ -1,4 +1,5 @@
-import type { Message, Raft } from "../../raft/mod.ts";
+import { type Message, MessageType, type Raft } from "../../raft/mod.ts";
+import type { BacklogLimit } from "./backlog_limit.ts";
 import { HeldProposals } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
@@ -10,6 +11,7 @@ export interface ProposerParts {
   readonly leadership: Leadership;
   readonly log: LogWriter;
   readonly proposals: Proposals;
+  readonly backlog: BacklogLimit;
   readonly reconfiguration: Reconfiguration;
   /** Checkpoints are behind, so the writes of this member's clients wait. */
   readonly holdsWrites: (nowMs: number) => boolean;
@@ -32,11 +34,14 @@ export class Proposer {
 
   /** Keeps a message for later: raft would refuse it now, or it has to be judged before. False: it is raft's. */
   hold(message: Message, nowMs: number): boolean {
-    const { raft, leadership, reconfiguration } = this.#parts;
+    const { raft, leadership, reconfiguration, backlog } = this.#parts;
     const hasLeader = leadership.takesProposals;
     // The proposal goes on to the leader.
     if (hasLeader && raft.role !== "leader") return false;
-    return reconfiguration.take(message) || (!hasLeader && this.#forwarded.hold(message, nowMs));
+    if (reconfiguration.take(message)) return true;
+    const isRefused = message.type === MessageType.PROPOSAL && backlog.refusesEntriesOf(message);
+    // A refused one that cannot be held is dropped, and its client times out.
+    return ((isRefused || !hasLeader) && this.#forwarded.hold(message, nowMs)) || isRefused;
   }
 
   /**
@@ -45,10 +50,10 @@ export class Proposer {
    * its disk, and it could never start again (see joining).
    */
   propose(nowMs: number): void {
-    const { raft, leadership, log, proposals, reconfiguration, holdsWrites } = this.#parts;
+    const { raft, leadership, log, proposals, reconfiguration, backlog, holdsWrites } = this.#parts;
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
-    this.#forwarded.release(nowMs, (data) => raft.propose(data));
+    if (raft.role !== "leader" || !backlog.isReached) this.#forwarded.release(nowMs, (data) => raft.propose(data));
     if (!holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
     reconfiguration.propose();
   }

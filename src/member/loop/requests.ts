@@ -3,6 +3,7 @@ import type { Reservation } from "../../admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Raft } from "../../raft/mod.ts";
 import { encodeRaftRequest, encodeRequester } from "../../wire/mod.ts";
+import type { BacklogLimit } from "./backlog_limit.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { PendingReads, Proposals, Read, Replica, RequestIds, Settle } from "../core/mod.ts";
 
@@ -14,6 +15,7 @@ export interface RequestsParts {
   readonly proposals: Proposals;
   readonly reads: PendingReads;
   readonly ids: RequestIds;
+  readonly backlog: BacklogLimit;
   /** How long proposals and reads are waited for. */
   readonly timeoutMs: number;
   /** See Proposer.addAsLeader. */
@@ -38,7 +40,8 @@ export class Requests {
     answer?: Reservation,
     requester?: Requester,
   ): void => {
-    const { clock, raft, replica, proposals, wake } = this.#parts;
+    const { clock, raft, replica, proposals, backlog, wake } = this.#parts;
+    if (backlog.refuses(operation)) return settle(undefined, "too_many_requests");
     const unapplied = raft.commitIndex - replica.appliedIndex;
     proposals.add(operation, body, unapplied, clock.monotonicMs(), settle, answer, requester);
     wake();

@@ -113,8 +113,8 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
     "Use another member, or retry when `endpoint status` shows that it has caught up.",
   ],
   "etcdserver: too many requests": [
-    "Thousands of requests are waiting to be committed, or for a password check.",
-    "Try again in a moment, and send fewer writes at once.",
+    "Too many requests are waiting for a commit, a checkpoint or a password check.",
+    "Try again in a moment, and send fewer writes at once. If it lasts, check the member's log and disk.",
   ],
   "etcdserver: corrupt cluster": [
     "The members' data differs, and the CORRUPT alarm blocks requests.",

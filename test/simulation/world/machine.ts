@@ -39,6 +39,7 @@ export const TICK_MS = 200;
 export const ELECTION_TICKS = 6;
 /** So small that compactions empty some, and move what is left in others. */
 const SLAB_SIZE = 16 * 1024;
+const BACKLOG_SIZE_MAX = 8 * 1024;
 const REQUEST_SIZE_MAX = 64 * 1024;
 const MEMORY_BUDGET = 16 << 20;
 const LEARNERS_MAX = 2;
@@ -412,6 +413,7 @@ export class Machine {
       checkpointLogSize: CHECKPOINT_LOG_SIZE,
       slabSize: SLAB_SIZE,
       valueCacheSize: world.setup.valueCacheSize,
+      backlogSizeMax: BACKLOG_SIZE_MAX,
       walsMax: 5,
       snapshotsMax: 5,
       requestSizeMax: REQUEST_SIZE_MAX,

@@ -1,0 +1,103 @@
+/**
+ * Limits the memory that writes take before they reach the database file: large values that wait for a checkpoint, and entries
+ * that wait to be committed or applied. Neither can be evicted, so a full or slow disk would otherwise exhaust memory.
+ *
+ * At the limit, no put or transaction enters this member's log. Everything else continues: applying and checkpoints, which
+ * reduce the backlog, heartbeats, votes and reads, and the requests with which an operator frees space.
+ */
+
+import { readEntry } from "../../apply/mod.ts";
+import type { Logger } from "../../io/log.ts";
+import { type Entry, EntryType, type Message, type Raft } from "../../raft/mod.ts";
+import { RaftOperation } from "../../wire/mod.ts";
+import { backlogSizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
+
+/** A limit that lasts this long is no burst of writes: it is logged, and a leader hands over. */
+const BACKLOG_PATIENCE_MS = 2000;
+/** Pause before both are repeated. */
+const BACKLOG_REPEAT_MS = 60_000;
+
+export interface BacklogLimitParts {
+  readonly options: MemberOptions;
+  readonly log: Logger;
+  readonly raft: Raft;
+  readonly replica: Replica;
+  /** Transfers leadership, if this member leads. */
+  readonly handOver: () => void;
+}
+
+export class BacklogLimit {
+  readonly #parts: BacklogLimitParts;
+  readonly #sizeMax: number;
+  /** As of the last tick. */
+  #hasManyEntries = false;
+  #reportMs = Infinity;
+  #isReported = false;
+
+  constructor(parts: BacklogLimitParts) {
+    this.#parts = parts;
+    this.#sizeMax = backlogSizeMax(parts.options);
+  }
+
+  get isReached(): boolean {
+    return this.#hasManyEntries || this.#hasManyValues;
+  }
+
+  /** Whether a client's request has to be rejected. */
+  refuses(operation: number): boolean {
+    return addsValues(operation) && this.isReached;
+  }
+
+  /** Whether the entries of an append, or of a forwarded proposal, have to stay out of the log. */
+  refusesEntriesOf({ entries }: Message): boolean {
+    return entries.length > 0 && this.isReached && entries.some(entryAddsValues);
+  }
+
+  tick(nowMs: number): void {
+    this.#hasManyEntries = this.#areEntriesOverLimit();
+    if (!this.isReached) {
+      if (this.#isReported) this.#parts.log.info("this member accepts writes again");
+      this.#isReported = false;
+      this.#reportMs = Infinity;
+    } else if (nowMs >= this.#reportMs) this.#report(nowMs);
+    else if (this.#reportMs === Infinity) this.#reportMs = nowMs + BACKLOG_PATIENCE_MS;
+  }
+
+  get #hasManyValues(): boolean {
+    const { options, replica } = this.#parts;
+    return replica.keyspace.store.unplacedSize > this.#sizeMax && options.keepsOldValues !== true;
+  }
+
+  /** A follower counts only committed entries: the others may need a later append to be committed or replaced. */
+  #areEntriesOverLimit(): boolean {
+    const { raft: { log, role, commitIndex }, replica } = this.#parts;
+    if (log.size <= this.#sizeMax) return false;
+    const lastIndex = role === "leader" ? log.lastIndex : commitIndex;
+    let size = 0;
+    for (let index = Math.max(replica.appliedIndex, log.offset) + 1; index <= lastIndex; index++) {
+      size += log.entry(index).data.length;
+      if (size > this.#sizeMax) return true;
+    }
+    return false;
+  }
+
+  #report(nowMs: number): void {
+    const { log, handOver } = this.#parts;
+    this.#isReported = true;
+    this.#reportMs = nowMs + BACKLOG_REPEAT_MS;
+    const awaited = this.#hasManyValues ? "a checkpoint" : "a quorum, or to be applied";
+    log.warn(`this member accepts no puts or transactions, because too many writes wait in memory for ${awaited}`, {
+      "limit-bytes": this.#sizeMax,
+      "advice": "check the free space and the speed of the members' disks",
+    });
+    if (this.#hasManyValues) handOver();
+  }
+}
+
+function addsValues(operation: number): boolean {
+  return operation === RaftOperation.PUT || operation === RaftOperation.TXN;
+}
+
+function entryAddsValues({ type, data }: Entry): boolean {
+  return type === EntryType.NORMAL && data.length > 0 && addsValues(readEntry(data).operation);
+}

@@ -1,0 +1,107 @@
+/** Members whose checkpoints fail keep their memory limited, and recover when the disk does. */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { DeleteRangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { ANYBODY } from "../../../src/member/mod.ts";
+import { RaftOperation } from "../../../src/wire/mod.ts";
+import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import type { Fault, Operation } from "../../harness/simulated_disk.ts";
+import { beginPut, put, read, untilEqual } from "../cluster_support.ts";
+import { proposeUseOf } from "../integrity/damage_support.ts";
+
+const LIMIT = 100_000;
+const VALUE = "x".repeat(10_000);
+
+/** The databases of the machines in `full` have no space. */
+async function start(count: number) {
+  const cluster = await Cluster.start(count, { valueCacheSize: 1, backlogSizeMax: LIMIT, walSegmentSize: 1 << 20 });
+  const full = new Set<ClusterMember>();
+  for (const machine of cluster.machines) {
+    const fault = ({ kind, path }: Operation): Fault | undefined =>
+      full.has(machine) && kind === "write" && path.endsWith("db") ? { fail: "ENOSPC" } : undefined;
+    cluster.crash(machine, { seed: 1, fault });
+    await cluster.restart(machine);
+  }
+  await cluster.ready();
+  return { cluster, full, leader: await cluster.untilLeader() };
+}
+
+function expectLimited({ running }: ClusterMember): void {
+  expect(running.keyspace.store.unplacedSize).toBeWithin(LIMIT, LIMIT + 2 * VALUE.length);
+}
+
+async function fill(cluster: Cluster, machine: ClusterMember): Promise<Set<unknown>> {
+  const answers = new Set();
+  for (let i = 0; i < 30; i++) answers.add(await put(cluster, machine, `key${i}`, VALUE));
+  return answers;
+}
+
+test("a single member rejects puts, serves reads and deletes, and accepts puts again once it has space", async () => {
+  const { cluster, full, leader } = await start(1);
+  full.add(leader);
+  expect(await fill(cluster, leader)).toEqual(new Set(["done", "too_many_requests"]));
+  expectLimited(leader);
+  const body = toBinary(DeleteRangeRequestSchema, create(DeleteRangeRequestSchema, { key: utf8("key0") }));
+  await cluster.clockUntilSettled((settle) =>
+    leader.running.facade.propose(ANYBODY, RaftOperation.DELETE_RANGE, body, settle)
+  );
+  expect([await read(cluster, leader, "key0"), await read(cluster, leader, "key1")]).toEqual(["nothing", VALUE]);
+  full.clear();
+  await cluster.until(() => leader.running.keyspace.store.unplacedSize === 0);
+  expect(await fill(cluster, leader)).toEqual(new Set(["done"]));
+  await cluster.stopAll();
+});
+
+test("a follower stops taking puts without disturbing the leader, and catches up once it has space", async () => {
+  const { cluster, full, leader } = await start(3);
+  const [follower] = cluster.others(leader);
+  const { term } = leader.running.raftStatus;
+  full.add(follower);
+  expect(await fill(cluster, leader)).toEqual(new Set(["done"]));
+  await cluster.clock.advance(5000);
+  expectLimited(follower);
+  expect(follower.running.raftStatus).toMatchObject({ term, leader: leader.running.id });
+  full.clear();
+  await untilEqual(cluster);
+  expect(await read(cluster, follower, "key29")).toBe(VALUE);
+  await cluster.stopAll();
+});
+
+test("a leader holds back forwarded puts and hands over, so that none of them fails", async () => {
+  const { cluster, full, leader } = await start(3);
+  full.add(leader);
+  expect(await fill(cluster, cluster.others(leader)[0])).toEqual(new Set(["done"]));
+  expectLimited(leader);
+  expect(leader.running.isLeader).toBe(false);
+  await cluster.stopAll();
+});
+
+test("a leader whose followers take no puts limits its uncommitted entries", async () => {
+  const { cluster, full, leader } = await start(3);
+  for (const follower of cluster.others(leader)) full.add(follower);
+  const puts = [];
+  for (let i = 0; i < 40; i++) {
+    puts.push(beginPut(leader, `key${i}`, VALUE));
+    await cluster.clock.advance(100);
+  }
+  expect(puts.filter(({ answer }) => answer === undefined).length * VALUE.length).toBeWithin(LIMIT, 1.3 * LIMIT);
+  expect(puts.at(-1)!.answer).toBe("too_many_requests");
+  full.clear();
+  await cluster.clock.advance(20_000);
+  expect(await put(cluster, leader, "after", VALUE)).toBe("done");
+  await cluster.stopAll();
+});
+
+test("puts that keep a large value bring about checkpoints, although they hardly fill the WAL", async () => {
+  const { cluster, leader } = await start(1);
+  await put(cluster, leader, "key1", VALUE);
+  const { store } = leader.running.keyspace;
+  for (let i = 0; i < 30; i++) {
+    const { revision } = store;
+    proposeUseOf(leader, 1, "keep");
+    await cluster.until(() => store.revision > revision);
+  }
+  expect(store.unplacedSize).toBeLessThan(LIMIT);
+  await cluster.stopAll();
+});
