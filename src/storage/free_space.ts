@@ -7,6 +7,8 @@ import { SEGMENT_SIZE } from "./wal/mod.ts";
 /** Free space that is left to the WAL and to checkpoints: this share of the file system, up to four segments. */
 const RESERVE_SHARE = 0.1;
 const RESERVE_SIZE_MAX = 4 * SEGMENT_SIZE;
+/** For a tool, which has no WAL. */
+export const NO_RESERVE = 0;
 /** A file up to this size is written without a check: it fails as fast as the check would, and starves nothing. */
 const UNCHECKED_SIZE_MAX = 1024 * 1024;
 /**
@@ -18,9 +20,8 @@ export const WRITE_BACK_SIZE = 8 * 1024 * 1024;
 /** A file was not written, or was given up midway, because it does not fit beside the reserve. */
 export class NoSpace extends DiskError {
   constructor(path: string, size: number, freeSize: number, reserveSize: number) {
-    const sizes = `${formatSize(size)} needed, ${formatSize(freeSize)} free, ${
-      formatSize(reserveSize)
-    } reserved for the WAL`;
+    const reserve = reserveSize > 0 ? `, ${formatSize(reserveSize)} reserved for the WAL` : "";
+    const sizes = `${formatSize(size)} needed, ${formatSize(freeSize)} free${reserve}`;
     super("ENOSPC", "write", path, `no space left on device (${sizes})`);
   }
 }
@@ -31,32 +32,32 @@ export function isDiskFull(error: unknown): error is DiskError {
 
 /** Bytes that a large file may take on the file system of `path`. Infinity if it does not tell: the write will. */
 export async function usableSpace(disk: Disk, path: string): Promise<number> {
-  const { freeSize, reserveSize } = await spaceOf(disk, path);
+  const { freeSize, reserveSize } = await spaceOf(disk, path, RESERVE_SIZE_MAX);
   return freeSize - reserveSize;
 }
 
-/** Rejects with NoSpace unless `size` more bytes fit on the file system of `path`, beside the reserve. */
-export async function requireSpace(disk: Disk, path: string, size: number): Promise<void> {
+/**
+ * Rejects with NoSpace unless `size` more bytes fit on the file system of `path`, beside the reserve. Otherwise the writer
+ * would fill the disk for minutes only to fail, and take a member on that disk with it.
+ */
+export async function requireSpace(
+  disk: Disk,
+  path: string,
+  size: number,
+  reserveSizeMax: number = RESERVE_SIZE_MAX,
+): Promise<void> {
   if (size <= UNCHECKED_SIZE_MAX) return;
-  const { freeSize, reserveSize } = await spaceOf(disk, path);
+  const { freeSize, reserveSize } = await spaceOf(disk, path, reserveSizeMax);
   if (size + reserveSize > freeSize) throw new NoSpace(path, size, freeSize, reserveSize);
 }
 
-/**
- * As `requireSpace` for a tool, which has no WAL and so no reserve: rejects with ENOSPC unless `size` bytes fit on the file
- * system of `path`. Otherwise it would fill the disk for minutes only to fail, and take a member on that disk with it.
- */
-export async function requireFreeSpace(disk: Disk, path: string, size: number): Promise<void> {
-  const { freeSize, totalSize } = await disk.space(path);
-  // Some network and FUSE file systems report no sizes.
-  if (freeSize >= size || totalSize === 0) return;
-  const detail = `no space left on device (${formatSize(size)} needed, ${formatSize(freeSize)} free)`;
-  throw new DiskError("ENOSPC", "write", path, detail);
-}
-
-async function spaceOf(disk: Disk, path: string): Promise<{ freeSize: number; reserveSize: number }> {
+async function spaceOf(
+  disk: Disk,
+  path: string,
+  reserveSizeMax: number,
+): Promise<{ freeSize: number; reserveSize: number }> {
   const { freeSize, totalSize } = await disk.space(path).catch(() => ({ freeSize: Infinity, totalSize: 0 }));
-  return { freeSize, reserveSize: Math.min(Math.floor(totalSize * RESERVE_SHARE), RESERVE_SIZE_MAX) };
+  return { freeSize, reserveSize: Math.min(Math.floor(totalSize * RESERVE_SHARE), reserveSizeMax) };
 }
 
 /** Syncs a file while it is written. */

@@ -6,7 +6,7 @@ import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
-import { requireFreeSpace } from "../../storage/free_space.ts";
+import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { TransferProgress } from "../../terminal/output/mod.ts";
 import { existsSync, statSync } from "node:fs";
@@ -114,7 +114,7 @@ async function fetchSnapshot(
     for await (const piece of caller.stream(Maintenance.snapshot, {}, { signal })) {
       if (version === undefined) {
         (await console.log()).info("fetching snapshot", { endpoint });
-        await requireFreeSpace(systemDisk, file.path, piece.blob.length + Number(piece.remaining_bytes));
+        await requireSpace(systemDisk, file.path, piece.blob.length + Number(piece.remaining_bytes), NO_RESERVE);
       }
       version = piece.version;
       await target.add(piece.blob);

@@ -13,7 +13,7 @@ import {
   type BucketSource,
   ContinuedCursor,
 } from "../../storage/bolt/mod.ts";
-import { requireFreeSpace } from "../../storage/free_space.ts";
+import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
 import type { FileProgress } from "../file_progress.ts";
 
 /** The buckets of a database, to be changed before they are written. Their source must stay open until then. */
@@ -69,7 +69,7 @@ export class Buckets {
       await progress.reading("reading", this.#sourceSize, async () => {
         while (!writer.plan()) await setImmediate();
       });
-      await requireFreeSpace(systemDisk, path, writer.fileSize);
+      await requireSpace(systemDisk, path, writer.fileSize, NO_RESERVE);
       await progress.writing("writing", writer.fileSize, async () => {
         while (!await writer.step());
       });

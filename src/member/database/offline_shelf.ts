@@ -7,7 +7,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../io/disk.ts";
 import type { ShelfFile, Store, ValueDamage } from "../../mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { requireFreeSpace } from "../../storage/free_space.ts";
+import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
 import { damagedValueText } from "./damaged_value.ts";
 
 /** Bytes of values in memory: those that a file has, and those that wait to be spilled. */
@@ -118,7 +118,7 @@ export class OfflineShelf implements ShelfFile {
 export async function openNameless(disk: Disk, path: string, size = 0): Promise<File> {
   const file = await disk.open(path, { write: true, create: true, exclusive: true });
   try {
-    await requireFreeSpace(disk, path, size).finally(() => disk.remove(path));
+    await requireSpace(disk, path, size, NO_RESERVE).finally(() => disk.remove(path));
     return file;
   } catch (error) {
     await file.close();
