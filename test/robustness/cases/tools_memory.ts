@@ -30,7 +30,8 @@ export const toolsMemory: Case = {
     const run = async (name: string, ...args: string[]): Promise<string> => {
       const command = new Measured(context, args);
       const output = await command.succeeds();
-      peaks.set(name, command.peakSize);
+      peaks.set(name, Math.max(command.peakSize, peaks.get(name) ?? 0));
+      if (process.env.KEELSON_VERBOSE === "1") console.log(`${name}: ${Math.round(command.peakSize / MIB)} MiB`);
       return output;
     };
     const server = context.server({
