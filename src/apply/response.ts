@@ -122,6 +122,8 @@ function partOf(copy: DeferredCopy): BodyPart {
   return copy.isComplete ? copy.bytes : copy;
 }
 
+const PART_COPY_SIZE_MAX = 256;
+
 /** Bytes in one buffer until a part comes that stays in the store. */
 class PartWriter {
   readonly #parts: BodyPart[] = [];
@@ -193,8 +195,11 @@ class PartWriter {
 
   #cut(): void {
     if (this.#writer.position === 0) return;
-    this.#parts.push(this.#writer.view());
-    this.#writer = new WireWriter();
+    // A view of a small array costs more than a copy: the runtime first moves it to an ArrayBuffer.
+    const isSmall = this.#writer.position <= PART_COPY_SIZE_MAX;
+    this.#parts.push(isSmall ? this.#writer.finish() : this.#writer.view());
+    if (isSmall) this.#writer.reset();
+    else this.#writer = new WireWriter();
   }
 }
 

@@ -69,14 +69,9 @@ export function writeVarint(target: Uint8Array, offset: number, value: number): 
 
 /** Bytes `writeVarint64` takes for the 64 bits of a signed or unsigned bigint: 1 to 10. */
 export function varint64Size(value: bigint): number {
-  if (value >= 0n && value <= 0x1fffffffffffffn) return varintSize(Number(value));
-  let rest = BigInt.asUintN(64, value);
-  let size = 1;
-  while (rest > 0x7fn) {
-    rest >>= 7n;
-    size++;
-  }
-  return size;
+  halves.setBigUint64(0, value);
+  const high = halves.getUint32(0);
+  return high === 0 ? varintSize(halves.getUint32(4)) : Math.ceil((64 - Math.clz32(high)) / 7);
 }
 
 /** Writes the 64 bits of a signed (two's complement) or unsigned bigint and returns the offset after it. */

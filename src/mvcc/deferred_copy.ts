@@ -25,14 +25,16 @@ export class DeferredCopy {
   #load: Load | undefined = undefined;
   #loading: PromiseWithResolvers<void> | undefined = undefined;
 
-  constructor(source: ValueSource, size: number) {
+  /** `bytes` is written to for as long as there is a `wait`. */
+  constructor(source: ValueSource, bytes: Uint8Array) {
     this.#source = source;
-    this.bytes = new Uint8Array(size);
+    this.bytes = bytes;
   }
 
   /** Copies whole records, one after the other, and starts the reads. */
   static of(source: ValueSource, rows: readonly number[], kind: LoadKind): DeferredCopy {
-    const copy = new DeferredCopy(source, rows.reduce((sum, row) => sum + source.recordSize(row, RECORD_FULL), 0));
+    const size = rows.reduce((sum, row) => sum + source.recordSize(row, RECORD_FULL), 0);
+    const copy = new DeferredCopy(source, new Uint8Array(size));
     let offset = 0;
     for (const row of rows) offset = copy.copyRecord(row, RECORD_FULL, copy.bytes, offset);
     return copy.start(kind);

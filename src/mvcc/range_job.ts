@@ -225,7 +225,7 @@ export class RangeJob {
 
   /** The same without blocking, for a small result. The job may be closed at once. */
   copyLater(): DeferredCopy {
-    const copy = new DeferredCopy(this.#state, this.size);
+    const copy = new DeferredCopy(this.#state, new Uint8Array(this.size));
     this.#copyAll(copy, copy.bytes, 0);
     return copy.start(this.#loadKind);
   }

@@ -1,5 +1,6 @@
 /** The parts of a load (loads.ts): the records that it holds, their memory, and the reads that fill it. */
 
+import { BufferPool } from "../base/buffer_pool.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { Shelf } from "./shelves.ts";
 
@@ -7,8 +8,10 @@ import type { Shelf } from "./shelves.ts";
 export const FRAME_SIZE_MAX = 6;
 /** Neighbours in a file are read together up to this size. */
 const SHELF_READ_SIZE_MAX = 1024 * 1024;
-/** A buffer of this size is freed at once. Left to the garbage collector, those of a long scan would add up. */
+/** A buffer of this size that is not reused is freed at once. Left to the garbage collector, those of a long scan would add up. */
 const FREED_SIZE_MIN = 32 * 1024;
+
+const buffers = new BufferPool();
 
 /** The memory of one load's reads. Other loads may come to share its records. */
 export class LoadBuffer {
@@ -16,7 +19,7 @@ export class LoadBuffer {
   #userCount = 0;
 
   constructor(size: number) {
-    this.bytes = new Uint8Array(size);
+    this.bytes = buffers.take(size);
   }
 
   retain(): void {
@@ -24,7 +27,8 @@ export class LoadBuffer {
   }
 
   release(): void {
-    if (--this.#userCount === 0 && this.bytes.length >= FREED_SIZE_MIN) (this.bytes.buffer as ArrayBuffer).transfer(0);
+    if (--this.#userCount > 0 || buffers.give(this.bytes)) return;
+    if (this.bytes.length >= FREED_SIZE_MIN) (this.bytes.buffer as ArrayBuffer).transfer(0);
   }
 }
 

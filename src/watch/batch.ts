@@ -47,11 +47,14 @@ export class EventCache {
   readonly #events = new Map<number, Uint8Array>();
   #buffer: Uint8Array | undefined = undefined;
   #usedSize = 0;
+  /** Copies into the buffer. One may still be reading from the disk after its outbox has dropped it. */
+  readonly #copies: DeferredCopy[] = [];
 
-  /** No event that `get` has returned is in use any more, so their bytes may be overwritten. */
+  /** No outbox has an event of this cache any more, so their bytes may be overwritten. */
   recycle(): void {
     assert(this.#events.size === 0, "events are recycled between revisions");
-    this.#usedSize = 0;
+    if (this.#usedSize === 0 || this.#copies.some((copy) => copy.wait !== undefined)) return;
+    this.#usedSize = this.#copies.length = 0;
   }
 
   /** Forgets everything: another revision is published. */
@@ -69,6 +72,14 @@ export class EventCache {
       this.#events.set(name, event);
     }
     return event;
+  }
+
+  /** For events whose values are on disk. */
+  defer(history: History, size: number): DeferredCopy {
+    const usedSize = this.#usedSize;
+    const copy = new DeferredCopy(history, this.#allocate(size));
+    if (this.#usedSize > usedSize) this.#copies.push(copy);
+    return copy;
   }
 
   #allocate(size: number): Uint8Array {
@@ -247,7 +258,9 @@ export class Batch extends EventSums {
     let block = selection === 0 ? this.#block : this.#otherBlocks?.[selection];
     if (block !== undefined) return block;
     const size = this.size(selection, undefined);
-    const copy = this.isInMemory(history, selection) ? undefined : new DeferredCopy(history, size);
+    const copy = this.isInMemory(history, selection)
+      ? undefined
+      : cache?.defer(history, size) ?? new DeferredCopy(history, new Uint8Array(size));
     const events = copy === undefined && cache !== undefined && this.putCount + this.deleteCount === 1
       ? cache.get(history, this.#rows[0], selection)
       : this.#encode(history, selection, copy?.bytes ?? new Uint8Array(size), copy ?? history);

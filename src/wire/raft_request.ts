@@ -9,7 +9,7 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../base/bytes.ts";
 import { varintSize, WIRE_BYTES, WireReader, wireTag, WireWriter, writeVarint } from "../base/varint.ts";
 
 /** Bytes of the blocks that small entries of the log are cut out of; one above a sixteenth gets an array of its own. */
-const ENTRY_BLOCK_SIZE = 64 * 1024;
+const ENTRY_BLOCK_SIZE = 256 * 1024;
 /** Users whose name in an entry of the log is decoded once, and the largest such name with what stands beside it, in bytes. */
 const REQUESTERS_KNOWN_MAX = 1024;
 const REQUESTER_KNOWN_SIZE_MAX = 64;

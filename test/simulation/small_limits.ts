@@ -52,6 +52,9 @@ const LIMITS: Readonly<Record<string, number>> = {
   WATCH_BLOCK_SIZE_MAX: 256,
   WATCH_SUSPENSION_MS: 200,
   WATCH_FOUND_MAX: 2,
+  WATCH_BUFFERED_EVENT_SIZE_MIN: 8,
+  WATCH_EVENT_BUFFER_SIZE: 4096,
+  POOLED_SIZE_MIN: 8,
   WATCH_GATHERED_ROWS_MAX: 4,
   // Each seed starts dozens of members and opens hundreds of connections, so large buffers would cost it much time.
   PEER_HTTP_SEGMENT_SIZE: 4096,

@@ -8,8 +8,8 @@ export class Block {
   start = 0;
   end = 0;
 
-  constructor(capacity: number) {
-    this.bytes = new Uint8Array(capacity);
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
   }
 
   get size(): number {

@@ -2,7 +2,8 @@ import type { BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../io/net.ts";
-import type { BufferPool } from "./buffers.ts";
+import type { BufferPool } from "../../base/buffer_pool.ts";
+import { HTTP2_OUTPUT_BUFFER_SIZE } from "./limits.ts";
 import { HeaderTemplate, HpackEncoder } from "./encoder.ts";
 import type { FlushQueue } from "./flush_queue.ts";
 import { DEFAULT_FRAME_SIZE, type ErrorCode, Flag, FRAME_HEADER_SIZE, FrameType, writeUint32 } from "../common/mod.ts";
@@ -206,11 +207,12 @@ export class FrameWriter {
       out = this.#out;
     }
     if (out === undefined) {
-      out = this.#buffers.take(size);
+      out = this.#buffers.take(Math.max(size, HTTP2_OUTPUT_BUFFER_SIZE));
       this.#outSize = 0;
     } else if (this.#outSize + size > out.length) {
-      const grown = new Uint8Array(Math.max(out.length * 2, this.#outSize + size));
+      const grown = this.#buffers.take(Math.max(out.length * 2, this.#outSize + size));
       grown.set(out.subarray(0, this.#outSize));
+      this.#buffers.give(out);
       out = grown;
     }
     this.#out = out;

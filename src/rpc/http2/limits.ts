@@ -4,8 +4,7 @@
 export const HTTP2_STREAM_WINDOW_SIZE = 1024 * 1024;
 /** The same for all streams of a connection. */
 export const HTTP2_CONNECTION_WINDOW_SIZE = 8 * 1024 * 1024;
-/** Output buffers kept for reuse by a server; more are left to the garbage collector. */
-export const HTTP2_OUTPUT_BUFFERS_KEPT_MAX = 64;
+/** A connection holds an output buffer only from the first byte of a turn to its flush. */
 export const HTTP2_OUTPUT_BUFFER_SIZE = 64 * 1024;
 /**
  * Frames that cost the server work and serve no call (PING, SETTINGS, PRIORITY, empty DATA, our own errors): a connection

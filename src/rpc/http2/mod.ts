@@ -14,7 +14,7 @@
  *    (base/budget says how it is divided).
  * 7. Bytes handed to a handler are valid until it returns; bytes handed to a stream are copied before the call returns.
  *
- * To read in this order: ../common, huffman, static_table, field, hpack, encoder; what is sent: buffers, block, flush_queue,
+ * To read in this order: ../common, huffman, static_table, field, hpack, encoder; what is sent: block, flush_queue,
  * frame_writer, send_queue, send_turns; stream; what is read: credit, pings, header_block, frame_handler, frame_reader;
  * connection, shared, server; exchange.
  */

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { BufferPool } from "../../base/buffer_pool.ts";
 import type { BudgetShare } from "../../admission/mod.ts";
 import { HTTP2_BLOCK_SIZE } from "./limits.ts";
 import type { MessageBody } from "../call/mod.ts";
@@ -34,11 +35,13 @@ export abstract class SendQueue {
   isClosed = false;
   /** All has been written: the stream ends behind what is queued. */
   protected isEnding = false;
+  readonly #buffers: BufferPool;
   #first: QueueItem | undefined = undefined;
   #last: QueueItem | undefined = undefined;
   #size = 0;
 
-  constructor(id: number, budget: BudgetShare, sendWindow: number) {
+  constructor(id: number, budget: BudgetShare, buffers: BufferPool, sendWindow: number) {
+    this.#buffers = buffers;
     this.id = id;
     this.budget = budget;
     this.sendWindow = sendWindow;
@@ -73,9 +76,10 @@ export abstract class SendQueue {
     let block = this.#last?.block;
     if (block === undefined || block.room < size) {
       // Most queues are a single answer, whose block need not be larger.
-      const capacity = this.#first === undefined ? size : Math.max(size, HTTP2_BLOCK_SIZE);
+      const isAlone = this.#first === undefined;
+      const capacity = isAlone ? size : BufferPool.capacityFor(Math.max(size, HTTP2_BLOCK_SIZE));
       if (!this.budget.tryReserve(capacity)) return false;
-      block = new Block(capacity);
+      block = new Block(isAlone ? new Uint8Array(capacity) : this.#buffers.take(capacity));
       this.#add(new QueueItem(block, undefined));
     }
     block.add(head);
@@ -86,7 +90,7 @@ export abstract class SendQueue {
 
   /** Queues a copy of `head`, and a body that is read when its turn comes. */
   protected enqueueBody(head: Uint8Array, body: MessageBody): void {
-    const block = new Block(head.length);
+    const block = new Block(new Uint8Array(head.length));
     this.budget.reserve(head.length);
     block.add(head);
     this.#add(new QueueItem(block, undefined));
@@ -141,8 +145,9 @@ export abstract class SendQueue {
     const item = this.#first!;
     this.#first = item.next;
     if (item.next === undefined) this.#last = undefined;
-    if (item.block !== undefined) this.budget.release(item.block.bytes.length);
-    else item.body!.close();
+    if (item.block === undefined) return item.body!.close();
+    this.budget.release(item.block.bytes.length);
+    this.#buffers.give(item.block.bytes);
   }
 
   /** Drops what waits. */

@@ -1,6 +1,6 @@
 import { Budget, Scheduler } from "../../admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import { BufferPool } from "./buffers.ts";
+import { BufferPool } from "../../base/buffer_pool.ts";
 import { FlushQueue } from "./flush_queue.ts";
 import { type PingOptions, ProbeTimer } from "./pings.ts";
 import type { Application } from "./stream.ts";

@@ -1,4 +1,5 @@
 import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
+import type { BufferPool } from "../../base/buffer_pool.ts";
 import { IdMap } from "../../base/id_map.ts";
 import { HTTP2_BLOCK_SIZE, HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import type { ByteStream, HttpField, StreamSecurity } from "../../io/net.ts";
@@ -99,7 +100,7 @@ export class Http2Stream extends SendQueue {
     sendWindow: number,
     isRemoteEnded: boolean,
   ) {
-    super(id, table.budget, sendWindow);
+    super(id, table.budget, table.buffers, sendWindow);
     this.#table = table;
     this.headers = headers;
     this.cost = cost;
@@ -264,7 +265,7 @@ export class Http2Stream extends SendQueue {
     }
     const capacity = last === undefined ? end - start : Math.max(end - start, HTTP2_BLOCK_SIZE);
     if (!this.budget.tryReserve(capacity)) return false;
-    const block = new Block(capacity);
+    const block = new Block(new Uint8Array(capacity));
     block.add(source.subarray(start, end));
     if (last === undefined) this.#held = [block];
     else this.#held.push(block);
@@ -317,6 +318,7 @@ export class StreamTable {
   readonly writer: FrameWriter;
   readonly turns: SendTurns;
   readonly budget: BudgetShare;
+  readonly buffers: BufferPool;
   readonly scheduler: Scheduler;
   readonly remoteAddress: string;
   readonly security: StreamSecurity | undefined;
@@ -329,10 +331,17 @@ export class StreamTable {
   readonly #closedIds = new Int32Array(HTTP2_CLOSED_STREAMS_KEPT);
   #closedNext = 0;
 
-  constructor(writer: FrameWriter, turns: SendTurns, budget: BudgetShare, scheduler: Scheduler, socket: ByteStream) {
+  constructor(
+    writer: FrameWriter,
+    turns: SendTurns,
+    budget: BudgetShare,
+    { buffers, scheduler }: Pick<StreamTable, "buffers" | "scheduler">,
+    socket: ByteStream,
+  ) {
     this.writer = writer;
     this.turns = turns;
     this.budget = budget;
+    this.buffers = buffers;
     this.scheduler = scheduler;
     this.remoteAddress = socket.remoteAddress;
     this.security = socket.security;

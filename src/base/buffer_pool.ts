@@ -1,0 +1,47 @@
+/**
+ * Reuses buffers whose owner knows when it is done with them. A new array of many kilobytes is zeroed, causes page faults
+ * and brings the next garbage collection closer; together that costs several times as much as filling it.
+ */
+
+/** Smaller arrays are cheap, and larger ones are too rare to keep. Both limits are powers of two. */
+const POOLED_SIZE_MIN = 2 * 1024;
+const POOLED_SIZE_MAX = 1024 * 1024;
+/** Bytes that a pool keeps unused. More are left to the garbage collector. */
+const POOL_SIZE_MAX = 4 * 1024 * 1024;
+
+export class BufferPool {
+  /** By the binary logarithm of their size. */
+  readonly #free: Uint8Array[][] = Array.from({ length: classOf(POOLED_SIZE_MAX) + 1 }, () => []);
+  #freeSize = 0;
+
+  /** The length of what `take` returns for this size. */
+  static capacityFor(size: number): number {
+    return isPooled(size) ? 1 << classOf(size) : size;
+  }
+
+  /** At least `size` bytes, which may hold the data of an earlier owner. */
+  take(size: number): Uint8Array {
+    const buffer = isPooled(size) ? this.#free[classOf(size)].pop() : undefined;
+    if (buffer === undefined) return new Uint8Array(BufferPool.capacityFor(size));
+    this.#freeSize -= buffer.length;
+    return buffer;
+  }
+
+  /** The caller keeps no view of it. Returns false if the pool does not keep it. */
+  give(buffer: Uint8Array): boolean {
+    const size = buffer.length;
+    if (!isPooled(size) || size !== 1 << classOf(size) || this.#freeSize + size > POOL_SIZE_MAX) return false;
+    this.#free[classOf(size)].push(buffer);
+    this.#freeSize += size;
+    return true;
+  }
+}
+
+function isPooled(size: number): boolean {
+  return size >= POOLED_SIZE_MIN && size <= POOLED_SIZE_MAX;
+}
+
+/** The exponent of the next power of two. */
+function classOf(size: number): number {
+  return 32 - Math.clz32(size - 1);
+}
