@@ -53,6 +53,11 @@ export interface File {
    * in any order. However slow they are, they leave threads for the other operations.
    */
   readLater(target: Uint8Array, position: number): Promise<number>;
+  /**
+   * As `readLater`, but from the device where the system allows it: the page cache neither hides damage nor loses other
+   * pages. `position` should be a multiple of 4096.
+   */
+  readonly readUncached?: ((target: Uint8Array, position: number) => Promise<number>) | undefined;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */
   write(data: Uint8Array, position: number): Promise<void>;
   /** Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the file. */
@@ -70,6 +75,11 @@ export interface File {
    */
   tryLock(): Promise<boolean>;
   close(): Promise<void>;
+  /**
+   * As `close`, for a file whose removal is durable. If nothing else has it open or names it, its space is freed in steps that
+   * do not delay the syncs of other files, about a gigabyte per second.
+   */
+  readonly discard?: (() => Promise<void>) | undefined;
 }
 
 export interface OpenOptions {

@@ -23,6 +23,7 @@ export function forwardedFile(file: File): File {
     readNow: (target, position) => file.readNow(target, position),
     readCached: (target, position) => file.readCached(target, position),
     readLater: (target, position) => file.readLater(target, position),
+    readUncached: file.readUncached?.bind(file),
     write: (data, position) => file.write(data, position),
     syncData: () => file.syncData(),
     writeDurable: (data, position) => file.writeDurable(data, position),
@@ -31,5 +32,6 @@ export function forwardedFile(file: File): File {
     size: () => file.size(),
     tryLock: () => file.tryLock(),
     close: () => file.close(),
+    discard: file.discard?.bind(file),
   };
 }

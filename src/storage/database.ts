@@ -10,7 +10,7 @@
  * A rewrite that would take the space of the WAL is refused, or given up midway (free_space.ts).
  *
  * Readers of a state keep the file open in which they found it. A replaced file has no name any more, but exists until
- * its last reader closes it.
+ * its last reader closes it; its space is then freed in steps.
  */
 
 import { assert } from "../base/assert.ts";
@@ -61,6 +61,8 @@ export interface HeldFile {
   readCached(target: Uint8Array, position: number): number | undefined;
   /** As `File.readLater`; undefined once it is released. A read that has begun completes. */
   readLater(target: Uint8Array, position: number): Promise<number | undefined>;
+  /** The same, past the page cache where the disk can. */
+  readUncached(target: Uint8Array, position: number): Promise<number | undefined>;
   release(): Promise<void>;
 }
 
@@ -241,6 +243,10 @@ export class Database {
       readCached: (target, position) => this.#held.has(held) ? shared.file.readCached(target, position) : undefined,
       readLater: async (target, position) =>
         this.#held.has(held) ? await shared.file.readLater(target, position) : undefined,
+      readUncached: async (target, position) =>
+        this.#held.has(held)
+          ? await (shared.file.readUncached?.(target, position) ?? held.readLater(target, position))
+          : undefined,
       release: async () => {
         if (this.#held.delete(held)) await shared.release();
       },
@@ -266,8 +272,13 @@ export class Database {
     this.#size = size;
     // Until the name is durable the next checkpoint has to be a new file again.
     this.#isDoubtful = true;
-    await previous.release();
-    await this.#disk.syncDirectory(this.#directory);
+    try {
+      await this.#disk.syncDirectory(this.#directory);
+      // Not earlier: after a crash the old file could have the name again, and would be truncated.
+      previous.isReplaced = true;
+    } finally {
+      await previous.release();
+    }
     this.#isDoubtful = false;
   }
 }
@@ -301,6 +312,8 @@ export class DatabaseView {
 /** An open file with several users, closed by the last. */
 class SharedFile {
   readonly file: File;
+  /** Another file has its name, durably. */
+  isReplaced = false;
   #users = 1;
 
   constructor(file: File) {
@@ -312,7 +325,10 @@ class SharedFile {
   }
 
   async release(): Promise<void> {
-    if (--this.#users === 0) await this.file.close();
+    if (--this.#users > 0) return;
+    // Freeing takes seconds, and nothing depends on it.
+    if (this.isReplaced && this.file.discard !== undefined) this.file.discard().catch(() => {});
+    else await this.file.close();
   }
 }
 

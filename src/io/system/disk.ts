@@ -21,6 +21,8 @@ import { dirname } from "node:path";
 import type { Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { installCrc32cInstruction } from "./crc32c.ts";
+import { readDirect } from "./direct_read.ts";
+import { freeGradually } from "./gradual_free.ts";
 import { EAGAIN, EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc } from "./libc.ts";
 import { readThreads } from "./read_threads.ts";
 
@@ -112,9 +114,7 @@ class SystemFile implements File {
   }
 
   read(target: Uint8Array, position: number): Promise<number> {
-    return this.#inOrder(() =>
-      run("read", this.path, (done) => fs.read(this.#fd, target, 0, target.length, position, done))
-    );
+    return this.#inOrder(() => this.#read(target, position));
   }
 
   readNow(target: Uint8Array, position: number): number {
@@ -137,11 +137,26 @@ class SystemFile implements File {
     return undefined;
   }
 
-  async readLater(target: Uint8Array, position: number): Promise<number> {
+  readLater(target: Uint8Array, position: number): Promise<number> {
+    return this.#later(() => this.#read(target, position));
+  }
+
+  readUncached(target: Uint8Array, position: number): Promise<number> {
+    return this.#later(async () => {
+      const count = await readDirect(this.#fd, target, position).catch((error) => {
+        throw diskError(error, "read", this.path);
+      });
+      return count ?? await this.#read(target, position);
+    });
+  }
+
+  #read(target: Uint8Array, position: number): Promise<number> {
+    return run("read", this.path, (done) => fs.read(this.#fd, target, 0, target.length, position, done));
+  }
+
+  async #later(start: () => Promise<number>): Promise<number> {
     if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
-    const read = readThreads.run(() =>
-      run<number>("read", this.path, (done) => fs.read(this.#fd, target, 0, target.length, position, done))
-    );
+    const read = readThreads.run(start);
     this.#laterReads.add(read);
     try {
       return await read;
@@ -248,12 +263,22 @@ class SystemFile implements File {
     });
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return this.#close();
+  }
+
+  discard(): Promise<void> {
+    // After a failure, closing frees the rest.
+    return this.#close(() => freeGradually(this.#fd).catch(() => {}));
+  }
+
+  async #close(lastUse?: () => Promise<void>): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     await this.#last;
     await Promise.allSettled(this.#laterReads);
     if (this.#durableFd !== undefined) await closeDescriptor(this.#durableFd, this.path);
+    await lastUse?.();
     await closeDescriptor(this.#fd, this.path);
   }
 }

@@ -29,7 +29,7 @@ export interface ScrubParts {
 
 /**
  * Reads the whole database file slowly, in the background, to find damage before a client or a restart does. It bypasses the
- * value cache.
+ * value cache and the page cache.
  *
  * A pass begins at a random position and wraps around. So a member that always restarts before a pass ends still checks every
  * part of the file in time, and needs no record of where it was.
@@ -132,7 +132,7 @@ export class Scrub {
   async #read(target: Uint8Array, position: number): Promise<string | undefined> {
     const held = this.#parts.database.hold();
     try {
-      return await held.readLater(target, position) === target.length ? undefined : "the file ends too early";
+      return await held.readUncached(target, position) === target.length ? undefined : "the file ends too early";
     } catch (error) {
       return messageOf(error);
     } finally {

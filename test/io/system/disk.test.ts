@@ -18,6 +18,9 @@ allocated 100000
 read 100 1 1 1 1 1 1 1 1 0 0 7 7
 read at the end 10 0
 read later 99 0 1 0 0 7 7
+read uncached 1000 1 1
+read uncached 1000 0 7
+read uncached 378 7 7
 read cached true
 read cached at the end undefined
 locks true false

@@ -1,0 +1,30 @@
+/** Reads that bypass the page cache (O_DIRECT), on Linux. */
+import { constants } from "node:fs";
+import { open } from "node:fs/promises";
+import { addressTaker } from "./library.ts";
+
+/** O_DIRECT needs the address, the position and the size to be multiples of the device's block size, which is at most this. */
+const ALIGNMENT = 4096;
+
+/**
+ * Reads up to `target.length` bytes of the file that `fd` stands for, and returns the count. Undefined if that fails for any
+ * reason but the device's: not every system, file system and runtime supports it. Rejects with the system's EIO.
+ */
+export async function readDirect(fd: number, target: Uint8Array, position: number): Promise<number | undefined> {
+  if (process.platform !== "linux" || position % ALIGNMENT !== 0) return undefined;
+  const size = Math.ceil(target.length / ALIGNMENT) * ALIGNMENT;
+  const memory = new ArrayBuffer(size + ALIGNMENT);
+  try {
+    const address = (await addressTaker())(new Uint8Array(memory));
+    const aligned = new Uint8Array(memory, ALIGNMENT - address % ALIGNMENT, size);
+    // The flag belongs to the open file description, so it needs one of its own. The file may have lost its name.
+    const file = await open(`/proc/self/fd/${fd}`, constants.O_RDONLY | constants.O_DIRECT);
+    const { bytesRead } = await file.read(aligned, 0, size, position).finally(() => file.close());
+    const count = Math.min(bytesRead, target.length);
+    target.set(aligned.subarray(0, count));
+    return count;
+  } catch (error) {
+    if ((error as { code?: string }).code === "EIO") throw error;
+    return undefined;
+  }
+}
