@@ -16,6 +16,8 @@ const baseUrl = parameters.get("api")!;
 
 /** Enough for a heartbeat, of which one comes in 15 s. */
 const HEARTBEAT_LIMIT_MS = 15_000;
+/** In seconds. Long enough to outlast a stall of the browser while it starts all checks at once. */
+const LEASE_TTL = 5n;
 
 function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
@@ -121,16 +123,16 @@ async function beats(transport: Transport, prefix: string): Promise<void> {
 
 async function keepsALeaseAlive(transport: Transport, prefix: string): Promise<void> {
   const kv = createClient(KV, transport);
-  const { ID, TTL } = await createClient(Lease, transport).leaseGrant({ TTL: 2n });
+  const { ID, TTL } = await createClient(Lease, transport).leaseGrant({ TTL: LEASE_TTL });
   const key = bytes(`${prefix}/leased`);
   await kv.put({ key, value: bytes("x"), lease: ID });
   const lifetimeMs = Number(TTL) * 1000;
-  const untilMs = performance.now() + 2.5 * lifetimeMs;
+  const untilMs = performance.now() + 2 * lifetimeMs;
   while (performance.now() < untilMs) {
     const renewed = await createClient(BrowserLease, transport).keepAlive({ ID });
     check(renewed.ID === ID && renewed.TTL === TTL, `renewed to ${renewed.TTL} s`);
     check((await kv.range({ key })).count === 1n, "the key of a renewed lease is gone");
-    await pause(lifetimeMs / 4);
+    await pause(lifetimeMs / 10);
   }
   const goneMs = performance.now() + 4 * lifetimeMs;
   while ((await kv.range({ key })).count === 1n) {
