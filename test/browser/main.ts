@@ -19,7 +19,8 @@ import { freePorts } from "../harness/free_ports.ts";
 import { builtExecutable } from "../runner/mod.ts";
 import { findBrowser } from "./find_browser.ts";
 
-const TIMEOUT_MS = 90_000;
+/** Only a hang should reach it. The pages wait 45 s for leases to expire, and five browsers start at once. */
+const TIMEOUT_MS = 300_000;
 const PAGE =
   '<!doctype html><meta charset="utf-8"><title>keelson</title><script type="module" src="/page.js"></script>';
 const ROOT = new URL("../..", import.meta.url).pathname;
@@ -145,7 +146,9 @@ const { url: api, secureUrl } = await startKeelson(
 );
 const proxy = await CuttingProxy.start(Number(new URL(api).port));
 cleanups.push(() => proxy.close());
-setTimeout(() => fail(`no result from the browser after ${TIMEOUT_MS / 1000} s`), TIMEOUT_MS);
+const pending = new Map(Object.entries({ page, securePage, foreignPage, clientPage, documentedPage }));
+for (const [name, { result }] of pending) void result.then(() => pending.delete(name));
+setTimeout(() => fail(`no result after ${TIMEOUT_MS / 1000} s from ${[...pending.keys()].join(", ")}`), TIMEOUT_MS);
 openPage(browser, directory, "profile", `${page.origin}/?api=${encodeURIComponent(api)}`);
 openPage(browser, directory, "secure", `${securePage.origin}/?api=${encodeURIComponent(secureUrl)}`);
 openPage(browser, directory, "foreign", `${foreignPage.origin}/?api=${encodeURIComponent(api)}&foreign`);
