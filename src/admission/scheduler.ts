@@ -17,6 +17,11 @@ import { CREDIT_MS_MAX, QUANTUM_MS, TimeAccount } from "./time_account.ts";
 
 /** Client time in one iteration after which nothing more runs inline, however many accounts have credit. */
 export const INLINE_MS_MAX = 10;
+/**
+ * A backlog's time slice is at least as long as the time since its last one, up to this limit. Applying more writes
+ * makes iterations longer and queues more events, so with a fixed slice watchers would fall further and further behind.
+ */
+export const SLICE_MS_MAX = 3;
 /** Steps in one iteration. */
 export const STEPS_MAX = 128;
 /** Estimated apply time that a contended account may have in flight. Every other client's write waits behind it. */
@@ -63,6 +68,8 @@ export class Scheduler {
   #stepCount = 0;
   #clientStartMs: number | undefined = undefined;
   #backgroundStartMs: number | undefined = undefined;
+  /** When the last iteration ended, if it left client work queued. */
+  #backlogSinceMs: number | undefined = undefined;
 
   /** A thread has one clock, and so has a simulated process. All code that shares a clock shares its scheduler. */
   static of(clock: Clock): Scheduler {
@@ -233,10 +240,9 @@ export class Scheduler {
     const nowMs = this.#clock.monotonicMs();
     this.leave(nowMs);
     if (--this.#callbackCount === 0) return this.#endIteration(nowMs);
-    const sliceMs = this.#isContended ? QUANTUM_MS : CREDIT_MS_MAX;
     const hasBackground = this.#background.size > 0;
     const isBackgroundDue = hasBackground && this.#callbackCount === 1 && this.#backgroundStartMs === undefined;
-    if (this.#root.isBacklogged && !isBackgroundDue && nowMs - (this.#clientStartMs ??= nowMs) < sliceMs) {
+    if (this.#root.isBacklogged && !isBackgroundDue && this.#isInSlice(nowMs)) {
       this.#stepClient(nowMs);
     } else if (hasBackground && nowMs - (this.#backgroundStartMs ??= nowMs) < QUANTUM_MS) {
       this.#stepCount++;
@@ -244,6 +250,12 @@ export class Scheduler {
       if (job.step() === "running") this.#background.push(job);
     }
   };
+
+  #isInSlice(nowMs: number): boolean {
+    const startMs = this.#clientStartMs ??= nowMs;
+    const earnedMs = Math.min(startMs - (this.#backlogSinceMs ?? startMs), SLICE_MS_MAX);
+    return nowMs - startMs < Math.max(earnedMs, this.#isContended ? QUANTUM_MS : CREDIT_MS_MAX);
+  }
 
   #stepClient(nowMs: number): void {
     this.#stepCount++;
@@ -265,6 +277,7 @@ export class Scheduler {
     this.#chargedMs = this.#stepCount = 0;
     this.#clientStartMs = this.#backgroundStartMs = undefined;
     if (this.#held.length > 0) this.#releaseHeld(nowMs);
+    this.#backlogSinceMs = this.#root.isBacklogged ? nowMs : undefined;
     if (this.#root.isBacklogged || this.#background.size > 0) this.#defer(callbackCount);
   }
 }

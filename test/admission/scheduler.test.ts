@@ -5,6 +5,7 @@ import {
   INLINE_MS_MAX,
   PENDING_MS_MAX,
   Scheduler,
+  SLICE_MS_MAX,
   STEPS_MAX,
 } from "../../src/admission/scheduler.ts";
 import {
@@ -194,6 +195,18 @@ describe("latency", () => {
       expect([background.ms, clients.ms]).toEqual([5 * i, 5 * i]);
     }
   });
+
+  test.each([[0, QUANTUM_MS], [2, 2], [50, SLICE_MS_MAX]])(
+    "beside %d ms of consensus work an iteration, a backlog gets %d ms",
+    async (consensusMs, sliceMs) => {
+      const thread = new Thread();
+      thread.greedy(connection(), 1 / 16);
+      thread.greedy(connection(), 1 / 16);
+      const iterate = () => (thread.work(consensusMs), thread.iterate());
+      for (let i = 0; i < 10; i++) await iterate();
+      expect(await iterate()).toBe(sliceMs);
+    },
+  );
 
   test("an iteration ends even if the clock stands still", async () => {
     const thread = new Thread();
