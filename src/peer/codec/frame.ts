@@ -1,5 +1,6 @@
 /** The parts of every stream: big-endian integers of 8 bytes, and runs of bytes whose size such an integer gives. */
 
+import { BufferPool } from "../../base/buffer_pool.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { WireWriter } from "../../base/varint.ts";
 import { CodecError } from "./error.ts";
@@ -8,7 +9,7 @@ import { CodecError } from "./error.ts";
 export const INTEGER_SIZE = 8;
 
 /** Smallest buffer for a frame that spans chunks. It doubles as bytes arrive. */
-const GATHERED_SIZE_MIN = 1024;
+const GATHERED_SIZE_MIN = 2048;
 
 const TWO_32 = 4294967296;
 
@@ -55,6 +56,8 @@ export class IntegerReader {
   }
 }
 
+const buffers = new BufferPool();
+
 /** Gathers frames that arrive in pieces. It allocates at most twice what has arrived, whatever size a peer claims. */
 export class FrameBuffer {
   #bytes = EMPTY_BYTES;
@@ -64,8 +67,9 @@ export class FrameBuffer {
   add(chunk: Uint8Array, start: number, end: number, sizeMax: number): void {
     const length = this.#length + end - start;
     if (length > this.#bytes.length) {
-      const grown = new Uint8Array(Math.min(sizeMax, Math.max(GATHERED_SIZE_MIN, length * 2)));
+      const grown = buffers.take(Math.min(sizeMax, Math.max(GATHERED_SIZE_MIN, length, this.#bytes.length * 2)));
       grown.set(this.#bytes.subarray(0, this.#length));
+      buffers.give(this.#bytes);
       this.#bytes = grown;
     }
     this.#bytes.set(chunk.subarray(start, end), this.#length);
@@ -74,15 +78,12 @@ export class FrameBuffer {
 
   /** Takes `chunk[start, end)`, the end of the frame. Returns the whole frame, which belongs to the caller. */
   take(chunk: Uint8Array, start: number, end: number): Uint8Array {
-    const length = this.#length + end - start;
-    if (this.#length > 0) this.add(chunk, start, end, length);
-    else {
-      // Not slice(): a Buffer's does not copy.
-      this.#bytes = new Uint8Array(length);
-      this.#bytes.set(chunk.subarray(start, end));
-    }
-    // Entries may stay in memory for long. A copy of the right size keeps them from holding a larger buffer.
-    const frame = this.#bytes.length === length ? this.#bytes : this.#bytes.slice(0, length);
+    // Entries may stay in memory for long, so a frame gets an array of exactly its size.
+    const frame = new Uint8Array(this.#length + end - start);
+    frame.set(chunk.subarray(start, end), this.#length);
+    if (this.#length === 0) return frame;
+    frame.set(this.#bytes.subarray(0, this.#length));
+    buffers.give(this.#bytes);
     this.#bytes = EMPTY_BYTES;
     this.#length = 0;
     return frame;

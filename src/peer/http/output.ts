@@ -9,6 +9,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { BufferPool } from "../../base/buffer_pool.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../io/net.ts";
 import { Watchdog } from "./watchdog.ts";
@@ -16,7 +17,7 @@ import { Watchdog } from "./watchdog.ts";
 /** Bytes waiting for a peer above which a writer is asked to hold back, and those at which it may go on. */
 export const PEER_HTTP_HIGH_WATER = 256 * 1024;
 const PEER_HTTP_LOW_WATER = 64 * 1024;
-/** Bytes gathered for one write; a larger piece gets a buffer of its own. Each connection keeps one such buffer. */
+/** Bytes gathered for one write; a larger piece gets a buffer of its own. */
 const PEER_HTTP_SEGMENT_SIZE = 64 * 1024;
 
 const CR = 13;
@@ -41,6 +42,8 @@ interface Segment {
   readonly buffer: Uint8Array | undefined;
 }
 
+const buffers = new BufferPool();
+
 export class Output {
   readonly #stream: ByteStream;
   readonly #listener: OutputListener;
@@ -51,7 +54,6 @@ export class Output {
   #size = 0;
   /** Where the open chunk begins; below zero there is none. */
   #chunkStart = -1;
-  #spare: Uint8Array | undefined;
   /** Complete segments in order. The stream may hold the first. */
   readonly #segments: Segment[] = [];
   #queuedSize = 0;
@@ -159,7 +161,6 @@ export class Output {
     this.#stall.stop();
     this.#segments.length = 0;
     this.#buffer = undefined;
-    this.#spare = undefined;
   }
 
   #append(bytes: Uint8Array): void {
@@ -173,12 +174,7 @@ export class Output {
     assert(!this.#isEnding, "nothing is sent after the end");
     if (this.#buffer !== undefined && this.#size + size <= this.#buffer.length) return;
     this.#closeSegment();
-    if (size > PEER_HTTP_SEGMENT_SIZE) {
-      this.#buffer = new Uint8Array(size);
-    } else {
-      this.#buffer = this.#spare ?? new Uint8Array(PEER_HTTP_SEGMENT_SIZE);
-      this.#spare = undefined;
-    }
+    this.#buffer = buffers.take(Math.max(size, PEER_HTTP_SEGMENT_SIZE));
   }
 
   #closeChunk(): void {
@@ -209,7 +205,7 @@ export class Output {
 
   #release(segment: Segment): void {
     this.#queuedSize -= segment.bytes.length;
-    if (segment.buffer?.length === PEER_HTTP_SEGMENT_SIZE) this.#spare = segment.buffer;
+    if (segment.buffer !== undefined) buffers.give(segment.buffer);
   }
 
   #scheduleFlush(): void {
