@@ -24,7 +24,7 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 const SIZE = 8 * FREE_STEP_SIZE;
 const LEASES = "/proc/sys/fs/leases-enable";
-const withLeases = test.skipIf(!existsSync(LEASES) || readFileSync(LEASES, "utf8").trim() !== "1");
+const hasLeases = existsSync(LEASES) && readFileSync(LEASES, "utf8").trim() === "1";
 
 function hasDirectReads(): boolean {
   try {
@@ -50,25 +50,26 @@ function namelessSizes(): number[] {
   );
 }
 
-test.skipIf(!hasDirectReads())("a direct read returns what was written, also of a file without a name", async () => {
+test("a direct read returns what was written, also of a file without a name", async () => {
   const { path, file } = await createSparse("direct");
   await file.write(Uint8Array.of(1, 2, 3), 8192);
   const fd = openSync(path, "r");
   rmSync(path);
   const target = new Uint8Array(5000);
-  expect([await readDirect(fd, target, 4096), ...target.subarray(4095, 4100)]).toEqual([5000, 0, 1, 2, 3, 0]);
+  expect([await readDirect(fd, target, 4096), ...target.subarray(4095, 4100)]).toEqual(
+    hasDirectReads() ? [5000, 0, 1, 2, 3, 0] : [undefined, 0, 0, 0, 0, 0],
+  );
   closeSync(fd);
   await file.close();
 });
 
-withLeases("a discarded file shrinks in steps", async () => {
+test("a discarded file shrinks in steps, where the system can tell that it has no other reader", async () => {
   const { path, file } = await createSparse("alone");
   rmSync(path);
   const sizes = new Set<number>();
   const samples = setInterval(() => namelessSizes().forEach((size) => sizes.add(size)), 2);
   await file.discard!().finally(() => clearInterval(samples));
-  expect(sizes).toContain(SIZE / 2);
-  expect(sizes).toContain(FREE_STEP_SIZE);
+  expect([sizes.has(SIZE / 2), sizes.has(FREE_STEP_SIZE)]).toEqual([hasLeases, hasLeases]);
 });
 
 test("a discarded file stays whole while it has another reader or another name", async () => {
