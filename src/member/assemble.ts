@@ -117,7 +117,11 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   });
   const { leadership } = leading;
 
-  const backlog = new BacklogLimit({ ...core, handOver: () => void leading.handOverToMostCurrent() });
+  const backlog = new BacklogLimit({
+    ...core,
+    isRepairing: () => integrity.rebuild.isRunning,
+    handOver: () => void leading.handOverToMostCurrent(),
+  });
 
   const requests: Requests = new Requests({
     ...core,

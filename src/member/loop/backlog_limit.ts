@@ -22,6 +22,8 @@ export interface BacklogLimitParts {
   readonly log: Logger;
   readonly raft: Raft;
   readonly replica: Replica;
+  /** A repair waits until this member has applied what a peer's database holds, and no checkpoint may succeed before it. */
+  readonly isRepairing: () => boolean;
   /** Transfers leadership, if this member leads. */
   readonly handOver: () => void;
 }
@@ -64,8 +66,10 @@ export class BacklogLimit {
   }
 
   get #hasManyValues(): boolean {
-    const { options, replica } = this.#parts;
-    return replica.keyspace.store.unplacedSize > this.#sizeMax && options.keepsOldValues !== true;
+    const { options, replica, isRepairing } = this.#parts;
+    if (replica.keyspace.store.unplacedSize <= this.#sizeMax) return false;
+    // A broken state takes no further values.
+    return options.keepsOldValues !== true && !replica.isBroken && !isRepairing();
   }
 
   /** A follower counts only committed entries: the others may need a later append to be committed or replaced. */

@@ -8,7 +8,7 @@ import { RaftOperation } from "../../../src/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, untilEqual } from "../cluster_support.ts";
-import { proposeUseOf } from "../integrity/damage_support.ts";
+import { damageValue, isWell, loadValue, proposeUseOf, valueOf } from "../integrity/damage_support.ts";
 
 const LIMIT = 100_000;
 const VALUE = "x".repeat(10_000);
@@ -19,7 +19,7 @@ async function start(count: number) {
   const full = new Set<ClusterMember>();
   for (const machine of cluster.machines) {
     const fault = ({ kind, path }: Operation): Fault | undefined =>
-      full.has(machine) && kind === "write" && path.endsWith("db") ? { fail: "ENOSPC" } : undefined;
+      full.has(machine) && kind === "write" && /\/(tmp-)?db$/.test(path) ? { fail: "ENOSPC" } : undefined;
     cluster.crash(machine, { seed: 1, fault });
     await cluster.restart(machine);
   }
@@ -64,6 +64,25 @@ test("a follower stops taking puts without disturbing the leader, and catches up
   expect(follower.running.raftStatus).toMatchObject({ term, leader: leader.running.id });
   full.clear();
   await untilEqual(cluster);
+  expect(await read(cluster, follower, "key29")).toBe(VALUE);
+  await cluster.stopAll();
+});
+
+test("a follower at the limit takes the entries that the repair of a damaged value waits for", async () => {
+  const { cluster, full, leader } = await start(3);
+  const [follower] = cluster.others(leader);
+  await put(cluster, leader, "key100", valueOf(100));
+  await untilEqual(cluster);
+  await cluster.wait(follower.running.defragment());
+  await cluster.clock.advance(300);
+  await damageValue(follower, 100);
+  full.add(follower);
+  await fill(cluster, leader);
+  expectLimited(follower);
+  await loadValue(cluster, follower, 100);
+  await cluster.until(() => follower.running.statistics.rebuildCount === 1);
+  full.clear();
+  await cluster.until(() => isWell(follower));
   expect(await read(cluster, follower, "key29")).toBe(VALUE);
   await cluster.stopAll();
 });

@@ -4,6 +4,7 @@
  * again everything goes on by itself.
  */
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client, pathOf, prefixEnd, text } from "../client.ts";
 import { type Case, check } from "../context.ts";
 import { delay, type Server, within } from "../server.ts";
@@ -18,6 +19,44 @@ const VALUE_SIZE = 8000;
 /** Where the room that is left is too little for what a checkpoint has to write. */
 const ROOM_LEFT = 1 << 20;
 const ANSWER_MS_MAX = 20_000;
+
+const BACKLOG_SIZE = 256 << 20;
+const LARGE_VALUE = new Uint8Array(1 << 20);
+const VALUES_ON_DISK = 8;
+
+export const checkpointBacklog: Case = {
+  name: "checkpoint_backlog",
+  about: "while checkpoints find no space, puts are rejected at the memory limit; with space they succeed again",
+  nightly: "writes 260 MiB, and waits for a checkpoint's retry",
+  async run(context) {
+    requireNamespaces();
+    const disk = await SmallDisk.mount(context, "disk", VALUES_ON_DISK * LARGE_VALUE.length);
+    const server = context.server({
+      wrapper: disk.wrapper,
+      dataDirectory: join(disk.path, "data"),
+      flags: ["--value-cache-bytes=8MiB", `--wal-dir=${join(context.directory, "wal")}`],
+    });
+    await server.start();
+    const client = await Client.open(server.port);
+    context.onEnd(() => client.close());
+    const put = (index: number) => client.call(KV.method.put, { key: bytes(`/${index}`), value: LARGE_VALUE });
+    let count = 0;
+    while (count < BACKLOG_SIZE / LARGE_VALUE.length) await put(count++);
+    // An early checkpoint may have fitted.
+    const message = await refusal(async () => {
+      for (const end = count + VALUES_ON_DISK; count <= end; count++) await put(count);
+    });
+    check(message.includes("too many requests"), `a put beyond the limit ended so: ${message}`);
+    await client.call(KV.method.deleteRange, { key: bytes("/0") });
+    await until(() => server.logLines().some((line) => line.includes("accepts no puts")), "the log names the limit");
+
+    await disk.resize(4 * BACKLOG_SIZE);
+    await until(() => put(count).then(() => true, () => false), "a put succeeds");
+    const all = { key: bytes("/"), rangeEnd: prefixEnd("/"), countOnly: true };
+    check((await client.call(KV.method.range, all)).count === BigInt(count), "a key is missing");
+    return "";
+  },
+};
 
 export const checkpointDiskFull: Case = {
   name: "checkpoint_full",
