@@ -32,6 +32,7 @@ export class ReplayedState {
   readonly #parts: ReplayedStateParts;
   readonly #applier: Applier;
   readonly #refused: RefusedMembers;
+  #hasCompacted = false;
 
   constructor(parts: ReplayedStateParts, compaction?: CompactionJob) {
     this.#parts = parts;
@@ -88,9 +89,10 @@ export class ReplayedState {
   #finishRequest({ index, data }: Entry, { error, compaction }: Outcome): void {
     if (error === "invalid_request") logPassedOver(this.#parts.log, index, readEntry(data).operation);
     if (compaction === undefined) return;
-    // Only the newest is left for later, so that a long log does not need the memory of all its history. Nothing is pinned
-    // during a replay, so a compaction never waits.
-    this.finishCompaction();
+    // Only the WAL's newest is left for later, so that a long WAL does not need the memory of all its history. The database's
+    // own may wait with it: a job first executes those before it. Nothing is pinned during a replay, so a job never waits.
+    if (this.#hasCompacted) this.finishCompaction();
+    this.#hasCompacted = true;
     this.compaction = compaction;
   }
 }

@@ -134,7 +134,7 @@ export class LogReader {
     try {
       switch (type) {
         case RecordType.ENTRY:
-          this.#entry(this.#records.entry(this.#scanner.bytes, start, end), offset);
+          this.#entry(this.#records.entry(this.#scanner.bytes, start, end, this.#from.index), offset);
           return;
         case RecordType.STATE:
           this.#state(this.#records.state(this.#scanner.bytes, start, end));

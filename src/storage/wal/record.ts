@@ -231,9 +231,9 @@ export class RecordReader {
 
   /**
    * The entry at `bytes[start, end)`. Its data is a copy: a view would keep a whole block of the log alive, and small
-   * copies cost no more than views do (both about 0.45 us per entry, 300 bytes each, on Bun).
+   * copies cost no more than views do (both about 0.45 us per entry, 300 bytes each, on Bun). Up to `skippedIndex` it may be left out.
    */
-  entry(bytes: Uint8Array, start: number, end: number): Entry {
+  entry(bytes: Uint8Array, start: number, end: number, skippedIndex = 0): Entry {
     const reader = this.#reader;
     reader.reset(bytes, start, end);
     let type = 0;
@@ -246,6 +246,7 @@ export class RecordReader {
       if (tag === 0x08) type = reader.uint64();
       else if (tag === 0x10) term = reader.uint64();
       else if (tag === 0x18) index = reader.uint64();
+      else if (tag === 0x22 && index > 0 && index <= skippedIndex) reader.skip(tag);
       else if (tag === 0x22) data = reader.copy();
       else throw unknownField(tag);
     }

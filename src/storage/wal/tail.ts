@@ -256,10 +256,14 @@ function firstNonZero(bytes: Uint8Array, start: number, end: number): number {
 }
 
 function lastNonZero(bytes: Uint8Array): number {
-  // Four bytes at a time: a whole preallocated segment is looked at on every start.
+  // By words, eight at a time: a whole preallocated segment is looked at on every start.
   const words = new Int32Array(bytes.buffer, 0, bytes.length >>> 2);
   for (let i = bytes.length - 1; i >= words.length * 4; i--) if (bytes[i] !== 0) return i;
   let word = words.length - 1;
+  for (; word >= 7; word -= 8) {
+    const high = words[word] | words[word - 1] | words[word - 2] | words[word - 3];
+    if ((high | words[word - 4] | words[word - 5] | words[word - 6] | words[word - 7]) !== 0) break;
+  }
   while (word >= 0 && words[word] === 0) word--;
   if (word < 0) return -1;
   let last = word * 4 + 3;
