@@ -80,7 +80,7 @@ export class History {
       // Compaction may have removed its rows while it was the newest chunk, which is never packed.
       this.tidy(sealed);
     }
-    tail.push(main, sub, flags | firstRows(tail, previous), previous, slab, offset);
+    tail.push(main, sub, flags | firstRows(tail, tail.count, previous), previous, slab, offset);
     if ((flags & (LARGE | SHELVED)) === LARGE) {
       this.cache.onWritten(this.nextRow, slab, recordSizeAt(this.slabs.buffers[slab], offset));
     }
@@ -130,6 +130,28 @@ export class History {
     const { chunk } = this;
     if ((chunk.flagsAt(position) & LARGE) !== 0) this.cache.onOutdated(chunk, position);
     chunk.setEnds(position, main);
+  }
+
+  /**
+   * Links `count` rows from `firstRow` on, which were appended without a previous row, to those of the index entries that
+   * they replace (0: none). Call it in the order of the rows, before any is removed.
+   */
+  link(firstRow: number, replaced: ArrayLike<number>, count: number): void {
+    // As in key_table.ts, a short loop over the old rows lets their cache misses overlap.
+    for (let i = 0; i < count; i++) {
+      if (replaced[i] === 0) continue;
+      const previous = Math.abs(replaced[i]);
+      const chunk = this.#chunks[previous / HISTORY_CHUNK_ROWS | 0]!;
+      const position = previous & HISTORY_CHUNK_ROWS - 1;
+      assert(!chunk.isRemoved(position) && chunk.endsAt(position) === Infinity, "a row is replaced once");
+    }
+    for (let i = 0; i < count; i++) {
+      if (replaced[i] === 0) continue;
+      const previous = Math.abs(replaced[i]);
+      const position = this.get(firstRow + i);
+      this.chunk.setPrevious(position, previous);
+      this.end(previous, this.chunk.mainAt(position));
+    }
   }
 
   /** Notes a point read: the row's value gets a second chance in the cache. */

@@ -84,6 +84,15 @@ export class HistoryChunk {
     this.#numbers[position * 3 + 1] = main;
   }
 
+  /** See History.link. */
+  setPrevious(position: number, previous: number): void {
+    this.#numbers[position * 3 + 2] = previous;
+    this.setFlags(
+      position,
+      this.flagsAt(position) & ~(NAMES_MASK & -1 << BLOCK_FIRST_SHIFT) | firstRows(this, position, previous),
+    );
+  }
+
   setFlags(position: number, flags: number): void {
     this.#words[position * 4 + 3] = flags;
   }
@@ -191,13 +200,11 @@ export class HistoryChunk {
   }
 }
 
-/** The bits that name the first rows of a key, for a row about to be pushed whose key was last written in `previous`. */
-export function firstRows(tail: HistoryChunk, previous: number): number {
-  const offset = tail.count;
-  const before = previous - tail.firstRow;
+/** The bits that name the first rows of a key, for the row at `offset` of a dense chunk whose key was last written in `previous`. */
+export function firstRows(chunk: HistoryChunk, offset: number, previous: number): number {
+  const before = previous - chunk.firstRow;
   if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);
-  // The newest chunk is never packed: a row's position is its offset.
-  const names = tail.flagsAt(before) & NAMES_MASK;
+  const names = chunk.flagsAt(before) & NAMES_MASK;
   const firstInChunk = names >>> CHUNK_FIRST_SHIFT << CHUNK_FIRST_SHIFT;
   if (offset - offset % BLOCK_ROWS > before) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | firstInChunk;
   return (names >>> BLOCK_FIRST_SHIFT) << BLOCK_FIRST_SHIFT;

@@ -27,13 +27,16 @@ const MERGED_MAX = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 2);
 /** `load` leaves space in each node, so that the next insertions do not split all of them. */
 const LOADED_KEYS = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 3);
 
+/** `load` reads only two keys of each leaf, because every key is a cache miss. */
+const UNPREPARED = -1;
+
 export class Leaf {
   count = 0;
   /** Live entries among them. */
   live = 0;
   /** Where the last entry was inserted, for #splitLeaf. */
   lastInserted = -1;
-  /** Bytes that all keys here begin with, and how many. */
+  /** Bytes that all keys here begin with, and how many. UNPREPARED: the first search computes them and the heads. */
   prefix: Uint8Array = EMPTY_BYTES;
   prefixSize = 0;
   readonly heads: Int32Array = new Int32Array(INDEX_NODE_KEYS);
@@ -61,7 +64,7 @@ interface Loaded {
 }
 
 /** The four bytes of a key after `skip`, zero padded, mapped so that signed order is byte order. */
-export function headOf(bytes: Uint8Array, start: number, size: number, skip: number): number {
+function headOf(bytes: Uint8Array, start: number, size: number, skip: number): number {
   const at = start + skip;
   const left = size - skip;
   let head = 0;
@@ -72,7 +75,7 @@ export function headOf(bytes: Uint8Array, start: number, size: number, skip: num
   return head ^ -0x80000000;
 }
 
-export function commonSize(
+function commonSize(
   a: Uint8Array,
   aStart: number,
   aSize: number,
@@ -233,7 +236,7 @@ export class KeyIndex {
         leaf.rows[leaf.count++] = entries[i];
         if (entries[i] > 0) leaf.live++;
       }
-      this.#lengthenLeafPrefix(leaf);
+      leaf.prefixSize = UNPREPARED;
       const separator = before === undefined ? EMPTY_BYTES : this.#separator(before, leaf);
       if (before !== undefined) before.next = leaf;
       before = leaf;
@@ -291,6 +294,7 @@ export class KeyIndex {
   }
 
   #searchLeaf(leaf: Leaf, bytes: Uint8Array, start: number, size: number): void {
+    if (leaf.prefixSize === UNPREPARED) this.#lengthenLeafPrefix(leaf);
     const prefixSize = leaf.prefixSize;
     const count = leaf.count;
     const head = headOf(bytes, start, size, prefixSize);
@@ -423,10 +427,12 @@ export class KeyIndex {
 
   /** The shortest key that is above those of `left` and not above those of `right`. */
   #separator(left: Leaf, right: Leaf): Uint8Array {
-    const firstRight = this.#keyOf(right.rows[0]);
-    const lastLeft = this.#keyOf(left.rows[left.count - 1]);
-    const common = commonSize(firstRight, 0, firstRight.length, lastLeft, 0, lastLeft.length);
-    return firstRight.slice(0, common + 1);
+    const history = this.#history;
+    history.locateKey(Math.abs(right.rows[0]));
+    const { keyBytes, keyStart, keySize } = history;
+    history.locateKey(Math.abs(left.rows[left.count - 1]));
+    const common = commonSize(keyBytes, keyStart, keySize, history.keyBytes, history.keyStart, history.keySize);
+    return keyBytes.slice(keyStart, keyStart + common + 1);
   }
 
   /** Adds a node to the right of the child taken at `depth`, which gave it `live` and `entries` of its own. */

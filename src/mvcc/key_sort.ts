@@ -4,9 +4,6 @@
  * range in which those are equal.
  */
 
-import { compareRanges } from "../base/bytes.ts";
-import { commonSize, headOf } from "./key_index.ts";
-
 /** The numbers that describe a key. The sort does not read its entry. */
 export const KEY_SLAB = 0;
 export const KEY_START = 1;
@@ -22,12 +19,33 @@ const SKIPPED_SIZE_MAX = 64;
 const HEAD_SIZE = 4;
 
 /** The numbers of the first `count` keys, in the order of their bytes. */
-export function sortKeys(buffers: readonly Uint8Array[], keys: Int32Array, count: number): Int32Array {
+export function sortKeys(buffers: readonly DataView[], keys: Int32Array, count: number): Int32Array {
   return new KeySort(buffers, keys, count).run();
 }
 
+/** How many of their first `size` bytes two ranges share. */
+export function sharedSize(a: DataView, aStart: number, b: DataView, bStart: number, size: number): number {
+  let i = 0;
+  while (i + 4 <= size && a.getInt32(aStart + i, true) === b.getInt32(bStart + i, true)) i += 4;
+  while (i < size && a.getUint8(aStart + i) === b.getUint8(bStart + i)) i++;
+  return i;
+}
+
+/** As slab.ts does: the garbage collector would leave tens of megabytes resident. */
+export function release(array: Int32Array): void {
+  (array.buffer as ArrayBuffer).transfer(0);
+}
+
+/** The first four of `size` bytes, zero padded, mapped so that signed order is byte order. */
+function headAt(bytes: DataView, start: number, size: number): number {
+  if (size >= HEAD_SIZE) return bytes.getInt32(start) ^ -0x80000000;
+  let head = -0x80000000;
+  for (let i = 0; i < size; i++) head ^= bytes.getUint8(start + i) << 24 - 8 * i;
+  return head;
+}
+
 class KeySort {
-  readonly #buffers: readonly Uint8Array[];
+  readonly #buffers: readonly DataView[];
   readonly #keys: Int32Array;
   readonly #order: Int32Array;
   readonly #heads: Int32Array;
@@ -37,7 +55,7 @@ class KeySort {
   /** Triples: a range of `#order` that is not sorted yet, and how many bytes its keys are known to share. */
   readonly #ranges: number[] = [];
 
-  constructor(buffers: readonly Uint8Array[], keys: Int32Array, count: number) {
+  constructor(buffers: readonly DataView[], keys: Int32Array, count: number) {
     this.#buffers = buffers;
     this.#keys = keys;
     this.#order = new Int32Array(count);
@@ -53,7 +71,7 @@ class KeySort {
     for (ranges.push(0, order.length, 0); ranges.length > 0;) {
       const known = ranges.pop()!, high = ranges.pop()!, low = ranges.pop()!;
       if (high - low <= COMPARED_KEYS_MAX) {
-        this.#sortByKeys(low, high);
+        this.#sortByKeys(low, high, known);
         continue;
       }
       const shared = this.#sharedSize(low, high, known);
@@ -64,6 +82,7 @@ class KeySort {
         }}
       this.#pushEqualHeads(low, high, shared + HEAD_SIZE);
     }
+    [this.#heads, this.#spareOrder, this.#spareHeads].forEach(release);
     return order;
   }
 
@@ -76,7 +95,7 @@ class KeySort {
     for (let i = low + 1; i < high && size > 0; i++) {
       const at = KEY_FIELDS * order[i];
       const other = buffers[keys[at + KEY_SLAB]];
-      size = commonSize(bytes, start, size, other, keys[at + KEY_START] + known, keys[at + KEY_SIZE] - known);
+      size = sharedSize(bytes, start, other, keys[at + KEY_START] + known, Math.min(size, keys[at + KEY_SIZE] - known));
     }
     return known + size;
   }
@@ -87,7 +106,7 @@ class KeySort {
     let differing = 0;
     for (let i = low; i < high; i++) {
       const at = KEY_FIELDS * order[i];
-      heads[i] = headOf(buffers[keys[at + KEY_SLAB]], keys[at + KEY_START], keys[at + KEY_SIZE], skip);
+      heads[i] = headAt(buffers[keys[at + KEY_SLAB]], keys[at + KEY_START] + skip, keys[at + KEY_SIZE] - skip);
       differing |= heads[i] ^ heads[low];
     }
     return differing;
@@ -128,21 +147,25 @@ class KeySort {
     }
   }
 
-  #sortByKeys(low: number, high: number): void {
-    const buffers = this.#buffers, keys = this.#keys, order = this.#order;
+  #sortByKeys(low: number, high: number, known: number): void {
+    const order = this.#order;
     for (let i = low + 1; i < high; i++) {
       const key = order[i];
-      const at = KEY_FIELDS * key;
-      const bytes = buffers[keys[at + KEY_SLAB]], start = keys[at + KEY_START], size = keys[at + KEY_SIZE];
       let to = i;
-      for (; to > low; to--) {
-        const before = KEY_FIELDS * order[to - 1];
-        const other = buffers[keys[before + KEY_SLAB]];
-        if (compareRanges(other, keys[before + KEY_START], keys[before + KEY_SIZE], bytes, start, size) < 0) break;
-        order[to] = order[to - 1];
-      }
+      for (; to > low && this.#isBelow(key, order[to - 1], known); to--) order[to] = order[to - 1];
       order[to] = key;
     }
+  }
+
+  /** The keys share `known` bytes. */
+  #isBelow(key: number, other: number, known: number): boolean {
+    const keys = this.#keys, a = KEY_FIELDS * key, b = KEY_FIELDS * other;
+    const aBytes = this.#buffers[keys[a + KEY_SLAB]], aStart = keys[a + KEY_START] + known;
+    const bBytes = this.#buffers[keys[b + KEY_SLAB]], bStart = keys[b + KEY_START] + known;
+    const size = Math.min(keys[a + KEY_SIZE], keys[b + KEY_SIZE]) - known;
+    const shared = sharedSize(aBytes, aStart, bBytes, bStart, size);
+    if (shared === size) return keys[a + KEY_SIZE] < keys[b + KEY_SIZE];
+    return aBytes.getUint8(aStart + shared) < bBytes.getUint8(bStart + shared);
   }
 
   /** The heads are sorted, and end at byte `headEnd` of their keys. */
@@ -159,7 +182,7 @@ class KeySort {
         order[i] = order[longer];
         order[longer++] = key;
       }
-      this.#sortByKeys(from, longer);
+      this.#sortByKeys(from, longer, 0);
       if (to - longer > 1) this.#ranges.push(longer, to, headEnd);
     }
   }

@@ -23,7 +23,7 @@
  *
  * Read: types, record, slab, history (history_chunk, history_rows), key_index, state, write_transaction, range_job (row_sort, value_sort, page_counts), found_key, compaction
  * (revision_key, revision_hash, slab_packing), shelves (places, stub), value_cache (value_segment, eviction_job), loads
- * (shelf_read), value_source, value_window, deferred_copy, hash_job, revision_cursor, row_restore (key_table, key_sort), row_walk, pin, store.
+ * (shelf_read), value_source, value_window, deferred_copy, hash_job, revision_cursor, row_restore (row_batch, row_links, key_table, key_sort), row_walk, pin, store.
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";
@@ -40,6 +40,7 @@ export type { ValueSource } from "./value_source.ts";
 export { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
 export { DeferredCopy } from "./deferred_copy.ts";
 export { Pin, PIN_LOOK_INTERVAL_MS } from "./pin.ts";
+export { DESCRIPTOR_SIZE, ROW_BATCH_FORMAT, type RowBatches } from "./row_batch.ts";
 export type { RowWalk } from "./row_walk.ts";
 export { RevisionCursor } from "./revision_cursor.ts";
 export {

@@ -4,22 +4,29 @@ import { assert } from "../base/assert.ts";
 import { updateCrc32c } from "../base/crc32c.ts";
 import { WireError } from "../base/varint.ts";
 import { LARGE, SHELVED, TOMBSTONE } from "./history_chunk.ts";
-import { KeyTable } from "./key_table.ts";
 import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from "./record.ts";
+import {
+  BATCH_FLAGS,
+  DESCRIPTOR_FLAGS,
+  DESCRIPTOR_MAIN,
+  DESCRIPTOR_POSITION,
+  DESCRIPTOR_SIZE,
+  DESCRIPTOR_SUB,
+  LEASE_SIZE_SHIFT,
+  ROW_COUNT_SIZE,
+} from "./row_batch.ts";
+import { linkRows } from "./row_links.ts";
 import { FRESH, FRESH_VALUES, MOVED } from "./slab.ts";
 import type { StoreState } from "./state.ts";
-import { shelvedChecksum, shelvedSize, STUB_VALUE_SIZE, stubSize, writeStub } from "./stub.ts";
+import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE, stubSize, writeStub } from "./stub.ts";
 import { NO_ROW } from "./types.ts";
-
-/** The key table holds row ids in 32 bits. */
-const TABLE_ROW_MAX = 2 ** 31 - 1;
 
 export class RowRestore {
   readonly #state: StoreState;
   /** The row that is being added, in its source. */
   readonly #view = new RecordView();
-  /** Stands in for the key index between `beginBulk` and `endBulk`. */
-  #table: KeyTable | undefined;
+  /** Rows are neither linked nor indexed until `endBulk`. */
+  #isBulk = false;
 
   constructor(state: StoreState) {
     this.#state = state;
@@ -28,12 +35,12 @@ export class RowRestore {
   /** See Store.beginBulkRestore. */
   beginBulk(): void {
     assert(this.#state.history.rowCount === 0, "a bulk restore begins with an empty store");
-    this.#table = new KeyTable(this.#state.slabs.buffers);
+    this.#isBulk = true;
   }
 
   endBulk(): void {
-    if (this.#table !== undefined) this.#state.index.load(this.#table.finish());
-    this.#table = undefined;
+    linkRows(this.#state);
+    this.#isBulk = false;
   }
 
   /** See Store.restoreRow. */
@@ -58,7 +65,9 @@ export class RowRestore {
       const keptSize = framedSize(stubSize(view));
       slabs.reserve(keptSize, MOVED);
       writeStub(slabs.buffers[slabs.slab], slabs.offset, view, checksum);
-      return this.#appendStub(main, sub, flags, framedSize(size) - keptSize, position, checksum);
+      const row = this.#append(main, sub, flags | SHELVED);
+      this.#shelve(row, framedSize(size) - keptSize, position, checksum);
+      return row;
     }
     slabs.reserve(framedSize(size), isLarge ? FRESH_VALUES : FRESH);
     const bytes = slabs.buffers[slabs.slab];
@@ -70,28 +79,46 @@ export class RowRestore {
     return row;
   }
 
-  /** See Store.restoreStub. */
-  addStub(main: number, sub: number, source: Uint8Array, start: number, size: number, position: number): number {
-    const { slabs } = this.#state;
-    const view = this.#view;
-    if (recordSizeAt(source, start) !== size) throw new WireError("a stub does not have the size that its frame says");
-    view.read(source, start);
-    checkKeyValue(source, view.start, view.end);
-    if (view.valueSize !== STUB_VALUE_SIZE) throw new WireError("a stub has no sizes and checksum");
-    slabs.reserve(size, MOVED);
-    slabs.buffers[slabs.slab].set(source.subarray(start, start + size), slabs.offset);
-    const flags = this.#state.putFlags(view.version, view.lease, Infinity);
-    return this.#appendStub(main, sub, flags, framedSize(shelvedSize(view)) - size, position, shelvedChecksum(view));
+  /** See Store.restoreBatch. */
+  addBatch(batch: Uint8Array): number {
+    assert(this.#isBulk, "batches are restored in bulk");
+    const { history, slabs } = this.#state;
+    const words = new DataView(batch.buffer, batch.byteOffset, batch.length);
+    const end = batch.length - ROW_COUNT_SIZE;
+    const recordsSize = end < 0 ? 0 : end - words.getUint32(end, true) * DESCRIPTOR_SIZE;
+    checkBatch(batch, words, recordsSize, history.lastMain);
+    slabs.reserve(recordsSize, MOVED);
+    const { slab, offset } = slabs;
+    slabs.buffers[slab].set(batch.subarray(0, recordsSize), offset);
+    for (let descriptor = recordsSize, at = 0, size = 0; descriptor < end; descriptor += DESCRIPTOR_SIZE, at += size) {
+      size = recordSizeAt(batch, at);
+      const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
+      const sub = words.getUint32(descriptor + DESCRIPTOR_SUB, true);
+      const flags = words.getInt32(descriptor + DESCRIPTOR_FLAGS, true);
+      if ((flags & (LARGE | SHELVED)) === LARGE) {
+        // It belongs in a slab of the value cache.
+        this.#view.read(batch, at);
+        this.addRow(main, sub, false, batch, this.#view.start, this.#view.size, 0);
+        slabs.markDead(slab, size);
+        continue;
+      }
+      const row = history.append(main, sub, flags & BATCH_FLAGS, NO_ROW, slab, offset + at);
+      if ((flags & SHELVED) === 0) continue;
+      const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
+      const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
+      const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
+      this.#shelve(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
+    }
+    return (end - recordsSize) / DESCRIPTOR_SIZE;
   }
 
-  #appendStub(main: number, sub: number, flags: number, savedSize: number, position: number, checksum: number): number {
+  #shelve(row: number, savedSize: number, position: number, checksum: number): void {
     const { shelves } = this.#state.history;
-    assert(shelves.newest !== undefined, "a stub is restored onto a shelf");
-    const row = this.#append(main, sub, flags | SHELVED);
-    shelves.newest.places.add(row, position, checksum);
+    const shelf = shelves.newest;
+    assert(shelf !== undefined, "a stub is restored onto a shelf");
+    shelf.places.add(row, position, checksum);
     shelves.stubCount++;
     shelves.size += savedSize;
-    return row;
   }
 
   /** Adds the record that was reserved last to history and index. */
@@ -99,11 +126,7 @@ export class RowRestore {
     const { history, index, slabs } = this.#state;
     const { bytes, keyStart, keyEnd } = this.#view;
     assert(main >= history.lastMain, "revisions are restored in order");
-    if (this.#table !== undefined) {
-      const row = this.#appendInBulk(this.#table, main, sub, flags);
-      if (row !== NO_ROW) return row;
-      this.endBulk();
-    }
+    if (this.#isBulk) return history.append(main, sub, flags, NO_ROW, slabs.slab, slabs.offset);
     const before = Math.abs(index.find(bytes, keyStart, keyEnd - keyStart));
     const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
     const entry = (flags & TOMBSTONE) === 0 ? row : -row;
@@ -115,21 +138,18 @@ export class RowRestore {
     }
     return row;
   }
+}
 
-  /** NO_ROW if the table does not take it. */
-  #appendInBulk(table: KeyTable, main: number, sub: number, flags: number): number {
-    const { history, slabs: { slab, offset, buffers } } = this.#state;
-    const { start, keyStart, keyEnd } = this.#view;
-    const row = history.nextRow;
-    if (row > TABLE_ROW_MAX) return NO_ROW;
-    // The key has the same place in the stored KeyValue, or stub, as in its source.
-    let stored = offset + 1;
-    while (buffers[slab][stored++] >= 0x80);
-    const entry = (flags & TOMBSTONE) === 0 ? row : -row;
-    const before = Math.abs(table.exchange(slab, stored + keyStart - start, keyEnd - keyStart, entry));
-    if (table.isOverrun) return NO_ROW;
-    history.append(main, sub, flags, before, slab, offset);
-    if (before !== NO_ROW) history.end(before, main);
-    return row;
+/** Throws WireError unless the records end where the descriptors begin, and the revisions ascend from `lastMain`. */
+function checkBatch(batch: Uint8Array, words: DataView, recordsSize: number, lastMain: number): void {
+  const end = batch.length - ROW_COUNT_SIZE;
+  let at = 0;
+  let descriptor = recordsSize;
+  for (let before = lastMain; descriptor < end && at < recordsSize; descriptor += DESCRIPTOR_SIZE) {
+    const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
+    if (!(main >= before)) break;
+    before = main;
+    at += recordSizeAt(batch, at);
   }
+  if (at === 0 || at !== recordsSize || descriptor !== end) throw new WireError("a batch of rows is malformed");
 }

@@ -15,12 +15,13 @@ import type { Places } from "./places.ts";
 import { RangeJob } from "./range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { framedSize, type RecordView } from "./record.ts";
+import { RowBatches } from "./row_batch.ts";
 import { RowRestore } from "./row_restore.ts";
 import { liveRows, RowWalk } from "./row_walk.ts";
 import type { ShelfFile } from "./shelves.ts";
 import { SlabPool } from "./slab.ts";
 import { StoreState } from "./state.ts";
-import { stubSize, writeStub } from "./stub.ts";
+import { stubSize } from "./stub.ts";
 import {
   type KeyValueHash,
   NO_ROW,
@@ -488,11 +489,9 @@ export class Store {
     return framedSize(stubSize(view));
   }
 
-  /** Writes that stub, whether or not the value is in memory, and returns the offset after it. `checksum` is its place's. */
-  copyStub(row: number, checksum: number, target: Uint8Array, offset: number): number {
-    const size = this.stubSize(row);
-    writeStub(target, offset, this.#state.view, checksum);
-    return offset + size;
+  /** The rows of a cursor for `restoreBatch`, large ones as stubs for these places. */
+  openBatches(cursor: RevisionCursor, places: Places): RowBatches {
+    return new RowBatches(this.#state, cursor, places);
   }
 
   /** See Shelves.add. The store releases the file. */
@@ -556,12 +555,12 @@ export class Store {
   }
 
   /**
-   * As `restoreRow` for a large row without its value, which the newest shelf has at `position`. `source[start, start + size)`
-   * is what `copyStub` wrote, with the frame.
+   * Appends a batch (row_batch.ts) in a bulk restore; the newest shelf has the values of its stubs. The caller has verified
+   * that these are the bytes that were written. Returns the number of rows. Throws WireError, and adds none, if its
+   * parts do not fit together.
    */
-  restoreStub(main: number, sub: number, source: Uint8Array, start: number, size: number, position: number): number {
-    assert(!this.#write.isOpen, "revisions are restored outside a transaction");
-    return this.#restore.addStub(main, sub, source, start, size, position);
+  restoreBatch(batch: Uint8Array): number {
+    return this.#restore.addBatch(batch);
   }
 
   /**

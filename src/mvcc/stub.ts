@@ -10,6 +10,7 @@
 import { type RecordView, sizeWithValue, writeWithValue } from "./record.ts";
 
 export const STUB_VALUE_SIZE = 12;
+export const STUB_CHECKSUM_OFFSET = 8;
 
 const value = new Uint8Array(STUB_VALUE_SIZE);
 const words = new DataView(value.buffer);
@@ -23,7 +24,7 @@ export function stubSize(head: RecordView): number {
 export function writeStub(target: Uint8Array, offset: number, head: RecordView, checksum: number): void {
   words.setUint32(0, head.size, true);
   words.setUint32(4, head.valueSize, true);
-  words.setUint32(8, checksum, true);
+  words.setUint32(STUB_CHECKSUM_OFFSET, checksum, true);
   writeWithValue(target, offset, head, value);
 }
 

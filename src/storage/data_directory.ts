@@ -4,6 +4,7 @@
  *   <data-dir>/                           0700
  *     member/
  *       index                             a cache of the rows of `db`, for a fast start (index_file.ts)
+ *       index.tmp                         the same for `snap/tmp-db`, during a rewrite
  *       lineage                           where the data came from (member/integrity/lineage.ts)
  *       snap/db                           the state at the last checkpoint (database.ts); locked
  *       snap/<term>-<index>.snap          what raft knows of a snapshot (snapshot_file.ts)
@@ -20,9 +21,9 @@
 
 import { type Disk, DiskError } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
-import { Database } from "./database.ts";
+import { Database, TEMPORARY_NAME } from "./database.ts";
 import { DataDirectoryError } from "./error.ts";
-import { IndexFile } from "./index_file.ts";
+import { IndexFile, NEXT_INDEX_NAME } from "./index_file.ts";
 import { cleanPath, parentOf, syncParent } from "./path.ts";
 import { SnapshotDirectory } from "./snapshot_directory.ts";
 import { Wal } from "./wal/mod.ts";
@@ -47,6 +48,8 @@ export class DataDirectory {
   readonly database: Database;
   readonly snapshots: SnapshotDirectory;
   readonly index: IndexFile;
+  /** The index of the file that a rewrite is writing. */
+  readonly nextIndex: IndexFile;
 
   private constructor(
     path: string,
@@ -55,6 +58,7 @@ export class DataDirectory {
     database: Database,
     snapshots: SnapshotDirectory,
     index: IndexFile,
+    nextIndex: IndexFile,
   ) {
     this.path = path;
     this.walPath = walPath;
@@ -62,6 +66,7 @@ export class DataDirectory {
     this.database = database;
     this.snapshots = snapshots;
     this.index = index;
+    this.nextIndex = nextIndex;
   }
 
   /** Creates what is missing and takes the lock, held until `close`. Rejects with DataDirectoryError. */
@@ -78,9 +83,14 @@ export class DataDirectory {
       await probe(disk, `${path}/.touch`);
       database = await Database.open(disk, snapPath);
       const snapshots = new SnapshotDirectory(disk, snapPath, log);
+      const index = new IndexFile(disk, path), nextIndex = new IndexFile(disk, path, NEXT_INDEX_NAME);
+      await settleIndex(disk, index, nextIndex, `${snapPath}/${TEMPORARY_NAME}`).catch((error) => {
+        if (!(error instanceof DiskError)) throw error;
+        log.warn("cannot rename or remove the index file of a rewrite; no data is lost", { "error": error.message });
+      });
       await snapshots.tidy();
       const hasWal = await Wal.exists(disk, walPath);
-      return new DataDirectory(path, walPath, hasWal, database, snapshots, new IndexFile(disk, path));
+      return new DataDirectory(path, walPath, hasWal, database, snapshots, index, nextIndex);
     } catch (error) {
       await database?.close();
       if (!(error instanceof DiskError)) throw error;
@@ -95,6 +105,12 @@ export class DataDirectory {
   async close(): Promise<void> {
     await this.database.close();
   }
+}
+
+/** Follows a rewrite that was interrupted: its index replaces the old one if its file, at `rewritePath`, was renamed. */
+async function settleIndex(disk: Disk, index: IndexFile, next: IndexFile, rewritePath: string): Promise<void> {
+  const isRenamed = await disk.stat(next.path) !== undefined && await disk.stat(rewritePath) === undefined;
+  await (isRenamed ? index.replaceBy(next) : next.remove());
 }
 
 async function checkPermissions(disk: Disk, path: string, log: Logger): Promise<void> {

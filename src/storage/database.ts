@@ -22,7 +22,7 @@ import { parentOf } from "./path.ts";
 
 /** etcd removes files with this prefix when it starts. */
 export const TEMPORARY_PREFIX = "tmp";
-const TEMPORARY_NAME = `${TEMPORARY_PREFIX}-db`;
+export const TEMPORARY_NAME = `${TEMPORARY_PREFIX}-db`;
 const NAME = "db";
 /** Bytes that are read at a time for sealing. */
 const SEAL_BLOCK_SIZE = 1024 * 1024;
@@ -193,7 +193,7 @@ export class Database {
   async rewrite(
     buckets: readonly BucketSource[],
     pace: WritePace,
-    next?: () => Promise<Appendix | undefined>,
+    next?: (written: BoltDatabase) => Promise<Appendix | undefined>,
   ): Promise<Written> {
     const path = `${this.#directory}/${TEMPORARY_NAME}`;
     await this.#disk.remove(path);
@@ -205,7 +205,7 @@ export class Database {
       for (;;) {
         await run(writer, file, pace, checkSpace);
         size += writer.writeSize;
-        const appendix = await next?.();
+        const appendix = await next?.(writer.written);
         if (appendix === undefined) break;
         writer = await BoltWriter.append(writer.written, appendix.growing, appendix.others);
       }

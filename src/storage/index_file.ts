@@ -1,6 +1,6 @@
 /**
  * The index file, `member/index`: what a start needs of the database's revisions, so that it reads no large value. This
- * is the container; member/database/index_rows.ts defines the payloads. Integers are little endian.
+ * is the container; mvcc/row_batch.ts defines the payloads. Integers are little endian.
  *
  *   file    | header, 512 bytes | block | block | ... | beyond the header's end: ignored
  *
@@ -22,6 +22,8 @@
  *
  * Blocks are durable before the header that counts them is written. Otherwise, after a power loss, it could count the
  * remains of an earlier attempt at the same offsets.
+ *
+ * A rewrite of the database prepares its index as `member/index.tmp`, which is renamed after the database.
  */
 
 import { updateCrc32c } from "../base/crc32c.ts";
@@ -29,6 +31,9 @@ import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Fingerprint } from "./bolt/mod.ts";
 import { isDiskFull } from "./free_space.ts";
 import { parentOf } from "./path.ts";
+
+/** The index of the file that a rewrite is writing. */
+export const NEXT_INDEX_NAME = "index.tmp";
 
 const MAGIC = 0x78646e696c65656bn;
 const HEADER_SIZE = 512;
@@ -62,9 +67,9 @@ export class IndexFile {
   #contents: { readonly state: IndexedState; readonly end: IndexEnd } | undefined;
   #mayExist = true;
 
-  constructor(disk: Disk, dataDirectory: string) {
+  constructor(disk: Disk, dataDirectory: string, name = "index") {
     this.#disk = disk;
-    this.path = `${dataDirectory}/member/index`;
+    this.path = `${dataDirectory}/member/${name}`;
   }
 
   /** What the file describes, if this process has read all of it or written it. */
@@ -121,6 +126,17 @@ export class IndexFile {
     } finally {
       await file.close();
     }
+  }
+
+  /** Gives this file's name to another, durably as in `remove`. After a rejection (DiskError) it may describe nothing. */
+  async replaceBy(other: IndexFile): Promise<void> {
+    this.#contents = undefined;
+    this.#mayExist = true;
+    await this.#disk.rename(other.path, this.path);
+    const contents = other.#contents;
+    other.#contents = undefined;
+    await this.#disk.syncDirectory(parentOf(this.path));
+    this.#contents = contents;
   }
 
   /** Removes the file, if there is one. That is durable, because it holds keys and small values. Rejects with DiskError. */

@@ -1,18 +1,15 @@
 import { expect, test } from "bun:test";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { KeyTable } from "../../src/mvcc/key_table.ts";
-import { Store } from "../../src/mvcc/mod.ts";
+import { WireError } from "../../src/base/varint.ts";
+import { KeyTable, QUEUED_KEYS_MAX } from "../../src/mvcc/key_table.ts";
+import { Places, Store } from "../../src/mvcc/mod.ts";
 import { compact, finishHash, open, put, Random, remove } from "./support.ts";
 
 function restored(source: Store): Store {
   const store = new Store();
   store.beginBulkRestore();
-  for (const cursor = source.openRevisions(0, source.endRow, 0); cursor.next();) {
-    const { row, valueSize } = cursor;
-    const bytes = new Uint8Array(valueSize);
-    cursor.copyValue(bytes, 0, 0, valueSize);
-    store.restoreRow(source.rowMain(row), source.rowSub(row), source.isTombstone(row), bytes);
-  }
+  const batches = source.openBatches(source.openRevisions(0, source.endRow, 0), new Places());
+  for (let batch = batches.next(); batch !== undefined; batch = batches.next()) store.restoreBatch(batch);
   store.endBulkRestore();
   store.finishRestore(source.revision, -1);
   return store;
@@ -72,8 +69,41 @@ test("keys that all have one hash are restored through the B-tree", () => {
   // In each pair of words, the difference in the second cancels that in the first.
   const pairs = [Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0), Uint8Array.of(0, 0, 0, 0x80, 0, 0, 1, 0x80)];
   const keys = Array.from({ length: 512 }, (_, n) => concatBytes([...Array(9).keys()].map((i) => pairs[n >> i & 1])));
-  const table = new KeyTable(keys);
-  for (let i = 0; i < keys.length && !table.isOverrun; i++) table.exchange(i, 0, keys[i].length, i + 1);
-  expect(table.isOverrun).toBe(true);
+  const table = new KeyTable(keys, keys.length);
+  let takenCount = 0;
+  for (const [i, key] of keys.entries()) {
+    table.add(i, 0, key.length, i + 1);
+    if ((i + 1) % QUEUED_KEYS_MAX === 0) takenCount += table.flush();
+  }
+  expect(takenCount).toBeLessThan(keys.length);
   expectSameStore(keys);
+});
+
+test("links cross chunks of the history, and large values without a place stay in memory", () => {
+  const keys = Array.from({ length: 40 }, (_, i) => utf8(`key${i}`));
+  const source = new Store();
+  const random = new Random(1);
+  for (let i = 0; i < 17_000; i++) put(source, random.pick(keys), new Uint8Array(i % 4000 === 0 ? 2000 : 1));
+  const store = restored(source);
+  for (let revision = 2; revision < source.revision; revision += 331) {
+    expect(keys.map((key) => store.getRow(key, revision))).toEqual(keys.map((key) => source.getRow(key, revision)));
+  }
+  expect(contents(store, keys)).toEqual(contents(source, keys));
+  expect(store.sizes().slabLive).toBe(source.sizes().slabLive);
+});
+
+test("a batch whose parts do not fit together, or that is out of order, adds no row", () => {
+  const source = new Store();
+  for (const key of ["a", "b"]) put(source, utf8(key), utf8("value"));
+  const batch = source.openBatches(source.openRevisions(0, source.endRow, 0), new Places()).next()!;
+  const store = new Store();
+  store.beginBulkRestore();
+  const counts = [0, 1, 3, 200].map((count) => batch.with(-4, count));
+  for (const bytes of [...counts, batch.with(1, batch[1] + 1), batch.subarray(0, 2)]) {
+    expect(() => store.restoreBatch(bytes)).toThrow(WireError);
+  }
+  expect(store.restoreBatch(batch)).toBe(2);
+  expect(() => store.restoreBatch(batch)).toThrow(WireError);
+  store.endBulkRestore();
+  expect(store.sizes().rowCount).toBe(2);
 });

@@ -208,10 +208,10 @@ describe("a restore", () => {
 
   test("from stubs has no value in memory", () => {
     const store = restored((from, to, index) => {
-      const places = from.places!, row = places.rowAt(index);
-      const stub = new Uint8Array(from.stubSize(row));
-      from.copyStub(row, places.checksumAt(index), stub, 0);
-      to.restoreStub(from.rowMain(row), 0, stub, 0, stub.length, places.positionAt(index));
+      if (index > 0) return;
+      to.beginBulkRestore();
+      expect(to.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.places!).next()!)).toBe(100);
+      to.endBulkRestore();
     });
     expect(store.sizes().cached).toBe(0);
   });

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { canonicalPath, copyOwnerAndMode, systemDisk } from "../../io/system/mod.ts";
-import { IndexFile } from "../../storage/index_file.ts";
+import { IndexFile, NEXT_INDEX_NAME } from "../../storage/index_file.ts";
 import type { FileProgress } from "../file_progress.ts";
 import { asCommandError } from "./database.ts";
 import type { Buckets } from "./rewrite.ts";
@@ -37,7 +37,9 @@ export async function replaceDatabase(
     const written = await buckets.write(temporary, progress);
     await copyOwnerAndMode(path, temporary);
     // It describes the old file, and holds keys that the new one may have lost.
-    await new IndexFile(systemDisk, join(dirname(database.file.path), "..", "..")).remove();
+    const dataDirectory = join(dirname(database.file.path), "..", "..");
+    await new IndexFile(systemDisk, dataDirectory).remove();
+    await new IndexFile(systemDisk, dataDirectory, NEXT_INDEX_NAME).remove();
     await systemDisk.rename(temporary, path);
     await systemDisk.syncDirectory(dirname(path));
     return written;

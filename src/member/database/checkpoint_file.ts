@@ -11,6 +11,7 @@
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Pin, Places } from "../../mvcc/mod.ts";
+import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../storage/database.ts";
 import { usableSpace } from "../../storage/free_space.ts";
 import type { MemberOptions, Replica } from "../core/mod.ts";
@@ -38,6 +39,16 @@ export interface Capture {
   readonly pin: Pin;
   /** Bytes written to the log when it was taken. */
   readonly logSize: number;
+}
+
+/** A database file that holds a captured state. */
+export interface WrittenFile {
+  readonly database: BoltDatabase;
+  readonly state: CapturedState;
+  /** Of all its large rows; undefined if values stay in memory. */
+  readonly places: Places | undefined;
+  readonly storedSize: number;
+  readonly finishedCompactRevision: number;
 }
 
 export interface CheckpointFileParts {
@@ -138,20 +149,33 @@ export class CheckpointFile {
 
   /**
    * Writes a new file with the state of `first`. `pace.turn` may append to the old file; then `catchUp` is called for a newer
-   * capture, whose pin the caller releases. Returns the capture that the new file holds.
+   * capture, whose pin the caller releases. `onRound` sees each state of the new file before it has the database's name,
+   * and may call `pace.turn`. Returns the capture that the new file holds.
    */
   async rewrite(
     first: Capture,
     pace: WritePace,
     catchUp: () => Promise<Capture>,
+    onRound?: (file: WrittenFile) => Promise<void>,
   ): Promise<Written & { readonly capture: Capture }> {
-    const { database, replica: { keyspace: { store } }, shelving } = this.#parts;
+    const { options, database, replica: { keyspace: { store } }, shelving } = this.#parts;
     const finished = first.state.compactRevision;
     const leases = await prepareLeases(first.state, pace);
     const parts = [KeyBucket.whole(store, first.state)];
     let capture = first;
-    const next = async (): Promise<Appendix | undefined> => {
-      parts.at(-1)!.release();
+    let storedSize = 0;
+    const next = async (written: BoltDatabase): Promise<Appendix | undefined> => {
+      const { places } = parts[0], last = parts.at(-1)!;
+      last.release();
+      storedSize += last.passedSize;
+      if (last !== parts[0]) addPlaces(places, last.places);
+      await onRound?.({
+        database: written,
+        state: capture.state,
+        places: options.keepsOldValues ? undefined : places,
+        storedSize,
+        finishedCompactRevision: finished,
+      });
       if (capture.state.index >= this.#state.index) return undefined;
       const { revision } = capture.state;
       capture = await catchUp();
@@ -162,8 +186,8 @@ export class CheckpointFile {
     };
     try {
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
-      this.#onWritten(capture, finished, parts.reduce((size, keys) => size + keys.passedSize, 0));
-      shelving.onWritten(joinPlaces(parts), true, finished);
+      this.#onWritten(capture, finished, storedSize);
+      shelving.onWritten(parts[0].places, true, finished);
       return { ...written, capture };
     } finally {
       parts.at(-1)!.release();
@@ -211,9 +235,6 @@ async function prepareLeases(state: CapturedState, pace: WritePace): Promise<Lea
   return leases;
 }
 
-function joinPlaces([{ places: all }, ...later]: readonly KeyBucket[]): Places {
-  for (const { places } of later) {
-    for (let i = 0; i < places.count; i++) all.add(places.rowAt(i), places.positionAt(i), places.checksumAt(i));
-  }
-  return all;
+function addPlaces(all: Places, later: Places): void {
+  for (let i = 0; i < later.count; i++) all.add(later.rowAt(i), later.positionAt(i), later.checksumAt(i));
 }

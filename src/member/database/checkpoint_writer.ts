@@ -66,7 +66,11 @@ export class CheckpointWriter {
   }
 
   async rewrite(first: Capture): Promise<Saved> {
-    const saved = await this.#rewrite(first);
+    const saved = await this.#rewrite(first).catch(async (error) => {
+      await this.#index.discardPrepared();
+      throw error;
+    });
+    await this.#index.adoptPrepared();
     await this.#updateIndex(saved.capture, this.#pace(first));
     return saved;
   }
@@ -82,7 +86,7 @@ export class CheckpointWriter {
         // The first one's pin is lower.
         capture.pin.release();
         return capture;
-      });
+      }, (written) => this.#index.prepare(replica.keyspace.store, written, pace));
     } catch (error) {
       if (!isDiskFull(error) || !(file.canAppend || file.canSeal)) throw error;
       this.#rewriteAtMs = options.clock.monotonicMs() + REWRITE_RETRY_MS;
@@ -111,8 +115,10 @@ export class CheckpointWriter {
   }
 
   #updateIndex({ state }: Capture, pace: WritePace): Promise<void> {
-    const { replica, file } = this.#parts;
-    return this.#index.update(replica.keyspace.store, state, file.state, pace);
+    const { replica: { keyspace: { store } }, database, file } = this.#parts;
+    const { storedSize, finishedCompactRevision } = file.state;
+    const written = { database: database.state!, state, places: store.places, storedSize, finishedCompactRevision };
+    return this.#index.update(store, written, pace);
   }
 
   async #seal(pace: WritePace): Promise<void> {

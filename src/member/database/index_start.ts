@@ -3,10 +3,9 @@
 import { WireError } from "../../base/varint.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Store } from "../../mvcc/mod.ts";
+import { ROW_BATCH_FORMAT, type Store } from "../../mvcc/mod.ts";
 import { type BoltDatabase, descendsFrom } from "../../storage/bolt/mod.ts";
 import { IndexDamage, type IndexedState, type IndexFile } from "../../storage/index_file.ts";
-import { INDEX_FORMAT, IndexRowDecoder } from "./index_rows.ts";
 
 export interface IndexedRows {
   /** The last row that the store has now. */
@@ -26,7 +25,7 @@ export interface IndexedDatabase {
  * can delete rows by writing only behind the old pages. It does so only in a compaction, which the database records.
  */
 export async function describes(state: IndexedState, indexed: IndexedDatabase): Promise<boolean> {
-  return state.format === INDEX_FORMAT && state.finishedCompactRevision === indexed.finishedCompactRevision &&
+  return state.format === ROW_BATCH_FORMAT && state.finishedCompactRevision === indexed.finishedCompactRevision &&
     await descendsFrom(indexed.database, state.fingerprint);
 }
 
@@ -38,7 +37,7 @@ export async function restoreFromIndex(
   log: Logger,
 ): Promise<IndexedRows | undefined> {
   const { path } = index;
-  const decoder = new IndexRowDecoder(store);
+  let rowCount = 0;
   let accepted: IndexedState | undefined;
   const accept = async (state: IndexedState): Promise<boolean> => {
     if (await describes(state, database)) accepted = state;
@@ -47,7 +46,9 @@ export async function restoreFromIndex(
   };
   store.beginBulkRestore();
   try {
-    await index.read(accept, (payload) => decoder.restore(payload));
+    await index.read(accept, (payload) => {
+      rowCount += store.restoreBatch(payload);
+    });
   } catch (error) {
     if (!(error instanceof IndexDamage || error instanceof DiskError || error instanceof WireError)) throw error;
     log.warn("cannot read the index file; no data is lost, the remaining rows are read from the database", {
@@ -56,7 +57,9 @@ export async function restoreFromIndex(
     });
   }
   store.endBulkRestore();
-  if (accepted === undefined || decoder.rowCount === 0) return undefined;
-  log.info("restored rows from the index file", { path, "rows": decoder.rowCount, "last-rev": decoder.main });
-  return { last: decoder, revision: accepted.revision, storedSize: accepted.storedSize };
+  if (accepted === undefined || rowCount === 0) return undefined;
+  // Row ids begin with 1.
+  const last = { main: store.rowMain(rowCount), sub: store.rowSub(rowCount), isTombstone: store.isTombstone(rowCount) };
+  log.info("restored rows from the index file", { path, "rows": rowCount, "last-rev": last.main });
+  return { last, revision: accepted.revision, storedSize: accepted.storedSize };
 }

@@ -2,22 +2,29 @@
  * Keeps the index file up to date, after each write of the database: it appends the new rows where it can, and else
  * writes all rows. A failure is a warning, because the file is only a cache.
  *
+ * A rewrite gets its index before the new file takes the old one's place, so a restart finds a matching index at any time.
+ *
  * A whole index omits the rows that the state's compaction removes, even if the database still has them. The next start
  * would remove them anyway.
  */
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DiskError } from "../../io/disk.ts";
-import type { Pin, RevisionCursor, Store } from "../../mvcc/mod.ts";
+import {
+  DESCRIPTOR_SIZE,
+  type Pin,
+  type RevisionCursor,
+  ROW_BATCH_FORMAT,
+  type RowBatches,
+  type Store,
+} from "../../mvcc/mod.ts";
 import { fingerprintOf } from "../../storage/bolt/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { WriteGivenUp, type WritePace } from "../../storage/database.ts";
 import { requireSpace } from "../../storage/free_space.ts";
-import type { IndexedState } from "../../storage/index_file.ts";
+import type { IndexedState, IndexFile } from "../../storage/index_file.ts";
 import type { MemberOptions } from "../core/mod.ts";
-import type { CapturedState } from "./buckets.ts";
-import type { CheckpointState } from "./checkpoint_state.ts";
-import { INDEX_FORMAT, IndexRowEncoder } from "./index_rows.ts";
+import type { WrittenFile } from "./checkpoint_file.ts";
 import { describes } from "./index_start.ts";
 
 /** A smaller database has no index: a start reads all of it in less than a tenth of a second. */
@@ -29,8 +36,6 @@ const INDEXED_SIZE_MIN = 64 << 20;
 const INDEX_SHARE_MAX = 0.25;
 /** That estimate passes over all rows, so after a refusal it is repeated only when the database has grown by this factor. */
 const INDEX_ESTIMATE_GROWTH = 1.25;
-/** Bytes of a row in the index besides its KeyValue or stub, about. */
-const ROW_OVERHEAD = 8;
 /** After a failure the index is not written for this long. */
 const INDEX_RETRY_MS = 60_000;
 
@@ -47,71 +52,99 @@ export class IndexWriter {
   }
 
   /**
-   * The database now holds `captured`, as `file` says, and the store knows the places of its rows. The caller
-   * pins the state's compact revision until this resolves. By then no index of a replaced database is left, unless the
-   * disk has failed.
+   * The database now is `file`. The caller pins the state's compact revision until this resolves. By then no index of a
+   * replaced database is left, unless the disk has failed.
    */
-  async update(store: Store, captured: CapturedState, file: CheckpointState, pace: WritePace): Promise<void> {
-    const { index } = this.#directory;
-    // Taken before the first wait, because nothing else keeps compactions from removing these rows any more.
-    const pin = index.state === undefined ? undefined : store.retainBehind(index.state.revision);
+  async update(store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
     try {
-      await this.#update(store, captured, file, pace, pin);
+      await this.#update(this.#directory.index, store, file, pace);
     } catch (error) {
-      if (error instanceof WriteGivenUp) return;
-      if (!(error instanceof DiskError)) throw error;
-      this.#retryAtMs = this.#options.clock.monotonicMs() + INDEX_RETRY_MS;
-      this.#options.log.warn("cannot write the index file; no data is lost, but a restart takes longer", {
-        "error": error.message,
-        "advice": "free space on the disk of the data directory, or check the disk",
-      });
-    } finally {
-      pin?.release();
+      if (!(error instanceof WriteGivenUp)) this.#tellFailure(error);
     }
   }
 
-  async #update(
+  /** The same for the file of a rewrite, in the next index. Rejects with what `pace` throws. */
+  async prepare(store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
+    // A turn may write a checkpoint, whose failure is not one of the index.
+    let failure: unknown;
+    const turn = (): Promise<void> => pace.turn().catch((error) => Promise.reject(failure = error));
+    try {
+      await this.#update(this.#directory.nextIndex, store, file, { turn, check: () => pace.check() });
+    } catch (error) {
+      if (error === failure) throw error;
+      this.#tellFailure(error);
+      await this.discardPrepared();
+    }
+  }
+
+  /** The rewritten file has become the database. */
+  async adoptPrepared(): Promise<void> {
+    const { index, nextIndex } = this.#directory;
+    if (nextIndex.state === undefined) return;
+    await index.replaceBy(nextIndex).catch((error) => this.#tellFailure(error));
+    await this.discardPrepared();
+  }
+
+  async discardPrepared(): Promise<void> {
+    await this.#directory.nextIndex.remove().catch((error) => this.#tellFailure(error));
+  }
+
+  /** Throws what is not a failure of the disk. */
+  #tellFailure(error: unknown): void {
+    if (!(error instanceof DiskError)) throw error;
+    this.#retryAtMs = this.#options.clock.monotonicMs() + INDEX_RETRY_MS;
+    this.#options.log.warn("cannot write the index file; no data is lost, but a restart takes longer", {
+      "error": error.message,
+      "advice": "free space on the disk of the data directory, or check the disk",
+    });
+  }
+
+  async #update(index: IndexFile, store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
+    // Taken before the first wait, because nothing else keeps compactions from removing these rows any more.
+    const pin = index.state === undefined ? undefined : store.retainBehind(index.state.revision);
+    await this.#updatePinned(index, store, file, pace, pin).finally(() => pin?.release());
+  }
+
+  async #updatePinned(
+    index: IndexFile,
     store: Store,
-    { revision, endRow, compactRevision }: CapturedState,
-    { storedSize, finishedCompactRevision }: CheckpointState,
+    file: WrittenFile,
     pace: WritePace,
     pin: Pin | undefined,
   ): Promise<void> {
     const { disk, clock, indexedSizeMin = INDEXED_SIZE_MIN } = this.#options;
-    const { index, path } = this.#directory;
-    const database = this.#directory.database.state!;
-    const hasLargeValues = (store.places?.count ?? 0) > 0;
-    if (storedSize < indexedSizeMin || !hasLargeValues) return await index.remove();
+    const { database, state: { revision, endRow, compactRevision }, places, storedSize, finishedCompactRevision } =
+      file;
+    if (storedSize < indexedSizeMin || places === undefined || places.count === 0) return await index.remove();
     const before = index.state;
     if (before === undefined || !await describes(before, { database, finishedCompactRevision })) await index.remove();
     if (clock.monotonicMs() < this.#retryAtMs) return;
     const fingerprint = fingerprintOf(database)!;
-    const state = { format: INDEX_FORMAT, fingerprint, revision, storedSize, finishedCompactRevision };
+    const state = { format: ROW_BATCH_FORMAT, fingerprint, revision, storedSize, finishedCompactRevision };
     if (index.state !== undefined && pin?.isValid === true && index.size <= 2 * INDEX_SHARE_MAX * storedSize) {
       const check = (): void => {
         pace.check();
         if (!pin.isValid) throw new WriteGivenUp("a compaction has passed over the revisions being indexed");
       };
-      const behind = index.state.revision;
-      return await this.#write(state, store, store.openRevisions(behind, endRow, 0), { ...pace, check });
+      const batches = store.openBatches(store.openRevisions(index.state.revision, endRow, 0), places);
+      return await write(index, state, batches, { ...pace, check });
     }
     await index.remove();
     if (storedSize >= this.#refusedSize && storedSize < INDEX_ESTIMATE_GROWTH * this.#refusedSize) return;
     const size = await estimateSize(store, store.openRevisions(0, endRow, compactRevision), pace);
     this.#refusedSize = size > INDEX_SHARE_MAX * storedSize ? storedSize : 0;
     if (this.#refusedSize > 0) return;
-    await requireSpace(disk, path, size);
-    await this.#write(state, store, store.openRevisions(0, endRow, compactRevision), pace);
+    await requireSpace(disk, this.#directory.path, size);
+    await write(index, state, store.openBatches(store.openRevisions(0, endRow, compactRevision), places), pace);
   }
+}
 
-  #write(state: IndexedState, store: Store, cursor: RevisionCursor, pace: WritePace): Promise<void> {
-    const encoder = new IndexRowEncoder(store, cursor);
-    return this.#directory.index.write(state, async () => {
-      await pace.turn();
-      pace.check();
-      return encoder.next();
-    });
-  }
+function write(index: IndexFile, state: IndexedState, batches: RowBatches, pace: WritePace): Promise<void> {
+  return index.write(state, async () => {
+    await pace.turn();
+    pace.check();
+    return batches.next();
+  });
 }
 
 async function estimateSize(store: Store, cursor: RevisionCursor, pace: WritePace): Promise<number> {
@@ -120,7 +153,7 @@ async function estimateSize(store: Store, cursor: RevisionCursor, pace: WritePac
     pace.check();
     for (let count = 0; count < JOB_STEP_BUDGET; count++) {
       if (!cursor.next()) return size;
-      size += ROW_OVERHEAD + (cursor.needsPlace ? store.stubSize(cursor.row) : cursor.valueSize);
+      size += DESCRIPTOR_SIZE + (cursor.needsPlace ? store.stubSize(cursor.row) : cursor.valueSize);
     }
     await pace.turn();
   }

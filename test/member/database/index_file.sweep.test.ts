@@ -1,7 +1,18 @@
 /** Whatever happens to the index file, the next start has the same state. */
 import { expect, test } from "bun:test";
 import { type Fault, SimulatedDisk } from "../../harness/simulated_disk.ts";
-import { checkpoint, diskWith, filesOf, filled, INDEX, indexedCount, start, stateOf, write } from "./index_support.ts";
+import {
+  checkpoint,
+  diskWith,
+  filesOf,
+  filled,
+  INDEX,
+  indexedCount,
+  NEXT_INDEX,
+  start,
+  stateOf,
+  write,
+} from "./index_support.ts";
 
 const TIMEOUT_MS = 300_000;
 /** test/storage/index_file.test.ts damages every byte; here a whole member starts for one in so many. */
@@ -41,7 +52,7 @@ test.each(["extended", "replaced"])("a crash or failure at every disk operation 
       let left = Infinity;
       const disk = new SimulatedDisk({
         seed: count * FAULTS.length + seed,
-        fault: ({ path }) => (path === INDEX || path === "data/member") && left-- === 0 ? fault : undefined,
+        fault: ({ path }) => [INDEX, NEXT_INDEX, "data/member"].includes(path) && left-- === 0 ? fault : undefined,
       });
       for (const [path, bytes] of files) disk.place(path, bytes);
       const { server } = await start(disk);
@@ -66,6 +77,29 @@ test.each(["extended", "replaced"])("a crash or failure at every disk operation 
       }
     }
   }
-  // Blocks, sync and header; before them removal, its sync and creation.
-  expect(count - 1).toBe(how === "replaced" ? 6 : 3);
+  // Blocks, sync and header. A replacement is also created, renamed, its name synced, and then extended by no block.
+  expect(count - 1).toBe(how === "replaced" ? 8 : 3);
+}, TIMEOUT_MS);
+
+test("a kill at any disk operation of a rewrite leaves an index that has all rows of the database", async () => {
+  const { server: origin } = await filled();
+  const state = await stateOf(origin);
+  const files = filesOf(origin);
+  const counts = new Set<number>();
+  for (let count = 0, isReached = true; isReached; count++) {
+    let left = Infinity;
+    const disk = new SimulatedDisk({ seed: count, fault: () => left-- === 0 ? "crash-after" : undefined });
+    for (const [path, bytes] of files) disk.place(path, bytes);
+    const { server } = await start(disk);
+    left = count;
+    await server.clock.run(Promise.race([server.member.defragment(), disk.crashed]));
+    isReached = left < 0;
+    left = Infinity;
+    const again = await start(disk.kill({ seed: count }));
+    counts.add(indexedCount(again));
+    expect(filesOf(again.server).has(NEXT_INDEX)).toBe(false);
+    expect(await stateOf(again.server)).toEqual(state);
+    await again.server.stop();
+  }
+  expect([...counts]).toEqual([21, origin.member.keyspace.store.sizes().rowCount]);
 }, TIMEOUT_MS);

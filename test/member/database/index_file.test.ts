@@ -12,6 +12,7 @@ import {
   INDEX,
   indexedCount,
   large,
+  NEXT_INDEX,
   put,
   start,
   stateOf,
@@ -145,7 +146,8 @@ describe("a secret that was deleted and compacted", () => {
     let isFull = false;
     const disk = new SimulatedDisk({
       seed: 1,
-      fault: ({ kind, path }) => isFull && kind === "write" && path === INDEX ? { fail: "ENOSPC" } : undefined,
+      fault: ({ kind, path }) =>
+        isFull && kind === "write" && (path === INDEX || path === NEXT_INDEX) ? { fail: "ENOSPC" } : undefined,
     });
     const { server } = await filled(disk);
     await put(server, "secret-key", "secret-value");
@@ -156,8 +158,8 @@ describe("a secret that was deleted and compacted", () => {
     await compact(server, 0);
     isFull = how === "cannot";
     await server.clock.run(server.member.defragment());
-    const found = disk.crash({ seed: 1 }, 0).contents().get(INDEX) ?? new Uint8Array(0);
-    expect(text(found)).not.toContain("secret");
+    const files = disk.crash({ seed: 1 }, 0).contents();
+    for (const path of [INDEX, NEXT_INDEX]) expect(text(files.get(path) ?? new Uint8Array(0))).not.toContain("secret");
   });
 });
 

@@ -9,6 +9,7 @@ import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 
 export const DB = "data/member/snap/db";
 export const INDEX = "data/member/index";
+export const NEXT_INDEX = "data/member/index.tmp";
 const LEASE = 7n;
 
 export type Files = ReadonlyMap<string, Uint8Array>;
