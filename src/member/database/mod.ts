@@ -7,7 +7,7 @@
  * Read: buckets (lease_rows, v2_store, read_ahead), restore, database_start, checkpoint_state, checkpoint_policy,
  * refresh_policy, checkpoint_file, back_pressure, checkpoint_writer (rewrite_pace, throttle), checkpointer,
  * shelving, database_snapshot, opened_snapshot, snapshot_install, offline_state (offline_shelf, damaged_value, salvage);
- * for the index file: index_rows, index_start, index_writer; assemble.
+ * for the index file: index_start, index_writer; assemble.
  */
 
 export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storageVersionOf } from "./buckets.ts";

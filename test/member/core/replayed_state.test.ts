@@ -11,7 +11,12 @@ import { EntryType } from "../../../src/raft/mod.ts";
 import { put } from "../../mvcc/support.ts";
 
 test("a replay leaves the database's compaction and the WAL's first for later, but not a second", () => {
-  const keyspace = new Keyspace({ electionTimeoutMs: 1000, revokeRetryMs: Infinity, hashSeed: 0, quotaBackendBytes: -1 });
+  const keyspace = new Keyspace({
+    electionTimeoutMs: 1000,
+    revokeRetryMs: Infinity,
+    hashSeed: 0,
+    quotaBackendBytes: -1,
+  });
   const { store } = keyspace;
   for (let i = 0; i < 10; i++) put(store, utf8("key"), utf8("value"));
   const parts = { keyspace, membership: new Membership({}), log: silentLogger, nowMs: () => 0 };
