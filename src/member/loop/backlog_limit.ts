@@ -2,8 +2,9 @@
  * Limits the memory that writes take before they reach the database file: large values that wait for a checkpoint, and entries
  * that wait to be committed or applied. Neither can be evicted, so a full or slow disk would otherwise exhaust memory.
  *
- * At the limit, no put or transaction enters this member's log. Everything else continues: applying and checkpoints, which
- * reduce the backlog, heartbeats, votes and reads, and the requests with which an operator frees space.
+ * At the limit, requests first wait; if it lasts, puts and transactions are rejected. Appends with them are dropped.
+ * Everything else continues: applying and checkpoints, which reduce the backlog, heartbeats, votes and reads, and the
+ * requests with which an operator frees space.
  */
 
 import { readEntry } from "../../apply/mod.ts";
@@ -14,7 +15,9 @@ import { backlogSizeMax, type MemberOptions, type Replica } from "../core/mod.ts
 
 /** A limit that lasts this long is no burst of writes: it is logged, and a leader hands over. */
 const BACKLOG_PATIENCE_MS = 2000;
-/** Pause before both are repeated. */
+/** This member's clients wait for this long, which is less than their timeout, before their requests are rejected. */
+const BACKLOG_HOLD_MS = 5000;
+/** Pause before the warning and the handover are repeated. */
 const BACKLOG_REPEAT_MS = 60_000;
 
 export interface BacklogLimitParts {
@@ -35,6 +38,8 @@ export class BacklogLimit {
   #hasManyEntries = false;
   #reportMs = Infinity;
   #isReported = false;
+  #rejectMs = Infinity;
+  #isRejecting = false;
 
   constructor(parts: BacklogLimitParts) {
     this.#parts = parts;
@@ -45,9 +50,14 @@ export class BacklogLimit {
     return this.#hasManyEntries || this.#hasManyValues;
   }
 
+  /** Whether the requests of this member's clients wait, because the limit may be that of a burst. */
+  get holdsWrites(): boolean {
+    return !this.#isRejecting && this.isReached;
+  }
+
   /** Whether a client's request has to be rejected. */
   refuses(operation: number): boolean {
-    return addsValues(operation) && this.isReached;
+    return this.#isRejecting && addsValues(operation) && this.isReached;
   }
 
   /** Whether the entries of an append, or of a forwarded proposal, have to stay out of the log. */
@@ -59,10 +69,16 @@ export class BacklogLimit {
     this.#hasManyEntries = this.#areEntriesOverLimit();
     if (!this.isReached) {
       if (this.#isReported) this.#parts.log.info("this member accepts writes again");
-      this.#isReported = false;
-      this.#reportMs = Infinity;
-    } else if (nowMs >= this.#reportMs) this.#report(nowMs);
-    else if (this.#reportMs === Infinity) this.#reportMs = nowMs + BACKLOG_PATIENCE_MS;
+      this.#isReported = this.#isRejecting = false;
+      this.#reportMs = this.#rejectMs = Infinity;
+      return;
+    }
+    if (this.#rejectMs === Infinity) {
+      this.#reportMs = nowMs + BACKLOG_PATIENCE_MS;
+      this.#rejectMs = nowMs + BACKLOG_HOLD_MS;
+    }
+    this.#isRejecting = nowMs >= this.#rejectMs;
+    if (nowMs >= this.#reportMs) this.#report(nowMs);
   }
 
   get #hasManyValues(): boolean {

@@ -54,7 +54,7 @@ export class Proposer {
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
     if (raft.role !== "leader" || !backlog.isReached) this.#forwarded.release(nowMs, (data) => raft.propose(data));
-    if (!holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
+    if (!holdsWrites(nowMs) && !backlog.holdsWrites) proposals.drain((data) => raft.propose(data));
     reconfiguration.propose();
   }
 

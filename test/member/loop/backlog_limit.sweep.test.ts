@@ -53,6 +53,19 @@ test("a single member rejects puts, serves reads and deletes, and accepts puts a
   await cluster.stopAll();
 });
 
+test("a short stall of checkpoints delays puts, and fails none", async () => {
+  const { cluster, full, leader } = await start(1);
+  full.add(leader);
+  for (let i = 0; i < 10; i++) await put(cluster, leader, `key${i}`, VALUE);
+  const held = beginPut(leader, "held", VALUE);
+  await cluster.clock.advance(500);
+  expect(held.answer).toBeUndefined();
+  full.clear();
+  await cluster.until(() => held.answer !== undefined);
+  expect(held.answer).toBe("done");
+  await cluster.stopAll();
+});
+
 test("a follower stops taking puts without disturbing the leader, and catches up once it has space", async () => {
   const { cluster, full, leader } = await start(3);
   const [follower] = cluster.others(leader);
@@ -99,13 +112,12 @@ test("a leader holds back forwarded puts and hands over, so that none of them fa
 test("a leader whose followers take no puts limits its uncommitted entries", async () => {
   const { cluster, full, leader } = await start(3);
   for (const follower of cluster.others(leader)) full.add(follower);
-  const puts = [];
-  for (let i = 0; i < 40; i++) {
-    puts.push(beginPut(leader, `key${i}`, VALUE));
+  for (let i = 0; i < 22; i++) {
+    beginPut(leader, `key${i}`, VALUE);
     await cluster.clock.advance(100);
   }
-  expect(puts.filter(({ answer }) => answer === undefined).length * VALUE.length).toBeWithin(LIMIT, 1.3 * LIMIT);
-  expect(puts.at(-1)!.answer).toBe("too_many_requests");
+  await cluster.clock.advance(6000);
+  expect(await put(cluster, leader, "more", VALUE)).toBe("too_many_requests");
   full.clear();
   await cluster.clock.advance(20_000);
   expect(await put(cluster, leader, "after", VALUE)).toBe("done");

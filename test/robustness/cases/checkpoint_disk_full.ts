@@ -42,9 +42,9 @@ export const checkpointBacklog: Case = {
     const put = (index: number) => client.call(KV.method.put, { key: bytes(`/${index}`), value: LARGE_VALUE });
     let count = 0;
     while (count < BACKLOG_SIZE / LARGE_VALUE.length) await put(count++);
-    // An early checkpoint may have fitted.
+    // An early checkpoint may have fitted, and the first put at the limit is only delayed.
     const message = await refusal(async () => {
-      for (const end = count + VALUES_ON_DISK; count <= end; count++) await put(count);
+      for (const end = count + VALUES_ON_DISK + 1; count <= end; count++) await put(count);
     });
     check(message.includes("too many requests"), `a put beyond the limit ended so: ${message}`);
     await client.call(KV.method.deleteRange, { key: bytes("/0") });
