@@ -10,6 +10,7 @@ import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 
 const NEW_FILE = "data/member/snap/tmp-db";
+const NEW_INDEX = "data/member/index.tmp";
 const OPTIONS = {
   snapshotCount: 4,
   checkpointLogSize: 1,
@@ -23,25 +24,30 @@ class Story {
   readonly clock = new SimulatedClock();
   readonly log = new RecordingLog();
   readonly acknowledged = new Map<string, number>();
-  /** Time of each operation on the new file. */
+  /** Time of each operation on the new file or its index. */
   delayMs = 0;
   server!: TestMember;
   #count = 0;
 
-  static async begin(keyCount: number, valueSize: number, options: Partial<SimulatedDiskOptions> = {}): Promise<Story> {
+  static async begin(
+    keyCount: number,
+    valueSize: number,
+    options: Partial<SimulatedDiskOptions> = {},
+    indexedSizeMin?: number,
+  ): Promise<Story> {
     const story = new Story();
     const { clock, log } = story;
     const disk = new SimulatedDisk({
       seed: 1,
       latency: async ({ path }) => {
-        if (path === NEW_FILE && story.delayMs > 0) {
+        if ((path === NEW_FILE || path === NEW_INDEX) && story.delayMs > 0) {
           await new Promise<void>((resolve) => clock.after(story.delayMs, resolve));
         }
       },
       cachedSize: () => 0,
       ...options,
     });
-    story.server = await TestMember.start({ disk, clock, member: { ...OPTIONS, log } });
+    story.server = await TestMember.start({ disk, clock, member: { ...OPTIONS, log, indexedSizeMin } });
     for (let i = 0; i < keyCount; i++) await story.put(`key${i}`, valueSize);
     await clock.advance(500);
     return story;
@@ -143,6 +149,33 @@ test("a power loss at any operation on the new file, or just after it, loses not
   }
   expect(crashCount).toBeGreaterThan(12);
 }, 120_000);
+
+test(
+  "checkpoints pass while the new index is written, and it has the rows that the new file has caught up with",
+  async () => {
+    let isArmed = false;
+    const story = await Story.begin(6, 3000, {
+      fault: ({ kind, path }) => isArmed && kind === "rename" && path === NEW_INDEX ? "crash-before" : undefined,
+    }, 1);
+    const { member, disk } = story.server;
+    const { store } = member.keyspace;
+    isArmed = true;
+    story.delayMs = 150;
+    let passedRevision = 0;
+    await story.writeUntil(Promise.race([disk.crashed, member.defragment()]), () => {
+      if (passedRevision === 0 && disk.contents().has(NEW_INDEX)) passedRevision = store.revision;
+    });
+    const log = new RecordingLog();
+    const again = await TestMember.start({ disk: disk.kill({ seed: 1 }), member: { ...OPTIONS, log } });
+    const indexedRevision = log.with("restored rows from the index file")[0].fields["last-rev"];
+    expect(passedRevision).toBeGreaterThan(0);
+    expect(indexedRevision).toBeGreaterThan(passedRevision);
+    expect(indexedRevision).toBe(log.with("kvstore restored")[0].fields["current-rev"]!);
+    await story.expectAll(again);
+    await again.stop();
+  },
+  120_000,
+);
 
 test("a rewrite that is due but has no space is put off, and made when there is space", async () => {
   const story = await Story.begin(8, 250_000);
