@@ -69,13 +69,13 @@ export class Spoiler {
     world.scheduler.after(REPEAT_INTERVAL_MS, () => this.#repeat(machine));
   }
 
-  /** Changes all values that can be read now. */
+  /** Changes all current values that are in memory. After a start from the index file, some are not. */
   #flip({ member }: Process): boolean {
     const { store } = member!.keyspace;
     const record = new RecordView();
     let isChanged = false;
     for (let row = store.rowAtOrAfter(1); row < store.endRow; row = store.nextRow(row)) {
-      if (store.isTombstone(row) || store.getRow(store.key(row), 0) !== row) continue;
+      if (store.isTombstone(row) || store.getRow(store.key(row), 0) !== row || !store.isInMemory(row)) continue;
       store.readRecord(row, record);
       if (record.valueStart === record.valueEnd) continue;
       record.bytes[record.valueStart] ^= 1;
