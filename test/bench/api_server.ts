@@ -3,7 +3,6 @@ import { statfsSync } from "node:fs";
 import { totalmem } from "node:os";
 import { type ExecuteOptions, executeOrThrow, type Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
-import type { Scale } from "./definitions.ts";
 import { cpuMicroseconds, memory, printProgress } from "./measure.ts";
 
 /** A Kubernetes cluster. Each node renews a lease object of 500 B every 10 s, and an event has 2 KB. */
@@ -36,6 +35,8 @@ export interface RunOptions {
   readonly compactTo?: number;
   /** Updates pods in a closed loop with so many writers, instead of at the profile's rate. */
   readonly writers?: number;
+  /** Each has a client and a watch per resource type. Default: 3. */
+  readonly apiServers?: number;
   /** Runs beside the load, from its start. */
   readonly during?: () => Promise<void>;
 }
@@ -76,8 +77,8 @@ const MEMORY_SHARE_MAX = 0.75;
 /** Disk space per byte of data: the database file, its rewritten copy and the WAL. */
 const DISK_FACTOR = 1.7;
 
-/** The profile at the size of this run. */
-export function scaled(profile: Profile, { kubernetesShare: share }: Scale): Profile {
+/** The profile with this share of its objects and rates. */
+export function scaled(profile: Profile, share: number): Profile {
   const part = (count: number) => Math.ceil(count * share);
   const { nodes, pods, podRate, eventRate } = profile;
   return { ...profile, nodes: part(nodes), pods: part(pods), podRate: part(podRate), eventRate: part(eventRate) };
@@ -116,7 +117,7 @@ export async function run(store: Store, profile: Profile, options: RunOptions): 
   const { seconds = DURING_SECONDS_MAX, compactionSeconds = 0, listSeconds = 0, writers = 0, during } = options;
   const flags = [
     ...[`--duration=${seconds}s`, `--compaction-interval=${compactionSeconds}s`, `--list-interval=${listSeconds}s`],
-    ...[`--compact-to=${options.compactTo ?? 0}`, `--writers=${writers}`],
+    ...[`--compact-to=${options.compactTo ?? 0}`, `--writers=${writers}`, `--api-servers=${options.apiServers ?? 3}`],
   ];
   const cpuSoFar = () => store.servers.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0) / 1e6;
   let cpuSeconds = 0;

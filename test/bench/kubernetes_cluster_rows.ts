@@ -25,7 +25,7 @@ export const KUBERNETES_CLUSTER_ROWS: Row[] = [
   {
     name: "kubernetes-rate",
     title: "the same: highest rate with write p99 under 100 ms",
-    figures: { rate: figure("pod updates", "/s", 0, atLeast(3)) },
+    figures: { rate: figure("writes", "/s", 0, atLeast(3)) },
   },
   { name: "kubernetes-list", title: "the same while all pods are listed repeatedly", figures: WRITES },
   {
@@ -41,7 +41,7 @@ export const KUBERNETES_CLUSTER_ROWS: Row[] = [
   { name: "kubernetes-kill", title: "the same with kill -9 of the leader", figures: WRITES },
   {
     name: "kubernetes-join",
-    title: "the same while a new member joins",
+    title: "the same at 10 MB/s: a new member joins",
     figures: {
       ...WRITES,
       time: figure("until it has caught up", "s", 2),
@@ -76,7 +76,7 @@ export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
   memberFlags: QUOTA_FLAGS,
   rounds: () => 1,
   async runOnCluster(cluster, scale, wanted) {
-    const profile = scaled(LARGE, scale);
+    const profile = scaled(LARGE, scale.kubernetesShare);
     requireSpace(storeOf(cluster), profile, wanted("kubernetes-large") ? 2 * scale.kubernetesSeconds : 0);
     await fill(storeOf(cluster), profile);
     const figures: Record<string, Figures> = {};
@@ -104,19 +104,24 @@ const WRITE_P99_MS_MAX = 100;
 /** The search doubles or halves the rate at most so often, and then bisects to within a tenth. */
 const RATE_DOUBLINGS_MAX = 6;
 const RATE_BISECTIONS = 3;
+/** An attempt far above what the machine can serve takes minutes to drain, so the search begins low. */
+const FIRST_RATE_SHARE = 1 / 4;
+const LEASE_RENEWAL_SECONDS = 10;
 
-/** Only the rate of pod updates varies. 0 if no rate meets the limit. */
+/** The rates of all kinds of writes vary together. 0 if no rate meets the limit. */
 async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures> {
   let [met, missed] = [0, Infinity];
-  const attempt = async (podRate: number) => {
+  const fullRate = profile.podRate + profile.eventRate + profile.nodes / LEASE_RENEWAL_SECONDS;
+  const attempt = async (rate: number) => {
     const isFirst = met === 0 && missed === Infinity;
     if (!isFirst) await compact(await cluster.leader());
-    const { writes } = await run(storeOf(cluster), { ...profile, podRate }, { seconds: scale.besideSeconds / 2 });
-    printProgress("attempt", { rate: podRate, p99: writes.p99! });
-    if (writes.p99! < WRITE_P99_MS_MAX) met = podRate;
-    else missed = podRate;
+    const attempted = { ...scaled(profile, rate / fullRate), pods: profile.pods };
+    const { writes } = await run(storeOf(cluster), attempted, { seconds: scale.besideSeconds / 2 });
+    printProgress("attempt", { rate, p99: writes.p99! });
+    if (writes.p99! < WRITE_P99_MS_MAX) met = rate;
+    else missed = rate;
   };
-  await attempt(profile.podRate);
+  await attempt(fullRate * FIRST_RATE_SHARE);
   for (let step = 0; step < RATE_DOUBLINGS_MAX && (met === 0 || missed === Infinity); step++) {
     await attempt(met === 0 ? missed / 2 : met * 2);
   }
@@ -193,7 +198,9 @@ async function addMember({ cluster, profile }: Bench): Promise<Figures> {
       : await metricSum(leader, WIRE_BYTES) - before;
     figures["wire"] = 100 * size / (profile.pods * profile.podSize);
   };
-  return { ...writesOf(await run(storeOf(cluster), profile, { during })), ...figures };
+  // Pod updates alone are 10 MB/s. Four members and the whole profile need more than two cores.
+  const result = await run(storeOf(cluster), { ...profile, nodes: 0, eventRate: 0 }, { during, apiServers: 1 });
+  return { ...writesOf(result), ...figures };
 }
 
 const CATCH_UP_SECONDS_MAX = 180;

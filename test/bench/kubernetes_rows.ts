@@ -181,7 +181,7 @@ function group(
     flags: () => Promise.resolve(QUOTA_FLAGS),
     async run(server, scale) {
       const store = { servers: [server], flags: ["--endpoints", server.endpoint] };
-      const profile = scaled(whole, scale);
+      const profile = scaled(whole, scale.kubernetesShare);
       requireSpace(store, profile, profile.historySeconds ?? 0);
       await fill(store, profile);
       return { [row]: await measure(store, profile, scale) };
