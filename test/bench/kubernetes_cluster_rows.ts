@@ -178,6 +178,11 @@ async function killLeader({ cluster, profile }: Bench): Promise<Figures> {
 
 /** A member is added only when all have been connected for 5 s. */
 const CONNECTED_MS = 6000;
+/**
+ * The 10 MB/s of pod updates come as fewer, larger writes. At 1,000 a second, three members and the load leave a fourth on
+ * two cores hardly more CPU time than it needs to keep pace.
+ */
+const JOIN_SIZE_FACTOR = 4;
 const WIRE_BYTES = "keelson_snapshot_sent_wire_bytes_total";
 
 async function addMember({ cluster, profile }: Bench): Promise<Figures> {
@@ -198,8 +203,9 @@ async function addMember({ cluster, profile }: Bench): Promise<Figures> {
       : await metricSum(leader, WIRE_BYTES) - before;
     figures["wire"] = 100 * size / (profile.pods * profile.podSize);
   };
-  // Pod updates alone are 10 MB/s. Four members and the whole profile need more than two cores.
-  const result = await run(storeOf(cluster), { ...profile, nodes: 0, eventRate: 0 }, { during, apiServers: 1 });
+  const { podRate, podSize } = profile;
+  const writes = { nodes: 0, eventRate: 0, podRate: podRate / JOIN_SIZE_FACTOR, podSize: podSize * JOIN_SIZE_FACTOR };
+  const result = await run(storeOf(cluster), { ...profile, ...writes }, { during, apiServers: 1 });
   return { ...writesOf(result), ...figures };
 }
 
