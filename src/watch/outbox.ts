@@ -15,6 +15,12 @@ import {
 export const WATCH_OUTBOX_SIZE_MAX = 1 << 20;
 /** Watch: bytes waiting in all outboxes. Above it, every stream is given one response at a time. */
 export const WATCH_QUEUED_SIZE_MAX = 64 << 20;
+/**
+ * Watch: the size of an outbox whose client has fallen behind but is reading, while all outboxes hold little. Each refill
+ * takes a few turns and a read from the disk, so with the usual size large events would be sent more slowly than written.
+ */
+export const WATCH_WIDE_OUTBOX_SIZE_MAX = 4 << 20;
+const WATCH_WIDE_QUEUED_SIZE_MAX = WATCH_QUEUED_SIZE_MAX / 4;
 /** Watch: views of the assembly buffer that are kept, one for each message size below; for a larger message one is made. */
 const WATCH_VIEWS_MAX = 4096;
 /** Watch: bytes taken from outboxes in one turn, at least; other streams follow in the next one. */
@@ -131,6 +137,8 @@ export class Outbox<R extends Recipient> {
   #isClosed = false;
   /** The oldest response waits for values from the disk. */
   #isLoading = false;
+  /** Its client has made room for watchers that found it full. */
+  #isWide = false;
   #withheldCount = 0;
   /** Queued progress notifications for the whole stream, each with `#withheldCount` as it was then. */
   #progress: Map<Uint8Array, number> | undefined = undefined;
@@ -148,7 +156,12 @@ export class Outbox<R extends Recipient> {
   }
 
   get isFull(): boolean {
-    return this.#size >= WATCH_OUTBOX_SIZE_MAX;
+    return this.#size >= this.#sizeMax;
+  }
+
+  get #sizeMax(): number {
+    const isWide = this.#isWide && this.#output.queuedSize < WATCH_WIDE_QUEUED_SIZE_MAX;
+    return isWide ? WATCH_WIDE_OUTBOX_SIZE_MAX : WATCH_OUTBOX_SIZE_MAX;
   }
 
   /** A value of the oldest response could not be read. Nothing more is sent, since the client would miss an event. */
@@ -283,8 +296,9 @@ export class Outbox<R extends Recipient> {
     assert(this.#size >= 0, "an outbox counts each response once");
     this.#output.queuedSize -= size;
     this.#output.takenSize += size;
-    if (!this.isWaitedFor || this.#size > WATCH_OUTBOX_SIZE_MAX / 2) return;
+    if (!this.isWaitedFor || this.#size > this.#sizeMax / 2) return;
     this.isWaitedFor = false;
+    this.#isWide = true;
     this.#events.onRoom();
   }
 }

@@ -5,7 +5,7 @@ import { JOB_STEP_BUDGET } from "../../src/base/limits.ts";
 import { WATCH_BATCH_REVISIONS_MAX, WATCH_EVENT_BUFFER_SIZE } from "../../src/watch/batch.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "../../src/watch/limits.ts";
 import { WATCH_GATHERED_ROWS_MAX } from "../../src/watch/sweep.ts";
-import { WATCH_OUTBOX_SIZE_MAX, WATCH_QUEUED_SIZE_MAX } from "../../src/watch/outbox.ts";
+import { WATCH_OUTBOX_SIZE_MAX, WATCH_QUEUED_SIZE_MAX, WATCH_WIDE_OUTBOX_SIZE_MAX } from "../../src/watch/outbox.ts";
 import { WatchResponseSchema } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { CompactedError } from "../../src/mvcc/mod.ts";
 import { Client, readBody, World } from "./world.ts";
@@ -596,6 +596,28 @@ test("while a watcher waits for room, no other of its stream overtakes it", () =
   world.settle();
   expect(client.stream.behindCount).toBe(0);
   expect(client.take().filter((line) => line.startsWith("1@")).length).toBe(1);
+});
+
+test("a client that catches up gets a larger outbox, unless other clients hold much", () => {
+  const { world, client } = start();
+  const value = "x".repeat(20_000);
+  const queuedAfterPuts = () => {
+    client.room = 0;
+    for (let i = 0; i < 300; i++) world.put("a", value);
+    const size = client.stream.queuedSize;
+    client.resume();
+    world.settle();
+    return size;
+  };
+  client.watch("a");
+  expect(queuedAfterPuts()).toBeWithin(WATCH_OUTBOX_SIZE_MAX, WATCH_OUTBOX_SIZE_MAX + 30_000);
+  expect(queuedAfterPuts()).toBeWithin(WATCH_WIDE_OUTBOX_SIZE_MAX, WATCH_WIDE_OUTBOX_SIZE_MAX + 30_000);
+  for (const stalled of Array.from({ length: 20 }, () => world.client())) {
+    stalled.watch("a");
+    stalled.room = 0;
+  }
+  expect(queuedAfterPuts()).toBeWithin(WATCH_OUTBOX_SIZE_MAX, WATCH_OUTBOX_SIZE_MAX + 30_000);
+  expect(client.responses.flatMap(({ events }) => events).length).toBe(900);
 });
 
 test("many clients that take nothing share a bound, and one that reads goes on", () => {
