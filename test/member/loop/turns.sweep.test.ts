@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
+import { SLICE_MS_MAX } from "../../../src/admission/scheduler.ts";
 import { TURN_MS_MAX } from "../../../src/member/core/turn_clock.ts";
 import { TXN_OPERATION_COST } from "../../../src/member/facade/state_reads.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -87,8 +88,9 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
 
   expect(turnCount).toBeGreaterThan(10);
   expect(appendedAfter).toBeLessThan(turnCount / 2);
-  // The member's turn after an append and the one it asked for may fall into one turn of the event loop.
-  expect(turnLongestMs).toBeLessThanOrEqual(2 * (TURN_MS_MAX + STEPS_OVER_MAX));
+  // The member's turn after an append and the one it asked for may fall into one turn of the event loop, and the
+  // queued reads then get their longest time slice.
+  expect(turnLongestMs).toBeLessThanOrEqual(2 * (TURN_MS_MAX + STEPS_OVER_MAX) + SLICE_MS_MAX);
   expect(tickCount).toBeGreaterThan(2);
   expect([count, first, older, large, txn].every((read) => read.isAnswered())).toBe(true);
   expect(await count.promise).toMatchObject({ count: BigInt(KEY_COUNT), header: { revision } });
