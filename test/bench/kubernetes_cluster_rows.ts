@@ -112,15 +112,19 @@ const LEASE_RENEWAL_SECONDS = 10;
 async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures> {
   let [met, missed] = [0, Infinity];
   const fullRate = profile.podRate + profile.eventRate + profile.nodes / LEASE_RENEWAL_SECONDS;
-  const attempt = async (rate: number) => {
-    const isFirst = met === 0 && missed === Infinity;
-    if (!isFirst) await compact(await cluster.leader());
+  const runAt = (rate: number) => {
     const attempted = { ...scaled(profile, rate / fullRate), pods: profile.pods };
-    const { writes } = await run(storeOf(cluster), attempted, { seconds: scale.besideSeconds / 2 });
+    return run(storeOf(cluster), attempted, { seconds: scale.besideSeconds / 2 });
+  };
+  const attempt = async (rate: number) => {
+    await compact(await cluster.leader());
+    const { writes } = await runAt(rate);
     printProgress("attempt", { rate, p99: writes.p99! });
     if (writes.p99! < WRITE_P99_MS_MAX) met = rate;
     else missed = rate;
   };
+  // A warm-up: the search never tries a higher rate than one that has missed the limit.
+  await runAt(fullRate * FIRST_RATE_SHARE);
   await attempt(fullRate * FIRST_RATE_SHARE);
   for (let step = 0; step < RATE_DOUBLINGS_MAX && (met === 0 || missed === Infinity); step++) {
     await attempt(met === 0 ? missed / 2 : met * 2);
