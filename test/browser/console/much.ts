@@ -51,10 +51,10 @@ export async function much(trial: Trial): Promise<void> {
   await trial.run("a value of 100 MB", async () => {
     await etcd.put("large", new Uint8Array(VALUE_SIZE).fill(0x61));
     await page.goto(`${home}#/keys?key=large`);
-    await sees(page, "This value has 100 MB");
+    await sees(page, "This value is 100 MB");
     const startMs = performance.now();
     await page.getByRole("button", { name: "Load it" }).click();
-    await sees(page, /^The first .* The download has all\.$/);
+    await sees(page, /^The first .* Download it to see the rest\.$/);
     const tookMs = Math.round(performance.now() - startMs);
     const saved = page.waitForEvent("download");
     await page.getByRole("button", { name: "Download" }).click();
