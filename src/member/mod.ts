@@ -114,3 +114,4 @@ export { OldRequestError } from "../apply/mod.ts";
 export { LEASE_COST } from "../keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../lease/mod.ts";
 export { type WatchCreateRequest, watcherCost, type WatchOwner, type WatchStream } from "../watch/mod.ts";
+export { lostValuesIn } from "./integrity/mod.ts";

@@ -3,6 +3,7 @@
  *
  * The member's index file has every key, and a checksum for each large value, so with it exactly the damaged values are lost.
  * Without it, only the file's own checksums tell where the damage is, and every row near it is dropped.
+ * A file that etcd has written has neither; then only the member's quarantine record names damaged values.
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
@@ -11,7 +12,7 @@ import { hex, utf8, utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { Bucket, OfflineState } from "../../member/mod.ts";
+import { Bucket, lostValuesIn, OfflineState } from "../../member/mod.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import { IndexFile } from "../../storage/index_file.ts";
@@ -22,6 +23,11 @@ import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts
 export async function salvageState(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState> {
   try {
     if (database.damage !== undefined) throw database.damage;
+    if (database.compared === undefined) {
+      options.log.warn(
+        "this file has no checksums, as after etcd has written it; only damage that the member had recorded can be found",
+      );
+    }
     const index = new IndexFile(systemDisk, join(dirname(database.file.path), "..", ".."));
     return await salvage(database, index, new Set(), options).catch(async (error) => {
       if (!(error instanceof BoltError)) throw error;
@@ -34,6 +40,15 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
       `${error.message}\n--drop-damaged cannot help, because more than values is damaged. Restore a backup.`,
     );
   }
+}
+
+/** Throws a CommandError where a restore would verify nothing, although the member has found damage. */
+export async function refuseRecordedDamage({ compared, file: { path } }: BoltDatabase): Promise<void> {
+  if (compared !== undefined || (await lostValuesIn(systemDisk, dirname(path))).length === 0) return;
+  throw new CommandError(
+    ExitCode.ERROR,
+    `the member has found a damaged value in ${path}. Restore a backup, or pass --drop-damaged to keep the other keys.`,
+  );
 }
 
 async function salvageWithoutIndex(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState> {
@@ -56,19 +71,21 @@ async function salvageWithoutIndex(database: BoltDatabase, options: SourceWalOpt
 async function salvage(
   database: BoltDatabase,
   index: IndexFile | undefined,
-  suspects: ReadonlySet<string>,
+  suspects: Set<string>,
   options: SourceWalOptions,
 ): Promise<OfflineState> {
   const { log, plan, interruption: { progress } } = options;
   const spill = await spillFor(plan);
   const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, log, spill, index));
   const state = await applySourceWal(database, options, load) ?? await load();
-  const isSuspect = (key: Uint8Array, value: Uint8Array) => suspects.size > 0 && suspects.has(nameOf(key, value));
-  const dropped = await progress.reading(
-    "verifying",
-    database.size,
-    () => Promise.resolve(state.dropDamaged(isSuspect)),
-  );
+  const lost = await lostValuesIn(systemDisk, dirname(database.file.path));
+  const drop = () =>
+    state.dropDamaged(({ main, sub, bytes, key, value }) => {
+      const known = lost.find((each) => each.main === main && each.sub === sub);
+      if (known !== undefined && known.checksum !== updateCrc32c(0, bytes)) suspects.add(nameOf(key, value));
+      return suspects.size > 0 && suspects.has(nameOf(key, value));
+    });
+  const dropped = await progress.reading("verifying", database.size, () => Promise.resolve(drop()));
   for (const { key, revision, wasCurrent } of dropped) {
     const message = wasCurrent ? "deleted a key whose value is damaged" : "dropped a damaged revision from the history";
     log.warn(message, { "key": utf8Text(key), revision });

@@ -22,7 +22,7 @@ import {
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
-import { salvageState } from "./salvage.ts";
+import { refuseRecordedDamage, salvageState } from "./salvage.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
 export async function restoreSnapshot({ flags, arguments: paths, console }: Invocation): Promise<number> {
@@ -92,6 +92,7 @@ async function restoreFrom(
   interruption: Interruption,
 ): Promise<void> {
   if (!flags.boolean("skip-hash-check")) await checkDigest(database.file, interruption.progress);
+  if (!flags.boolean("drop-damaged")) await refuseRecordedDamage(database);
   const options = { flags, log: await console.log(), interruption, plan };
   const state =
     await (flags.boolean("drop-damaged") ? salvageState(database, options) : verifiedState(database, options));

@@ -10,8 +10,17 @@ export interface DroppedValue {
   readonly wasCurrent: boolean;
 }
 
-/** Whether a value may be damaged although it can be read. */
-export type IsSuspect = (key: Uint8Array, value: Uint8Array) => boolean;
+/** Whether a value may be damaged although it can be read. Revisions are asked about in order. */
+export type IsSuspect = (revision: StoredRevision) => boolean;
+
+export interface StoredRevision {
+  readonly main: number;
+  readonly sub: number;
+  /** The encoded KeyValue, and two parts of it. */
+  readonly bytes: Uint8Array;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
 
 /**
  * Removes the revisions that cannot be read or are suspect, from a store that no member runs. No revision may be missing
@@ -23,8 +32,15 @@ export function dropDamaged(store: Store, isSuspect: IsSuspect): DroppedValue[] 
   for (const cursor = store.openRevisions(0, store.endRow, store.compactRevision); cursor.next();) {
     const { row } = cursor;
     if (canRead(store, row, view)) {
-      const { bytes, keyStart, keyEnd, valueStart, valueEnd } = view;
-      if (!isSuspect(bytes.subarray(keyStart, keyEnd), bytes.subarray(valueStart, valueEnd))) continue;
+      const { bytes, keyStart, keyEnd, valueStart, valueEnd, end, size } = view;
+      const revision = {
+        main: store.rowMain(row),
+        sub: store.rowSub(row),
+        bytes: bytes.subarray(end - size, end),
+        key: bytes.subarray(keyStart, keyEnd),
+        value: bytes.subarray(valueStart, valueEnd),
+      };
+      if (!isSuspect(revision)) continue;
     }
     dropped.push({ key: store.key(row), revision: store.rowMain(row), wasCurrent: store.isLive(row) });
   }

@@ -25,3 +25,4 @@ export { QUARANTINE_HOLD_TEXTS } from "./quarantine.ts";
 export { QuarantineFile } from "./quarantine_record.ts";
 export { type HashSettle, hashWhole } from "./state_hash.ts";
 export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";
+export { lostValuesIn } from "./quarantine_record.ts";

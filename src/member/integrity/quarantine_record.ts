@@ -51,17 +51,26 @@ export class QuarantineFile {
   /** As it was when the process started. Rejects with DiskError. */
   async read(): Promise<QuarantineRecord> {
     if (!this.#directory.hadAtStart(NAME)) return NO_QUARANTINE;
-    const { foundMs, previousMs, isOver, copy = 0, lost } =
-      await readJsonFile(this.#disk, `${this.#directory.path}/${NAME}`) ?? {};
-    const isSound = [foundMs, previousMs, copy].every(Number.isFinite) && typeof isOver === "boolean" &&
-      (lost === undefined || (Array.isArray(lost) && lost.every(isLostValue)));
-    return isSound ? { foundMs, previousMs, isOver, copy, lost } as QuarantineRecord : UNREADABLE;
+    return await readRecord(this.#disk, this.#directory.path);
   }
 
   /** Durable once it resolves. Rejects with DiskError; the file is then as it was, or as it was to be. */
   write(record: QuarantineRecord): Promise<void> {
     return writeJsonFile(this.#disk, this.#directory.path, NAME, record);
   }
+}
+
+/** For offline tools: the values that the member of this `snap` directory has found damaged. Rejects with DiskError. */
+export async function lostValuesIn(disk: Disk, directory: string): Promise<readonly LostValue[]> {
+  if (await disk.stat(`${directory}/${NAME}`) === undefined) return [];
+  return (await readRecord(disk, directory)).lost ?? [];
+}
+
+async function readRecord(disk: Disk, directory: string): Promise<QuarantineRecord> {
+  const { foundMs, previousMs, isOver, copy = 0, lost } = await readJsonFile(disk, `${directory}/${NAME}`) ?? {};
+  const isSound = [foundMs, previousMs, copy].every(Number.isFinite) && typeof isOver === "boolean" &&
+    (lost === undefined || (Array.isArray(lost) && lost.every(isLostValue)));
+  return isSound ? { foundMs, previousMs, isOver, copy, lost } as QuarantineRecord : UNREADABLE;
 }
 
 function isLostValue(value: Partial<LostValue> | null): boolean {

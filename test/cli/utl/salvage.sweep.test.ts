@@ -1,10 +1,13 @@
 /** `snapshot restore --drop-damaged` of the directory of a killed member. */
+import { create, toBinary } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { TestMember } from "../../harness/member.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { runTool } from "../tool.ts";
@@ -30,15 +33,22 @@ beforeAll(async () => {
 });
 
 /** Damages the file where it has `text`. Returns the keys that the restored member lacks and the log, or the error. */
-async function salvage(text: string, { hasIndex = true, flags = ["--drop-damaged"] } = {}) {
+async function salvage(
+  text: string,
+  { hasIndex = true, flags = ["--drop-damaged"], lost = undefined as object[] | undefined } = {},
+) {
   const work = mkdtempSync(join(root, "work-"));
   for (const [path, original] of files) {
     if (path.endsWith("/") || (path === INDEX && !hasIndex)) continue;
     const bytes = Buffer.from(original);
     if (path === DATABASE) bytes[bytes.indexOf(text) + 3] ^= 1;
+    // As after etcd has run: the meta pages lack the mark that announces checksums.
+    if (path === DATABASE && lost !== undefined) bytes.fill(0, 80, 4096).fill(0, 4096 + 80, 8192);
     mkdirSync(dirname(join(work, path)), { recursive: true });
     writeFileSync(join(work, path), bytes);
   }
+  const record = { foundMs: 1, previousMs: 0, isOver: false, copy: 0, lost };
+  if (lost !== undefined) writeFileSync(join(work, `${DATABASE}.quarantine`), JSON.stringify(record));
   const target = join(work, "new");
   const { error, logged } = await runTool(
     ["snapshot", "restore", join(work, DATABASE), "--skip-hash-check", "--data-dir", target, ...flags],
@@ -64,6 +74,29 @@ test("only the key with the damaged value is lost, and its older value does not 
   expect(await salvage("value of b;")).toEqual({
     missing: ["b"],
     log: expect.stringMatching(/deleted a key whose value is damaged.*"key":"b"/),
+  });
+});
+
+test("a file without checksums loses the values that the member has recorded, unless they are intact", async () => {
+  const recorded = (name: string, revision: bigint) => {
+    const kv = {
+      key: utf8(name),
+      value: utf8(valueOf(name)),
+      createRevision: revision,
+      modRevision: revision,
+      version: 1n,
+    };
+    return {
+      main: Number(revision),
+      sub: 0,
+      checksum: updateCrc32c(0, toBinary(KeyValueSchema, create(KeyValueSchema, kv))),
+    };
+  };
+  const lost = [recorded("a", 3n), recorded("d", 6n)];
+  expect((await salvage("value of d;", { lost, flags: [] })).error).toContain("pass --drop-damaged");
+  expect(await salvage("value of d;", { lost })).toEqual({
+    missing: ["d"],
+    log: expect.stringMatching(/has no checksums.*deleted a key whose value is damaged.*"key":"d"/),
   });
 });
 
