@@ -109,3 +109,11 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
 export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
   return bytes.length >= prefix.length && compareRanges(bytes, 0, prefix.length, prefix, 0, prefix.length) === 0;
 }
+
+/**
+ * Frees the memory of `array`, and of all other views of its buffer, now. The garbage collector would keep a large, old
+ * buffer resident until a full collection.
+ */
+export function freeBuffer(array: ArrayBufferView): void {
+  (array.buffer as ArrayBuffer).transfer(0);
+}

@@ -4,6 +4,8 @@
  * range in which those are equal.
  */
 
+import { freeBuffer } from "../base/bytes.ts";
+
 /** The numbers that describe a key. The sort does not read its entry. */
 export const KEY_SLAB = 0;
 export const KEY_START = 1;
@@ -29,11 +31,6 @@ export function sharedSize(a: DataView, aStart: number, b: DataView, bStart: num
   while (i + 4 <= size && a.getInt32(aStart + i, true) === b.getInt32(bStart + i, true)) i += 4;
   while (i < size && a.getUint8(aStart + i) === b.getUint8(bStart + i)) i++;
   return i;
-}
-
-/** As slab.ts does: the garbage collector would leave tens of megabytes resident. */
-export function release(array: Int32Array): void {
-  (array.buffer as ArrayBuffer).transfer(0);
 }
 
 /** The first four of `size` bytes, zero padded, mapped so that signed order is byte order. */
@@ -82,7 +79,7 @@ class KeySort {
         }}
       this.#pushEqualHeads(low, high, shared + HEAD_SIZE);
     }
-    [this.#heads, this.#spareOrder, this.#spareHeads].forEach(release);
+    [this.#heads, this.#spareOrder, this.#spareHeads].forEach(freeBuffer);
     return order;
   }
 

@@ -6,7 +6,8 @@
  * is first made for the whole queue, in a loop so short that the misses overlap.
  */
 
-import { KEY_ENTRY, KEY_FIELDS, KEY_SIZE, KEY_SLAB, KEY_START, release, sharedSize, sortKeys } from "./key_sort.ts";
+import { freeBuffer } from "../base/bytes.ts";
+import { KEY_ENTRY, KEY_FIELDS, KEY_SIZE, KEY_SLAB, KEY_START, sharedSize, sortKeys } from "./key_sort.ts";
 
 /** The queue is small enough for what it reads to stay in the cache. */
 export const QUEUED_KEYS_MAX = 256;
@@ -57,10 +58,10 @@ export class KeyTable {
   /** The entries in the order of their keys. The table must not be used afterwards. */
   finish(): Int32Array {
     const keys = this.#keys;
-    release(this.#slots);
+    freeBuffer(this.#slots);
     const order = sortKeys(this.#slabs, keys, this.#count);
     for (let i = 0; i < order.length; i++) order[i] = keys[KEY_FIELDS * order[i] + KEY_ENTRY];
-    release(keys);
+    freeBuffer(keys);
     return order;
   }
 

@@ -11,7 +11,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { compareBytes, isFromKey } from "../base/bytes.ts";
+import { compareBytes, freeBuffer, isFromKey } from "../base/bytes.ts";
 import { DeferredCopy } from "./deferred_copy.ts";
 import { CREATE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
@@ -323,9 +323,8 @@ export class RangeJob {
     this.rowCount = 0;
   }
 
-  /** A long list gives its memory back now. It has grown old, and the collector would leave it for a full collection. */
   #replaceRows(rows: Float64Array): void {
-    if (this.#rows.length >= LONG_LIST_ROWS) (this.#rows.buffer as ArrayBuffer).transfer(0);
+    if (this.#rows.length >= LONG_LIST_ROWS) freeBuffer(this.#rows);
     this.#rows = rows;
   }
 

@@ -1,7 +1,7 @@
 /** The parts of a load (loads.ts): the records that it holds, their memory, and the reads that fill it. */
 
 import { BufferPool } from "../base/buffer_pool.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
+import { EMPTY_BYTES, freeBuffer } from "../base/bytes.ts";
 import type { Shelf } from "./shelves.ts";
 
 /** Space before a KeyValue for its record's frame, which the file does not have. */
@@ -28,7 +28,7 @@ export class LoadBuffer {
 
   release(): void {
     if (--this.#userCount > 0 || buffers.give(this.bytes)) return;
-    if (this.bytes.length >= FREED_SIZE_MIN) (this.bytes.buffer as ArrayBuffer).transfer(0);
+    if (this.bytes.length >= FREED_SIZE_MIN) freeBuffer(this.bytes);
   }
 }
 

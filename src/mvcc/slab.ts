@@ -12,7 +12,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
+import { EMPTY_BYTES, freeBuffer } from "../base/bytes.ts";
 
 /**
  * The store's slabs (src/mvcc): buffers of this size hold the records. A full one is followed by the next; how many there
@@ -53,13 +53,8 @@ export class SlabPool {
 
   give(slab: Uint8Array): void {
     if (slab.length === this.slabSize && this.#free.length < SLAB_POOL_MAX) this.#free.push(slab);
-    else release(slab);
+    else freeBuffer(slab);
   }
-}
-
-/** Gives the memory back now: transferring to a length of zero detaches the buffer and frees its contents. */
-function release(slab: Uint8Array): void {
-  (slab.buffer as ArrayBuffer).transfer(0);
 }
 
 export class Slabs {
