@@ -170,7 +170,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
     saveSnapshot: database.saveSnapshot,
-    holdsWrites: (nowMs) => database.backPressure.holdsWrites(nowMs),
+    holdsWrites: (nowMs) => database.backPressure.holdsWrites(nowMs) || backlog.holdsWrites,
     installSnapshot: (snapshot) => database.install.install(snapshot),
     onBroken: (error) => integrity.quarantine.onBroken(error),
     applyConfChange: (entry) => cluster.ownMembership.apply(entry),

@@ -13,7 +13,7 @@ export interface ProposerParts {
   readonly proposals: Proposals;
   readonly backlog: BacklogLimit;
   readonly reconfiguration: Reconfiguration;
-  /** Checkpoints are behind, so the writes of this member's clients wait. */
+  /** Checkpoints or commits are behind, so the writes of this member's clients wait. */
   readonly holdsWrites: (nowMs: number) => boolean;
 }
 
@@ -54,7 +54,7 @@ export class Proposer {
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
     if (raft.role !== "leader" || !backlog.isReached) this.#forwarded.release(nowMs, (data) => raft.propose(data));
-    if (!holdsWrites(nowMs) && !backlog.holdsWrites) proposals.drain((data) => raft.propose(data));
+    if (!holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
     reconfiguration.propose();
   }
 
