@@ -23,7 +23,7 @@ import { type Disk, DiskError } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
 import { Database, TEMPORARY_NAME } from "./database.ts";
 import { DataDirectoryError } from "./error.ts";
-import { IndexFile, NEXT_INDEX_NAME } from "./index_file.ts";
+import { type IndexFile, indexFilesOf } from "./index_file.ts";
 import { cleanPath, parentOf, syncParent } from "./path.ts";
 import { SnapshotDirectory } from "./snapshot_directory.ts";
 import { Wal } from "./wal/mod.ts";
@@ -83,7 +83,7 @@ export class DataDirectory {
       await probe(disk, `${path}/.touch`);
       database = await Database.open(disk, snapPath);
       const snapshots = new SnapshotDirectory(disk, snapPath, log);
-      const index = new IndexFile(disk, path), nextIndex = new IndexFile(disk, path, NEXT_INDEX_NAME);
+      const { index, nextIndex } = indexFilesOf(disk, database.path);
       await settleIndex(disk, index, nextIndex, `${snapPath}/${TEMPORARY_NAME}`).catch((error) => {
         if (!(error instanceof DiskError)) throw error;
         log.warn("cannot rename or remove the index file of a rewrite; no data is lost", { "error": error.message });

@@ -30,10 +30,7 @@ import { updateCrc32c } from "../base/crc32c.ts";
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Fingerprint } from "./bolt/mod.ts";
 import { isDiskFull } from "./free_space.ts";
-import { parentOf } from "./path.ts";
-
-/** The index of the file that a rewrite is writing. */
-export const NEXT_INDEX_NAME = "index.tmp";
+import { cleanPath, parentOf } from "./path.ts";
 
 const MAGIC = 0x78646e696c65656bn;
 const HEADER_SIZE = 512;
@@ -61,15 +58,27 @@ export type PayloadSource = () => Promise<Uint8Array | undefined>;
 /** The index file does not hold what was written. */
 export class IndexDamage extends Error {}
 
+export interface IndexFiles {
+  readonly index: IndexFile;
+  /** The index of the file that a rewrite is writing. */
+  readonly nextIndex: IndexFile;
+}
+
+/** The index files that belong to the database at `databasePath`, which ends in `member/snap/db`. */
+export function indexFilesOf(disk: Disk, databasePath: string): IndexFiles {
+  const member = cleanPath(`${parentOf(parentOf(parentOf(databasePath)))}/member`);
+  return { index: new IndexFile(disk, `${member}/index`), nextIndex: new IndexFile(disk, `${member}/index.tmp`) };
+}
+
 export class IndexFile {
   readonly path: string;
   readonly #disk: Disk;
   #contents: { readonly state: IndexedState; readonly end: IndexEnd } | undefined;
   #mayExist = true;
 
-  constructor(disk: Disk, dataDirectory: string, name = "index") {
+  constructor(disk: Disk, path: string) {
     this.#disk = disk;
-    this.path = `${dataDirectory}/member/${name}`;
+    this.path = path;
   }
 
   /** What the file describes, if this process has read all of it or written it. */

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { canonicalPath, copyOwnerAndMode, systemDisk } from "../../io/system/mod.ts";
-import { IndexFile, NEXT_INDEX_NAME } from "../../storage/index_file.ts";
+import { indexFilesOf } from "../../storage/index_file.ts";
 import type { FileProgress } from "../file_progress.ts";
 import { asCommandError } from "./database.ts";
 import type { Buckets } from "./rewrite.ts";
@@ -36,10 +36,8 @@ export async function replaceDatabase(
   try {
     const written = await buckets.write(temporary, progress);
     await copyOwnerAndMode(path, temporary);
-    // It describes the old file, and holds keys that the new one may have lost.
-    const dataDirectory = join(dirname(database.file.path), "..", "..");
-    await new IndexFile(systemDisk, dataDirectory).remove();
-    await new IndexFile(systemDisk, dataDirectory, NEXT_INDEX_NAME).remove();
+    // They describe the old file, and hold keys that the new one may have lost.
+    for (const index of Object.values(indexFilesOf(systemDisk, database.file.path))) await index.remove();
     await systemDisk.rename(temporary, path);
     await systemDisk.syncDirectory(dirname(path));
     return written;

@@ -7,7 +7,7 @@
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { dirname, join } from "node:path";
+import { dirname, resolve } from "node:path";
 import { hex, utf8, utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
@@ -15,7 +15,7 @@ import { systemDisk } from "../../io/system/mod.ts";
 import { Bucket, lostValuesIn, OfflineState } from "../../member/mod.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
-import { IndexFile } from "../../storage/index_file.ts";
+import { type IndexFile, indexFilesOf } from "../../storage/index_file.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
@@ -28,7 +28,7 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
         "this file has no checksums, as after etcd has written it; only damage that the member had recorded can be found",
       );
     }
-    const index = new IndexFile(systemDisk, join(dirname(database.file.path), "..", ".."));
+    const { index } = indexFilesOf(systemDisk, resolve(database.file.path));
     return await salvage(database, index, new Set(), options).catch(async (error) => {
       if (!(error instanceof BoltError)) throw error;
       return await salvageWithoutIndex(database, options);
@@ -42,9 +42,12 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
   }
 }
 
-/** Throws a CommandError where a restore would verify nothing, although the member has found damage. */
-export async function refuseRecordedDamage({ compared, file: { path } }: BoltDatabase): Promise<void> {
-  if (compared !== undefined || (await lostValuesIn(systemDisk, dirname(path))).length === 0) return;
+/**
+ * Throws a CommandError if the member has found damage. The file's checksums may not show it: etcd removes them, and a later
+ * member computes new ones over the damaged bytes.
+ */
+export async function refuseRecordedDamage({ file: { path } }: BoltDatabase): Promise<void> {
+  if ((await lostValuesIn(systemDisk, dirname(path))).length === 0) return;
   throw new CommandError(
     ExitCode.ERROR,
     `the member has found a damaged value in ${path}. Restore a backup, or pass --drop-damaged to keep the other keys.`,

@@ -35,15 +35,15 @@ beforeAll(async () => {
 /** Damages the file where it has `text`. Returns the keys that the restored member lacks and the log, or the error. */
 async function salvage(
   text: string,
-  { hasIndex = true, flags = ["--drop-damaged"], lost = undefined as object[] | undefined } = {},
+  { hasIndex = true, flags = ["--drop-damaged"], lost = undefined as object[] | undefined, isSealed = false } = {},
 ) {
   const work = mkdtempSync(join(root, "work-"));
   for (const [path, original] of files) {
     if (path.endsWith("/") || (path === INDEX && !hasIndex)) continue;
     const bytes = Buffer.from(original);
-    if (path === DATABASE) bytes[bytes.indexOf(text) + 3] ^= 1;
+    if (path === DATABASE && !isSealed) bytes[bytes.indexOf(text) + 3] ^= 1;
     // As after etcd has run: the meta pages lack the mark that announces checksums.
-    if (path === DATABASE && lost !== undefined) bytes.fill(0, 80, 4096).fill(0, 4096 + 80, 8192);
+    if (path === DATABASE && lost !== undefined && !isSealed) bytes.fill(0, 80, 4096).fill(0, 4096 + 80, 8192);
     mkdirSync(dirname(join(work, path)), { recursive: true });
     writeFileSync(join(work, path), bytes);
   }
@@ -98,6 +98,12 @@ test("a file without checksums loses the values that the member has recorded, un
     missing: ["d"],
     log: expect.stringMatching(/has no checksums.*deleted a key whose value is damaged.*"key":"d"/),
   });
+});
+
+test("recorded damage counts although the file's checksums match, as after a start on a file that etcd wrote", async () => {
+  const options = { isSealed: true, lost: [{ main: 6, sub: 0, checksum: 1 }] };
+  expect((await salvage("", { ...options, flags: [] })).error).toContain("pass --drop-damaged");
+  expect((await salvage("", options)).missing).toEqual(["d"]);
 });
 
 test("a damaged revision in the history costs no key", async () => {
