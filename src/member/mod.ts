@@ -75,6 +75,7 @@ export {
   Bucket,
   type DatabaseSnapshot,
   encodeV2Store,
+  LOST_VALUE_ADVICE,
   type MemberDatabase,
   MetaKey,
   OfflineState,

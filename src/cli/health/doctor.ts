@@ -18,7 +18,7 @@ import {
   unsurveyedFinding,
 } from "../overview/mod.ts";
 import { readAutopilots, withAutopilots } from "./autopilot.ts";
-import { dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
+import { damageFindings, dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
 import { measure } from "./measure.ts";
 import { memoryFindings, rewriteFindings } from "./sizing.ts";
 
@@ -38,7 +38,12 @@ export async function examine(invocation: Invocation): Promise<number> {
   };
   tell([...await clusterFindings(settings), ...ownCertificateFindings(settings)]);
   const directory = dataDirectory(flags.string("data-dir"));
-  tell([...diskFindings(directory), ...rewriteFindings(directory), descriptorFinding()]);
+  tell([
+    ...await damageFindings(directory),
+    ...diskFindings(directory),
+    ...rewriteFindings(directory),
+    descriptorFinding(),
+  ]);
   const has = (severity: Finding["severity"]) => found.some((finding) => finding.severity === severity);
   const outcome = has("problem")
     ? style.bad("Problems found.")

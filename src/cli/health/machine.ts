@@ -6,7 +6,8 @@ import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { formatDuration } from "../../base/duration.ts";
 import { formatSize } from "../../base/size.ts";
-import { descriptorLimit } from "../../io/system/mod.ts";
+import { descriptorLimit, systemDisk } from "../../io/system/mod.ts";
+import { LOST_VALUE_ADVICE, lostValuesIn } from "../../member/mod.ts";
 import { FSYNC_WARNING_MS } from "../../base/thresholds.ts";
 import { SLOW_DISK_REMEDY } from "../../membership/mod.ts";
 import type { Finding } from "../overview/mod.ts";
@@ -75,6 +76,14 @@ export function diskFindings(directory: string): Finding[] {
     });
   }
   return findings;
+}
+
+/** Damage that the member of this data directory has recorded. A single member exits then, so only its directory shows it. */
+export async function damageFindings(directory: string): Promise<Finding[]> {
+  const lost = await lostValuesIn(systemDisk, join(directory, "member", "snap")).catch(() => []);
+  if (lost.length === 0) return [];
+  const text = `has damaged values, at revisions ${lost.map(({ main }) => main).join(", ")}`;
+  return [{ severity: "problem", about: `database in ${directory}`, text, remedy: LOST_VALUE_ADVICE }];
 }
 
 /** Where a member of this machine would have its data, if nothing is said. */

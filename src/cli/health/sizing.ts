@@ -37,9 +37,16 @@ export function memoryFindings(about: string, page: string): Finding[] {
   const atQuota = isProjected ? `, and ${formatSize(neededAtQuota)} at its quota of ${formatSize(use.quota)}` : "";
   const text = `needs up to ${formatSize(needed)} of memory for ${formatSize(use.data)} of data${atQuota}; ` +
     `its limit is ${formatSize(use.limit)}`;
-  if (neededAtQuota <= use.limit) return [{ severity: "fine", about, text }];
+  if (neededAtQuota <= use.limit) return [{ severity: "fine", about, text }, ...cacheFindings(about, use)];
   const remedy = "raise the memory limit, lower --value-cache-bytes or --quota-backend-bytes, or compact more often";
   return [{ severity: "warning", about, text, remedy }];
+}
+
+/** A cache that is too large does no harm until the data fills it. One without a limit was asked for by --memory-mlock. */
+function cacheFindings(about: string, { cacheMax, limit }: MemoryUse): Finding[] {
+  if (cacheMax <= limit / 2 || cacheMax === Infinity) return [];
+  const text = `has a value cache of ${formatSize(cacheMax)}, more than half of its memory limit`;
+  return [{ severity: "warning", about, text, remedy: "lower --value-cache-bytes, or raise the memory limit" }];
 }
 
 /** For `scale` times the present data. A member holds two states while it installs a snapshot. */

@@ -21,6 +21,13 @@ test("it warns if the quota allows more data than the memory does, and says noth
   expect(memoryFindings("m1", "etcd_server_quota_backend_bytes 8e+09\n")).toEqual([]);
 });
 
+test("it warns of a cache that exceeds half of the memory before any data fills it", () => {
+  expect(memoryFindings("m1", page("4e+09", "3e+09", "1000"))).toMatchObject([
+    { severity: "fine" },
+    { severity: "warning", text: "has a value cache of 3.0 GB, more than half of its memory limit" },
+  ]);
+});
+
 test("it warns if a rewrite may not fit on the disk", () => {
   expect([3e9, 1e9].map((free) => rewriteFinding("disk", 2e9, free).severity)).toEqual(["fine", "warning"]);
 });

@@ -41,7 +41,7 @@ describe("a start", () => {
     const files = filesOf(server);
     files.get(DB)![300_000] ^= 1;
     expect(indexedCount(await start(diskWith(files, files.get(INDEX))))).toBe(1 + ROWS);
-    await expect(start(diskWith(files, undefined))).rejects.toThrow("the database is damaged");
+    await expect(start(diskWith(files, undefined))).rejects.toThrow(/the database is damaged.*--drop-damaged/);
   });
 
   test("reads from the database what an index that lags does not have, and then extends that index", async () => {

@@ -90,6 +90,15 @@ async function underOne(context: Context): Promise<void> {
     check(code === 1 && hasAdvice, `${attempt} ended with ${code}: ${server.lastLogLine()}`);
   }
 
+  const doctor = new Tool(context, [
+    "doctor",
+    "--endpoints",
+    `127.0.0.1:${server.port}`,
+    "--data-dir",
+    server.dataDirectory,
+  ]);
+  check(doctor.output.includes("has damaged values"), `doctor does not name the damage: ${doctor.output}`);
+
   const restored = context.server({ name: "restored" });
   const restore = [
     "snapshot",
