@@ -1,8 +1,7 @@
 /** The size of the value cache: `--value-cache-bytes`, or else a share of the memory limit. */
 
-import { formatSize, parseSize } from "../base/size.ts";
+import { formatSize } from "../base/size.ts";
 import type { Logger } from "../io/log.ts";
-import type { Settings } from "./flags/mod.ts";
 
 /** A member holds two caches while it installs a snapshot, and the rest is for keys, client buffers and the page cache. */
 const DEFAULT_MEMORY_SHARE = 1 / 4;
@@ -13,18 +12,6 @@ export interface ValueCacheSettings {
   /** 0: not set. */
   readonly valueCacheBytes: number;
   readonly isMemoryLocked: boolean;
-}
-
-/** Throws an Error for a text that is no size. */
-export function readValueCacheBytes(settings: Settings): number {
-  const text = settings.string("value-cache-bytes");
-  const size = text === "" ? 0 : parseSize(text);
-  if (size !== undefined) return size;
-  throw new Error(
-    `--value-cache-bytes must be a size such as 268435456, 256MiB or 2GB, or 0 for its default; got ${
-      JSON.stringify(text)
-    }`,
-  );
 }
 
 /** Bytes; Infinity if every value is to stay in memory. Logs the result. */

@@ -88,11 +88,13 @@ export function readEnvironment(environment: Environment, settings: Settings): N
   }
   for (const name of Object.keys(environment)) {
     if (known.has(name) || !name.startsWith(PREFIX)) continue;
+    const ownName = OWN_PREFIX + name.slice(PREFIX.length);
+    const advice = FLAGS.some((flag) => variableName(flag.name) === ownName) ? { advice: `use ${ownName}` } : {};
     // Its value is left out, unlike in etcd's log: it may well be a password.
     notes.push({
       level: "warn",
       message: "unrecognized environment variable",
-      fields: { "environment-variable": name },
+      fields: { "environment-variable": name, ...advice },
     });
   }
   return [...notes, ...replaceRetiredFlags(settings)];

@@ -432,7 +432,7 @@ add(
 add("scrub-interval", "duration", "24h0m0s", "Interval at which the database file is read to find damage (0: never).", {
   isOwn: true,
 });
-add("scrub-bytes-per-second", "uint", "16777216", "Maximum rate at which the scrub reads.", { isOwn: true });
+add("scrub-bytes-per-second", "string", "16MiB", "Maximum rate at which the scrub reads.", { isOwn: true });
 add("compact-hash-check-time", "duration", "1m0s", "Interval of compaction hash comparisons between members.");
 add(
   "bootstrap-defrag-threshold-megabytes",

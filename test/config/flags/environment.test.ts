@@ -32,6 +32,11 @@ test("an unknown variable is named, without its value, which may be a password",
   expect(JSON.stringify(notes)).not.toContain("secret");
 });
 
+test("the warning about ETCD_VALUE_CACHE_BYTES names the right variable", () => {
+  const [note] = readEnvironment({ ETCD_VALUE_CACHE_BYTES: "1GB" }, new Settings());
+  expect(note.fields).toMatchObject({ advice: "use KEELSON_VALUE_CACHE_BYTES" });
+});
+
 test("a value that cannot be read is refused in etcd's words", () => {
   expect(() => readEnvironment({ ETCD_HEARTBEAT_INTERVAL: "x" }, new Settings()))
     .toThrow('invalid value "x" for ETCD_HEARTBEAT_INTERVAL: parse error');
