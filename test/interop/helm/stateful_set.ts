@@ -88,6 +88,8 @@ export class StatefulSet {
     }
     await this.#publishDns();
     await Promise.all(this.#running.map((pod) => this.#tick(pod)));
+    // This may be the last round, and the pods that have just become ready may be the Service's first.
+    await this.#publishDns();
   }
 
   async #create(name: string, { template, serviceName }: Spec): Promise<KubeletPod> {
