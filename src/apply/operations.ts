@@ -40,6 +40,8 @@ export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutR
 export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" | "compacted" | "unreadable"> {
   answer.keep(job);
   job.allowance = answer;
+  // The caller may have made a first step, which has begun to read values.
+  if (job.wait !== undefined) yield job.wait;
   let held = 0;
   while (!answer.isOver) {
     const state = job.step(JOB_STEP_BUDGET);

@@ -248,6 +248,12 @@ test("a cold list of everything holds one window at a time, and evicts no hot ke
   cold.expectNothingBlockedOrHeld();
 });
 
+test("a sort by value that begins within the first step of a small range waits for its values", async () => {
+  const cold = await Cold.start(1, 0, { k1: "x" });
+  expect(namesOf((await cold.call(KV.method.range, { ...ALL, ...BY_VALUE })).kvs)).toEqual(["x, 1", ...expected(0)]);
+  cold.expectNothingBlockedOrHeld();
+});
+
 test("sorts, range comparisons, streams, histories and searches wait for their values", async () => {
   const cold = await Cold.start(30);
   const { server } = cold;
