@@ -27,6 +27,9 @@ export const dashboards: Case = {
     const launch = (i: number) => cluster.launch(cluster.members[i]!, "new", [`--listen-metrics-urls=${urls[i]}`]);
     for (const i of urls.keys()) launch(i);
     for (const member of cluster.members) await cluster.ready(member);
+    // The metrics of namespaces have no series without one.
+    const definition = { key: btoa("__keelson/namespaces/idle"), value: btoa('{"prefix":"/idle/","keys":10}') };
+    await gateway(cluster.members[0]!.clientUrl, "kv/put", definition);
     const traffic = await Traffic.start(context, cluster);
     const { stdout: module } = await executeOrThrow("go", ["list", "-m", "-f", "{{.Dir}}", "go.etcd.io/etcd/v3"], {
       directory: INTEROP_DIRECTORY,
