@@ -232,6 +232,9 @@ export class ControlPlane {
   async reset(node: Node): Promise<void> {
     await node.run("kubeadm", "reset", "phase", "remove-etcd-member", "--kubeconfig", this.#kubeconfig);
     await node.withKubelet("rm", `${MANIFESTS}/etcd.yaml`);
+    // As a kubelet does. A pod cannot be changed, and the next join lists the members in a random order.
+    const removal = ["delete", "pod", `etcd-${node.name}`, "--namespace=kube-system", "--force", "--ignore-not-found"];
+    await eventually(`the removal of ${node.name}'s mirror pod`, () => this.kubectl(...removal).then(() => true));
   }
 
   /** The objects that a kubelet creates, by which kubeadm finds a node's address and its member. */
