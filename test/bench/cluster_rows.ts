@@ -60,7 +60,7 @@ export const CLUSTER_ROWS: Row[] = [
   {
     name: "cluster-tls-put-one",
     title: "3 members, mTLS: put, 1 client on the leader",
-    figures: { p50: latency("p50", atMost(1)), p99: latency("p99"), cpu: totalCpu() },
+    figures: { p50: latency("p50", atMost(0.6)), p99: latency("p99", atMost(1)), cpu: totalCpu() },
   },
   {
     name: "cluster-tls-range",
