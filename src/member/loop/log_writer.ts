@@ -82,7 +82,7 @@ export class LogWriter {
   }
 
   /** Takes up what raft wants to have written. */
-  add({ snapshot, entries, hardState, mustSync, appendResponses }: Ready): void {
+  add({ snapshot, entries, hardState, mustSync }: Ready): void {
     const next = this.#next;
     if (snapshot !== undefined) {
       // The entries that were waiting to be written are not part of the log any more. The messages that wait still leave.
@@ -91,7 +91,6 @@ export class LogWriter {
       this.#dropRecord(new StateReplaced());
     }
     for (const entry of entries) next.entries.push(entry);
-    for (const message of appendResponses) next.messages.push(message);
     if (hardState !== undefined) next.hardState = hardState;
     if (mustSync) next.mustSync = true;
   }

@@ -108,6 +108,7 @@ export class Loop {
   tick(): void {
     this.#parts.raft.tick();
     this.log.tick();
+    this.#messages.tick();
     this.#parts.backlog.tick(this.#parts.clock.monotonicMs());
     this.#parts.walCatchUp.tick();
     this.jobs.retryWaiting();
@@ -182,6 +183,7 @@ export class Loop {
       if (ready.softState !== undefined) leadership.onSoftState(ready.softState);
       this.#messages.send(ready.messages);
       this.log.add(ready);
+      this.#messages.sendWhenDurable(ready.appendResponses);
       this.#queue.expect(ready.entries);
       this.#queue.add(ready.committedEntries);
       for (const state of ready.readStates) reads.confirm(state);

@@ -20,6 +20,8 @@ const MESSAGES_PER_CLOCK_READING = 32;
 /** Carries messages between raft and the other members. */
 export class RaftMessages {
   readonly #parts: RaftMessagesParts;
+  /** The last acknowledgement of entries since the last tick. */
+  #acknowledgement: Message | undefined;
 
   constructor(parts: RaftMessagesParts) {
     this.#parts = parts;
@@ -52,6 +54,25 @@ export class RaftMessages {
     if (raft.role === "leader" || !messages.some(isVote)) return send(messages);
     for (const message of messages) if (isVote(message)) log.sendWhenDurable(message);
     send(messages.filter((message) => !isVote(message)));
+  }
+
+  /**
+   * A follower acknowledges its log again whenever an append brings only the commit index. With one write at a time that is
+   * a quarter of all messages, so repetitions are dropped. One per tick is sent, in case the first was lost.
+   */
+  sendWhenDurable(messages: readonly Message[]): void {
+    for (const message of messages) {
+      if (message.type === MessageType.APPEND_RESPONSE && !message.reject) {
+        const last = this.#acknowledgement;
+        if (message.index === last?.index && message.term === last.term && message.to === last.to) continue;
+        this.#acknowledgement = message;
+      }
+      this.#parts.log.sendWhenDurable(message);
+    }
+  }
+
+  tick(): void {
+    this.#acknowledgement = undefined;
   }
 
   /** The messages that waited for a write leave, to this member itself and to others. */

@@ -1,0 +1,30 @@
+import { expect, test } from "bun:test";
+import { RaftMessages, type RaftMessagesParts } from "../../../src/member/loop/raft_messages.ts";
+import { type Message, MessageType, newMessage } from "../../../src/raft/mod.ts";
+
+/** Which of these responses wait for the WAL, by their positions. */
+function sentOf(...steps: (Partial<Message> | "tick")[]): number[] {
+  const sent: number[] = [];
+  let position = 0;
+  const log = { sendWhenDurable: () => sent.push(position) };
+  const messages = new RaftMessages({ log } as unknown as RaftMessagesParts);
+  for (const step of steps) {
+    if (step === "tick") messages.tick();
+    else messages.sendWhenDurable([{ ...newMessage(MessageType.APPEND_RESPONSE, 1n), term: 2, index: 7, ...step }]);
+    position++;
+  }
+  return sent;
+}
+
+test("a follower acknowledges an index once, and again after a tick in case that was lost", () => {
+  expect(sentOf({}, {}, {}, "tick", {}, {})).toEqual([0, 4]);
+});
+
+test("another index, term or leader is no repetition", () => {
+  expect(sentOf({}, { index: 8 }, {}, { term: 3 }, {}, { to: 2n })).toEqual([0, 1, 2, 3, 4, 5]);
+});
+
+test("rejections and votes are always sent", () => {
+  const vote = { type: MessageType.VOTE_RESPONSE };
+  expect(sentOf({}, { reject: true }, { reject: true }, vote, vote)).toEqual([0, 1, 2, 3, 4]);
+});
