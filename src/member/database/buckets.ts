@@ -115,10 +115,11 @@ export function metaRows(state: CapturedState, finishedCompactRevision: number):
     rows.push({ key: utf8(MetaKey.TERM), value: bigEndian(term) });
   }
   if (storageVersion !== "") rows.push(row(MetaKey.STORAGE_VERSION, storageVersion));
-  if (compactRevision > 0) {
+  // Revision 0 can be compacted too. That removes nothing, but shows in HashKV, and a second attempt fails.
+  if (compactRevision >= 0) {
     rows.push({ key: utf8(MetaKey.SCHEDULED_COMPACT_REVISION), value: revisionKey(compactRevision) });
   }
-  if (finishedCompactRevision > 0) {
+  if (finishedCompactRevision >= 0) {
     rows.push({ key: utf8(MetaKey.FINISHED_COMPACT_REVISION), value: revisionKey(finishedCompactRevision) });
   }
   return rows;

@@ -105,6 +105,17 @@ describe("a restart", () => {
     },
   );
 
+  test.each(["appended", "rewritten"])("remembers a compaction of revision 0 that was %s", async (how) => {
+    const server = await TestMember.start({ member: OFTEN });
+    await server.call(KV.method.compact, { revision: 0n });
+    for (let i = 0; i < 8; i++) await put(server, "key", `value${i}`);
+    await quiet(server);
+    if (how === "rewritten") await server.clock.run(server.member.defragment());
+    const again = await server.restart();
+    expect((await again.call(Maintenance.method.hashKV, {})).compactRevision).toBe(0n);
+    await again.stop();
+  });
+
   test("carries out a compaction that the database only knows as scheduled", async () => {
     const server = await TestMember.start({ member: OFTEN });
     for (let i = 0; i < 8; i++) await put(server, "key", `value${i}`);
