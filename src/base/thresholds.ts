@@ -9,6 +9,8 @@ export const CERTIFICATE_WARNING_DAYS = 30;
 export const QUOTA_WARNING_RATIO = 0.8;
 /** etcd's recommendation for the 99th percentile of WAL fsync latency. */
 export const FSYNC_WARNING_MS = 10;
+/** A value cache above this fraction of the memory limit may not fit: a member holds two while it installs a snapshot. */
+export const VALUE_CACHE_WARNING_RATIO = 0.5;
 
 const DAY_MS = 86_400_000;
 

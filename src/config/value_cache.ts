@@ -1,6 +1,7 @@
 /** The size of the value cache: `--value-cache-bytes`, or else a share of the memory limit. */
 
 import { formatSize } from "../base/size.ts";
+import { VALUE_CACHE_WARNING_RATIO } from "../base/thresholds.ts";
 import type { Logger } from "../io/log.ts";
 
 /** A member holds two caches while it installs a snapshot, and the rest is for keys, client buffers and the page cache. */
@@ -25,7 +26,7 @@ export function chooseValueCacheSize(
     "size": size === Infinity ? "unlimited" : formatSize(size),
     "memory-limit": formatSize(memoryLimit),
   };
-  if (valueCacheBytes > memoryLimit / 2) {
+  if (valueCacheBytes > memoryLimit * VALUE_CACHE_WARNING_RATIO) {
     log.warn("--value-cache-bytes exceeds half of the memory limit; the member may run out of memory", fields);
   } else if (valueCacheBytes > 0 && valueCacheBytes < PLAUSIBLE_SIZE_MIN) {
     log.warn("--value-cache-bytes is very small; most large values will be read from the disk", fields);

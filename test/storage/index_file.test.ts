@@ -13,7 +13,7 @@ function stateOf(digest: bigint, revision: number) {
 async function written(digest: bigint, ...writes: string[][]): Promise<Uint8Array> {
   const disk = new SimulatedDisk({ seed: 1 });
   await disk.makeDirectory("data/member");
-  const index = new IndexFile(disk, "data/member/index");
+  const index = new IndexFile(disk, PATH);
   for (const [revision, texts] of writes.entries()) {
     const payloads = texts.map((text) => Buffer.from(text));
     await index.write(stateOf(digest, revision), () => Promise.resolve(payloads.shift()));
@@ -24,7 +24,7 @@ async function written(digest: bigint, ...writes: string[][]): Promise<Uint8Arra
 async function read(bytes: Uint8Array) {
   const disk = new SimulatedDisk({ seed: 1 });
   disk.place(PATH, bytes);
-  const index = new IndexFile(disk, "data/member/index");
+  const index = new IndexFile(disk, PATH);
   const texts: string[] = [];
   const error = await index.read(() => Promise.resolve(true), (payload) => texts.push(Buffer.from(payload).toString()))
     .catch((error: Error) => error);

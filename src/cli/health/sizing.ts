@@ -3,6 +3,7 @@
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "../../base/size.ts";
+import { VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import type { Finding } from "../overview/mod.ts";
 
 /** The runtime, the Raft log in memory, values that no checkpoint has written, and the garbage collector's slack. */
@@ -44,7 +45,7 @@ export function memoryFindings(about: string, page: string): Finding[] {
 
 /** A cache that is too large does no harm until the data fills it. One without a limit was asked for by --memory-mlock. */
 function cacheFindings(about: string, { cacheMax, limit }: MemoryUse): Finding[] {
-  if (cacheMax <= limit / 2 || cacheMax === Infinity) return [];
+  if (cacheMax <= limit * VALUE_CACHE_WARNING_RATIO || cacheMax === Infinity) return [];
   const text = `has a value cache of ${formatSize(cacheMax)}, more than half of its memory limit`;
   return [{ severity: "warning", about, text, remedy: "lower --value-cache-bytes, or raise the memory limit" }];
 }
