@@ -7,7 +7,6 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
 import { formatDuration } from "../base/duration.ts";
-import { parseSize } from "../base/size.ts";
 import { isLoopbackHost, isWildcardHost } from "../base/addresses.ts";
 import type { LogLevel } from "../io/log.ts";
 import type { CompactionRetention } from "../member/mod.ts";
@@ -155,7 +154,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     corruptCheckTimeMs: settings.number("corrupt-check-time"),
     compactHashCheckTimeMs: settings.number("compact-hash-check-time"),
     scrubIntervalMs: settings.number("scrub-interval"),
-    scrubBytesPerSecond: readSize(settings, "scrub-bytes-per-second"),
+    scrubBytesPerSecond: settings.number("scrub-bytes-per-second"),
     hasSelfRepair: settings.boolean("self-repair"),
     hasCompactHashCheck: gates.get("CompactHashCheck")!,
     peerLocalAddress: gates.get("SetMemberLocalAddr")! ? ownAddress(initialAdvertisePeerUrls) : undefined,
@@ -209,7 +208,7 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
     tracing: readTracing(settings),
 
     isMemoryLocked: settings.boolean("memory-mlock"),
-    valueCacheBytes: readSize(settings, "value-cache-bytes"),
+    valueCacheBytes: settings.number("value-cache-bytes"),
     frontThreads: settings.number("front-threads"),
     sharesPorts: settings.boolean("socket-reuse-port"),
     unsafeNoFsync: settings.boolean("unsafe-no-fsync"),
@@ -310,13 +309,6 @@ function asConfigError<T>(read: () => T): T {
   } catch (error) {
     throw new ConfigError((error as Error).message);
   }
-}
-
-function readSize(settings: Settings, name: string): number {
-  const text = settings.string(name);
-  const size = text === "" ? 0 : parseSize(text);
-  if (size !== undefined) return size;
-  throw new ConfigError(`--${name} must be a size such as 268435456, 256MiB or 2GB; got ${JSON.stringify(text)}`);
 }
 
 function readRetention(settings: Settings): CompactionRetention | undefined {

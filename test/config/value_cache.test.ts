@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { chooseValueCacheSize, ConfigError, makeConfig } from "../../src/config/mod.ts";
+import { chooseValueCacheSize, makeConfig } from "../../src/config/mod.ts";
 import { parseArguments, readEnvironment, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
 import type { Logger } from "../../src/io/log.ts";
 
@@ -38,7 +38,13 @@ test("the size may come from the environment, or from a file as a number", () =>
 });
 
 test.each(["-1", "25%", "lots", "1e9", "0.1", "99999999PB"])("%j is no size", (text) => {
-  const configure = () => makeConfig(flags(`--value-cache-bytes=${text}`));
-  expect(configure).toThrow(ConfigError);
-  expect(configure).toThrow("--value-cache-bytes must be a size");
+  const message = expect.stringContaining("-value-cache-bytes: must be a size");
+  expect(parseArguments([`--value-cache-bytes=${text}`], new Settings())).toEqual({ kind: "error", message });
+});
+
+test("a variable that is no size draws a warning, and the default stays", () => {
+  const settings = new Settings();
+  const notes = readEnvironment({ ETCD_SCRUB_BYTES_PER_SECOND: "fast" }, settings);
+  expect(notes.map(({ message }) => message)).toEqual(["ignored environment variable"]);
+  expect(makeConfig(settings).scrubBytesPerSecond).toBe(16 << 20);
 });

@@ -50,7 +50,7 @@ export class Settings {
     return this.value(name) as boolean;
   }
 
-  /** Integers as they are, durations in milliseconds. */
+  /** Integers and sizes as they are, durations in milliseconds. */
   number(name: string): number {
     return this.value(name) as number;
   }

@@ -5,6 +5,7 @@
  * The file is long because it is one table, in the order of `--help`.
  */
 
+import { parseSize } from "../../base/size.ts";
 import {
   readBool,
   readDuration,
@@ -24,6 +25,8 @@ export type FlagKind =
   | "uint32"
   | "int"
   | "duration"
+  /** Bytes, with or without a unit. */
+  | "size"
   /** Comma-separated URLs, as a sorted set. */
   | "urls"
   /** As `urls`, or "own", or "*". */
@@ -96,7 +99,7 @@ add("max-wals", "uint", "5", "Released WAL files to keep (0: all).");
 add("memory-mlock", "bool", "false", "Lock the process's memory so that it is never swapped out.");
 add(
   "value-cache-bytes",
-  "string",
+  "size",
   "0",
   "Memory for values of 1 KiB or more, such as 512MiB (0: a quarter of the memory limit; unlimited with --memory-mlock).",
   { isOwn: true, hasOwnVariable: true },
@@ -432,7 +435,7 @@ add(
 add("scrub-interval", "duration", "24h0m0s", "Interval at which the database file is read to find damage (0: never).", {
   isOwn: true,
 });
-add("scrub-bytes-per-second", "string", "16MiB", "Maximum rate at which the scrub reads.", { isOwn: true });
+add("scrub-bytes-per-second", "size", "16MiB", "Maximum rate at which the scrub reads.", { isOwn: true });
 add("compact-hash-check-time", "duration", "1m0s", "Interval of compaction hash comparisons between members.");
 add(
   "bootstrap-defrag-threshold-megabytes",
@@ -500,6 +503,8 @@ export function readValue(flag: Flag, text: string): FlagValue {
       return readSigned(text);
     case "duration":
       return readDuration(text);
+    case "size":
+      return text === "" ? defaultValue(flag) : readSize(text);
     case "urls":
       // etcd takes an empty text for "leave the default".
       return text === "" ? defaultValue(flag) : readUrls(text);
@@ -534,6 +539,12 @@ function readUint32(text: string): number {
     const reason = (error as Error).message === "parse error" ? "invalid syntax" : "value out of range";
     throw new ValueError(`strconv.ParseUint: parsing ${JSON.stringify(text)}: ${reason}`);
   }
+}
+
+function readSize(text: string): number {
+  const size = parseSize(text);
+  if (size === undefined) throw new ValueError("must be a size such as 268435456, 256MiB or 2GB");
+  return size;
 }
 
 /** URLs, and the words that stand for several origins. */
