@@ -80,10 +80,15 @@ export function diskFindings(directory: string): Finding[] {
 
 /** Damage that the member of this data directory has recorded. A single member exits then, so only its directory shows it. */
 export async function damageFindings(directory: string): Promise<Finding[]> {
-  const lost = await lostValuesIn(systemDisk, join(directory, "member", "snap")).catch(() => []);
+  const about = `database in ${directory}`;
+  const lost = await lostValuesIn(systemDisk, join(directory, "member", "snap")).catch((error: Error) => error);
+  if (lost instanceof Error) {
+    const text = `was not checked for recorded damage: ${lost.message}`;
+    return [{ severity: "warning", about, text, remedy: "run this command as the user that owns the data directory" }];
+  }
   if (lost.length === 0) return [];
   const text = `has damaged values, at revisions ${lost.map(({ main }) => main).join(", ")}`;
-  return [{ severity: "problem", about: `database in ${directory}`, text, remedy: LOST_VALUE_ADVICE }];
+  return [{ severity: "problem", about, text, remedy: LOST_VALUE_ADVICE }];
 }
 
 /** Where a member of this machine would have its data, if nothing is said. */
