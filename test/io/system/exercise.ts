@@ -35,8 +35,9 @@ async function main(): Promise<void> {
   console.log("read at the end", await file.read(read, 70_000), await file.read(read, 70_010));
   const later = new Uint8Array(100);
   console.log("read later", await file.readLater(later.subarray(1), 7), later.slice(0, 6).join(" "));
+  // One buffer, since the memory for aligned reads is reused with it.
+  const uncached = new Uint8Array(1000);
   for (const position of [0, 7, 69_632]) {
-    const uncached = new Uint8Array(1000);
     console.log("read uncached", await file.readUncached!(uncached, position), uncached.slice(2, 4).join(" "));
   }
   // Not every file system can tell what is cached.
