@@ -383,6 +383,7 @@ export class KeyIndex {
   /** Gives a leaf the longest prefix its keys share: what the first and the last of sorted keys have in common. */
   #lengthenLeafPrefix(leaf: Leaf): void {
     const history = this.#history;
+    leaf.heads[0] = history.prefetchKeys(leaf.rows, leaf.count);
     const first = this.#keyOf(leaf.rows[0]);
     const last = leaf.rows[leaf.count - 1];
     history.locateKey(last < 0 ? -last : last);
