@@ -36,6 +36,8 @@ export interface WritePace {
   /** Runs the part of a step that takes CPU time. */
   measure?<Result>(work: () => Result): Result;
   onProgress?(size: number, totalSize: number): void;
+  /** Whether the latency of the WAL matters more than the speed of this writing. The file is then synced more often. */
+  isGentle?(): boolean;
 }
 
 /** A transaction that is appended: `growing` holds only rows behind the last one of its bucket, `others` are written whole. */
@@ -356,7 +358,7 @@ async function run(
     if (await measure(() => writer.step())) return;
     const { flushedSize, writeSize } = writer;
     pace.onProgress?.(flushedSize, writeSize);
-    if (writeBack.isDue(flushedSize)) {
+    if (writeBack.isDue(flushedSize) || (writeBack.isDueEarly(flushedSize) && pace.isGentle?.() === true)) {
       await writeBack.sync(flushedSize);
       await checkSpace?.(writeSize - flushedSize);
     }

@@ -16,6 +16,11 @@ const UNCHECKED_SIZE_MAX = 1024 * 1024;
  * the WAL.
  */
 export const WRITE_BACK_SIZE = 8 * 1024 * 1024;
+/**
+ * The same for a writer that has time. A sync of 8 MiB delayed the WAL by 15 ms, and so set the p99 of writes. This is
+ * less than one buffer of a database's pages, so each is synced.
+ */
+const GENTLE_WRITE_BACK_SIZE = 512 * 1024;
 
 /** A file was not written, or was given up midway, because it does not fit beside the reserve. */
 export class NoSpace extends DiskError {
@@ -71,6 +76,10 @@ export class WriteBack {
 
   isDue(writtenSize: number): boolean {
     return writtenSize - this.#syncedSize >= WRITE_BACK_SIZE;
+  }
+
+  isDueEarly(writtenSize: number): boolean {
+    return writtenSize - this.#syncedSize >= GENTLE_WRITE_BACK_SIZE;
   }
 
   async sync(writtenSize: number): Promise<void> {

@@ -137,6 +137,12 @@ test("a rewrite syncs as it goes, and gives up when the disk fills up meanwhile"
   expect([await disk.list("snap"), database.isAppendable]).toEqual([["db"], true]);
 });
 
+test("a gentle writer syncs after each megabyte", async () => {
+  const disk = diskWith(await fileOf(first), { seed: 1 });
+  await (await open(disk)).rewrite(large, { ...PACE, isGentle: () => true });
+  expect(disk.trace.filter((line) => line.startsWith("sync snap/tmp-db")).length).toBeWithin(12, 16);
+});
+
 test("a received database can be appended to, and one that does not fit is refused at its first block", async () => {
   async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
     for (let at = 0; at < bytes.length; at += 50_001) yield bytes.subarray(at, at + 50_001);

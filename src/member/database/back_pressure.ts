@@ -7,6 +7,8 @@
 export const BACK_PRESSURE_FREE_SIZE = 32 << 20;
 /** ... plus this share of what the checkpoint has written. Below 1, checkpoints converge to a constant size. */
 const WRITTEN_SHARE = 0.5;
+/** While the WAL grows by less than this share of what a checkpoint writes, the checkpoint has time to spare. */
+const RELAXED_SHARE = 0.25;
 /** A checkpoint that has written nothing for this long delays nothing: the WAL may be on another, working disk. */
 export const BACK_PRESSURE_STALL_MS = 1000;
 
@@ -35,6 +37,12 @@ export class BackPressure {
     this.#wasHolding = grownSize > BACK_PRESSURE_FREE_SIZE + WRITTEN_SHARE * this.#writtenSize &&
       nowMs - this.#progressMs < BACK_PRESSURE_STALL_MS;
     return this.#wasHolding;
+  }
+
+  /** Whether clients are writing, but much more slowly than the running checkpoint. */
+  get isRelaxed(): boolean {
+    const grownSize = this.#parts.wal.writtenSize - this.#logSize;
+    return grownSize > 0 && grownSize < RELAXED_SHARE * this.#writtenSize;
   }
 
   onBegin(logSize: number): void {

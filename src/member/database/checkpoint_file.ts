@@ -11,7 +11,7 @@
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Pin, Places } from "../../mvcc/mod.ts";
-import type { BoltDatabase } from "../../storage/bolt/mod.ts";
+import { areaSizeOf, type BoltDatabase } from "../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../storage/database.ts";
 import { usableSpace } from "../../storage/free_space.ts";
 import type { MemberOptions, Replica } from "../core/mod.ts";
@@ -77,6 +77,11 @@ export class CheckpointFile {
 
   get isLarge(): boolean {
     return this.#parts.database.size >= LARGE_FILE_SIZE;
+  }
+
+  /** Bytes of checksums that each append writes again, about. */
+  get checksumsSize(): number {
+    return areaSizeOf(this.#parts.database.size, 1);
   }
 
   get canAppend(): boolean {

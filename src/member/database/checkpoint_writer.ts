@@ -59,8 +59,11 @@ export class CheckpointWriter {
     const pace = this.#pace(capture);
     const { file, backPressure } = this.#parts;
     backPressure.onBegin(capture.logSize);
-    const written = await file.append(capture, { ...pace, onProgress: (size) => backPressure.onProgress(size) })
-      .finally(() => backPressure.onEnd());
+    const written = await file.append(capture, {
+      ...pace,
+      onProgress: (size) => backPressure.onProgress(size),
+      isGentle: () => backPressure.isRelaxed,
+    }).finally(() => backPressure.onEnd());
     await this.#updateIndex(capture, pace);
     return { ...written, capture };
   }

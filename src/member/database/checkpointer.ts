@@ -10,7 +10,7 @@
  *      record that is committed counts
  *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
- * A refresh ends after step 2. It only keeps the file current for operators who copy it, and releases nothing.
+ * A refresh ends after step 2. It only keeps the file current (refresh_policy), and releases nothing.
  *
  * One is made at a time. A failure of the disk is told and tried again later, while the member goes on serving; what
  * is on the disk until then is enough for a restart. (A failure of the log ends the member, as always.)
@@ -113,7 +113,7 @@ export class Checkpointer {
       checkpointIfDue: (nowMs) => this.#interrupt(nowMs),
     });
     this.#sinceMs = parts.options.clock.monotonicMs();
-    this.#refresh = new RefreshPolicy(this.#sinceMs);
+    this.#refresh = new RefreshPolicy(this.#sinceMs, (parts.options.checkpointLogSize ?? CHECKPOINT_LOG_SIZE) / 2);
   }
 
   /** Bytes of the database file. */
@@ -156,9 +156,10 @@ export class Checkpointer {
       tookMs: this.#isHurried ? 0 : this.#tookMs,
     });
     if (isDue || (growth.entryCount > 0 && this.#hasManyValues)) return "due";
-    const isRefreshDue = options.refreshesDatabase === true && replica.appliedIndex > index &&
-      this.#refresh.isDue(nowMs, replica.appliedIndex, wholeSize);
-    return isRefreshDue ? "refresh" : undefined;
+    const { appliedIndex } = replica;
+    if (options.refreshesDatabase !== true || appliedIndex <= index) return undefined;
+    const lag = { appliedIndex, logSize: wal.writtenSize, wholeSize, checksumsSize: this.#file.checksumsSize };
+    return this.#refresh.isDue(nowMs, lag) ? "refresh" : undefined;
   }
 
   /** Puts that keep a large value fill memory without filling the WAL. */
@@ -250,7 +251,7 @@ export class Checkpointer {
     this.#sinceMs = this.#parts.options.clock.monotonicMs();
     this.#sinceLogSize = this.#parts.wal.writtenSize;
     this.#retryAtMs = this.#failureCount = 0;
-    this.#refresh.onWritten(this.#sinceMs);
+    this.#refresh.onWritten(this.#sinceMs, this.#sinceLogSize);
   }
 
   /** A state is being read out of the store. */
@@ -376,7 +377,7 @@ export class Checkpointer {
     const first = await this.#capture(cause);
     const { capture, size, isRewrite } = await write(first).finally(() => this.#release(first));
     const nowMs = clock.monotonicMs();
-    this.#refresh.onWritten(nowMs, cause === "refresh" && !isRewrite ? nowMs - startMs : undefined);
+    this.#refresh.onWritten(nowMs, capture.logSize, cause === "refresh" && !isRewrite ? nowMs - startMs : undefined);
     if (cause === "refresh") {
       this.#failureCount = this.#retryAtMs = 0;
       log.debug("refreshed the database file", { "written-bytes": size });

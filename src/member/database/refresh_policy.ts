@@ -1,6 +1,7 @@
 /**
- * When to bring the database file up to date although no checkpoint is due. A restart does not need that, but operators copy
- * `member/snap/db` without the WAL and expect it to be as current as etcd's.
+ * When to bring the database file up to date although no checkpoint is due. Operators copy `member/snap/db` without the WAL
+ * and expect it to be as current as etcd's. And a restart applies only the entries that the file lacks, which is slow
+ * before the code is compiled.
  */
 
 /** A member is quiet when it has applied nothing for this long. */
@@ -14,10 +15,24 @@ const PAUSE_MS_MAX = 30_000;
 const PAUSE_FACTOR = 20;
 /** Bytes per millisecond that refreshes may spend on the buckets that are written whole each time. */
 const WHOLE_RATE = 64;
+/** A refresh that is due to the WAL's growth writes this many times more new bytes than bytes that each one repeats. */
+const GROWTH_FACTOR = 32;
+
+/** What the file lacks, and the costs of a refresh that do not depend on it. */
+export interface Lag {
+  readonly appliedIndex: number;
+  /** Bytes written to the WAL since it was opened. */
+  readonly logSize: number;
+  /** Bytes of the buckets that each refresh writes whole, and of the file's checksums. */
+  readonly wholeSize: number;
+  readonly checksumsSize: number;
+}
 
 /** All times are monotonic milliseconds. */
 export class RefreshPolicy {
+  readonly #growthMax: number;
   #writtenMs: number;
+  #writtenLogSize = 0;
   #tookMs = 0;
   /** The applied index at the last call, and when it was first seen. */
   #seenIndex = 0;
@@ -25,12 +40,16 @@ export class RefreshPolicy {
   /** When an entry that the file lacks was first seen. */
   #behindSinceMs: number | undefined;
 
-  constructor(nowMs: number) {
+  /** `growthMax`: bytes of WAL after which a refresh is due. */
+  constructor(nowMs: number, growthMax: number) {
+    this.#growthMax = growthMax;
     this.#writtenMs = nowMs;
   }
 
-  /** Call it often while the file lacks entries. `wholeSize`: bytes of the buckets that each refresh writes whole. */
-  isDue(nowMs: number, appliedIndex: number, wholeSize: number): boolean {
+  /** Call it often while the file lacks entries. */
+  isDue(nowMs: number, { appliedIndex, logSize, wholeSize, checksumsSize }: Lag): boolean {
+    const growthMax = Math.max(this.#growthMax, GROWTH_FACTOR * (wholeSize + checksumsSize));
+    if (logSize - this.#writtenLogSize >= growthMax) return true;
     if (appliedIndex !== this.#seenIndex) this.#seenMs = nowMs;
     this.#seenIndex = appliedIndex;
     this.#behindSinceMs ??= nowMs;
@@ -39,8 +58,12 @@ export class RefreshPolicy {
     return nowMs - this.#seenMs >= QUIET_MS || nowMs - this.#behindSinceMs >= LAG_MS;
   }
 
-  /** The file was written, for any reason. `tookMs` is given for a refresh that appended: the next one will cost as much. */
-  onWritten(nowMs: number, tookMs: number = this.#tookMs): void {
+  /**
+   * The file was written, for any reason, with the state at which the WAL had `logSize` bytes. `tookMs` is given for a refresh
+   * that appended: the next one will cost as much.
+   */
+  onWritten(nowMs: number, logSize: number, tookMs: number = this.#tookMs): void {
+    this.#writtenLogSize = logSize;
     this.#writtenMs = nowMs;
     this.#tookMs = tookMs;
     this.#behindSinceMs = undefined;

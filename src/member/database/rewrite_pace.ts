@@ -38,6 +38,8 @@ export class RewritePace implements WritePace {
   #interruptAtMs: number;
   #compactionSinceMs: number | undefined;
   #roundCount = 0;
+  /** At the last turn, nothing depended on the rewrite's speed. */
+  #hasTime = false;
   /** Bytes copied in this round, and bytes that had been put when it began. */
   #copiedSize = 0;
   #putSize: number;
@@ -64,6 +66,7 @@ export class RewritePace implements WritePace {
 
   async turn(): Promise<void> {
     const { clock } = this.#options;
+    this.#hasTime = false;
     if (this.#roundCount >= CATCH_UP_ROUNDS_MAX || !this.#links.canAppend()) return await this.#base.turn();
     const startMs = clock.monotonicMs();
     const checkpoint = startMs < this.#interruptAtMs ? undefined : this.#links.checkpointIfDue(startMs);
@@ -72,7 +75,13 @@ export class RewritePace implements WritePace {
       const nowMs = clock.monotonicMs();
       this.#interruptAtMs = nowMs + Math.max(REWRITE_STRETCH_MS, nowMs - startMs);
     }
-    await (this.#throttle.pause(this.#shareMin(startMs)) ?? this.#base.turn());
+    const shareMin = this.#shareMin(startMs);
+    this.#hasTime = shareMin === THROTTLE_SHARE_MIN;
+    await (this.#throttle.pause(shareMin) ?? this.#base.turn());
+  }
+
+  isGentle(): boolean {
+    return this.#hasTime && this.#replica.keyspace.store.operations.putSize > this.#putSize;
   }
 
   check(): void {

@@ -15,7 +15,7 @@
  * fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer, seal.
  */
 export { BoltBucket, type BoltScan, type RowVisitor } from "./bucket.ts";
-export { CHUNK_SIZE } from "./checksums.ts";
+export { areaSizeOf, CHUNK_SIZE } from "./checksums.ts";
 export { BoltDatabase } from "./database.ts";
 export { BoltError } from "./error.ts";
 export { PAGE_SIZE_MIN } from "./format.ts";

@@ -36,3 +36,13 @@ test("writes wait neither between checkpoints nor for one that has stalled, and 
   pressure.onEnd();
   expect([world.wakeCount, pressure.holdsWrites(1)]).toEqual([1, false]);
 });
+
+test("a checkpoint is relaxed only while clients write, and much more slowly than it does", () => {
+  const { world, pressure } = begin();
+  pressure.onBegin(0);
+  pressure.onProgress(1000);
+  const isRelaxedAt = (logSize: number) => (world.wal.writtenSize = logSize, pressure.isRelaxed);
+  expect([0, 100, 400].map(isRelaxedAt)).toEqual([false, true, false]);
+  pressure.onEnd();
+  expect(isRelaxedAt(100)).toBe(false);
+});

@@ -535,6 +535,18 @@ describe("the database file alone", () => {
     await again.stop();
   });
 
+  test("follows heavy writes closely, so a restart applies few entries", async () => {
+    const server = await TestMember.start({ member: { ...member, checkpointLogSize: 20_000 } });
+    for (let i = 0; i < 35; i++) await put(server, `key${i}`, "v".repeat(900));
+    await server.clock.advance(100);
+    const { appliedIndex } = server.member.raftStatus, after = contents(server);
+    const disk = server.disk.crash({ seed: 1 });
+    expect(appliedIndex - await indexIn(disk)).toBeLessThan(11);
+    const again = await TestMember.start({ disk });
+    expect(contents(again)).toEqual(after);
+    await again.stop();
+  });
+
   test("of a member that is never quiet is written every ten seconds", async () => {
     const log = new RecordingLog();
     const server = await TestMember.start({ member: { ...member, log } });
