@@ -34,10 +34,6 @@ import { ValueCache } from "./value_cache.ts";
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
 export const HISTORY_CHUNK_ROWS = 16384;
 
-/** A leaf of the index, and the length of a typical key, which may reach into a second cache line. */
-const PREFETCHED_KEYS_MAX = 64;
-const PREFETCHED_KEY_SIZE = 48;
-
 export class History {
   readonly slabs: Slabs;
   readonly shelves: Shelves = new Shelves();
@@ -60,8 +56,6 @@ export class History {
   #dropped = 0;
   #tail: HistoryChunk;
   readonly #stub = new RecordView();
-  readonly #prefetchedSlabs = new Int32Array(PREFETCHED_KEYS_MAX);
-  readonly #prefetchedOffsets = new Int32Array(PREFETCHED_KEYS_MAX);
 
   constructor(slabs: Slabs) {
     this.slabs = slabs;
@@ -224,30 +218,6 @@ export class History {
     }
     this.keyStart = at + 1;
     this.keySize = size;
-  }
-
-  /**
-   * Brings the keys of `count` index entries into the CPU's cache. `locateKey` misses it twice per row, one row after the
-   * other; these loops are so short that the misses overlap. The result only keeps the compiler from dropping the reads.
-   */
-  prefetchKeys(entries: Float64Array, count: number): number {
-    const chunks = this.#chunks, { buffers } = this.slabs, dropped = this.#dropped;
-    const slabs = this.#prefetchedSlabs, offsets = this.#prefetchedOffsets;
-    let found = 0;
-    for (let i = 0; i < count && found < slabs.length; i++) {
-      const row = Math.abs(entries[i]);
-      const chunk = chunks[(row / HISTORY_CHUNK_ROWS | 0) - dropped]!;
-      // A packed chunk would need a search.
-      if (chunk.offsets !== undefined) continue;
-      slabs[found] = chunk.slabAt(row & HISTORY_CHUNK_ROWS - 1);
-      offsets[found++] = chunk.offsetAt(row & HISTORY_CHUNK_ROWS - 1);
-    }
-    let sum = 0;
-    for (let i = 0; i < found; i++) {
-      const bytes = buffers[slabs[i]];
-      sum |= bytes[offsets[i]] | bytes[Math.min(offsets[i] + PREFETCHED_KEY_SIZE, bytes.length - 1)];
-    }
-    return sum;
   }
 
   /** Reads a row's record. That blocks if it is not resident. */

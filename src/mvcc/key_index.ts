@@ -27,8 +27,11 @@ const MERGED_MAX = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 2);
 /** `load` leaves space in each node, so that the next insertions do not split all of them. */
 const LOADED_KEYS = INDEX_NODE_KEYS - (INDEX_NODE_KEYS >> 3);
 
-/** `load` reads only two keys of each leaf, because every key is a cache miss. */
-const UNPREPARED = -1;
+/**
+ * `load` reads only two keys of each leaf, because every key is a cache miss. A leaf's first searches read six each, and only
+ * this one reads all: preparing at the first search was a fifth of a restart's WAL replay.
+ */
+const PREPARING_SEARCH = 4;
 
 export class Leaf {
   count = 0;
@@ -36,7 +39,7 @@ export class Leaf {
   live = 0;
   /** Where the last entry was inserted, for #splitLeaf. */
   lastInserted = -1;
-  /** Bytes that all keys here begin with, and how many. UNPREPARED: the first search computes them and the heads. */
+  /** Bytes that all keys here begin with, and how many. Negative: searches until they and the heads are computed. */
   prefix: Uint8Array = EMPTY_BYTES;
   prefixSize = 0;
   readonly heads: Int32Array = new Int32Array(INDEX_NODE_KEYS);
@@ -216,6 +219,8 @@ export class KeyIndex {
   removeFound(): void {
     const leaf = this.leaf;
     const slot = this.slot;
+    // An empty leaf could not be prepared.
+    if (leaf.prefixSize < 0) this.#lengthenLeafPrefix(leaf);
     if (leaf.rows[slot] > 0) this.addLive(-1);
     leaf.rows.copyWithin(slot, slot + 1, leaf.count);
     leaf.heads.copyWithin(slot, slot + 1, leaf.count);
@@ -236,7 +241,7 @@ export class KeyIndex {
         leaf.rows[leaf.count++] = entries[i];
         if (entries[i] > 0) leaf.live++;
       }
-      leaf.prefixSize = UNPREPARED;
+      leaf.prefixSize = -PREPARING_SEARCH;
       const separator = before === undefined ? EMPTY_BYTES : this.#separator(before, leaf);
       if (before !== undefined) before.next = leaf;
       before = leaf;
@@ -294,7 +299,11 @@ export class KeyIndex {
   }
 
   #searchLeaf(leaf: Leaf, bytes: Uint8Array, start: number, size: number): void {
-    if (leaf.prefixSize === UNPREPARED) this.#lengthenLeafPrefix(leaf);
+    if (leaf.prefixSize < 0) {
+      // A key that is not found may be inserted next, which needs the heads.
+      if (++leaf.prefixSize < 0 && this.#searchKeys(leaf, 0, leaf.count, bytes, start, size)) return;
+      this.#lengthenLeafPrefix(leaf);
+    }
     const prefixSize = leaf.prefixSize;
     const count = leaf.count;
     const head = headOf(bytes, start, size, prefixSize);
@@ -310,23 +319,10 @@ export class KeyIndex {
     // the prefix; only where no head is equal, the loop below does that. So a hit does not touch the prefix (a lookup
     // in a million keys took 1.8 us with it and takes 1.35 us without).
     if (low < count && heads[low] === head) {
-      const history = this.#history;
-      const rows = leaf.rows;
       high = low + 1;
       while (high < count && heads[high] === head) high++;
-      while (low < high) {
-        const middle = (low + high) >>> 1;
-        const row = rows[middle];
-        history.locateKey(row < 0 ? -row : row);
-        const difference = compareRanges(history.keyBytes, history.keyStart, history.keySize, bytes, start, size);
-        if (difference === 0) {
-          this.slot = middle;
-          this.found = true;
-          return;
-        }
-        if (difference < 0) low = middle + 1;
-        else high = middle;
-      }
+      if (this.#searchKeys(leaf, low, high, bytes, start, size)) return;
+      low = this.slot;
     }
     this.found = false;
     this.slot = low;
@@ -338,6 +334,25 @@ export class KeyIndex {
         return;
       }
     }
+  }
+
+  /** Searches the slots [low, high) by their keys. Sets `slot`, and sets and returns `found`. */
+  #searchKeys({ rows }: Leaf, low: number, high: number, bytes: Uint8Array, start: number, size: number): boolean {
+    const history = this.#history;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const row = rows[middle];
+      history.locateKey(row < 0 ? -row : row);
+      const difference = compareRanges(history.keyBytes, history.keyStart, history.keySize, bytes, start, size);
+      if (difference === 0) {
+        this.slot = middle;
+        return this.found = true;
+      }
+      if (difference < 0) low = middle + 1;
+      else high = middle;
+    }
+    this.slot = low;
+    return this.found = false;
   }
 
   /** Moves the remembered place to the start of the next leaf. */
@@ -383,7 +398,6 @@ export class KeyIndex {
   /** Gives a leaf the longest prefix its keys share: what the first and the last of sorted keys have in common. */
   #lengthenLeafPrefix(leaf: Leaf): void {
     const history = this.#history;
-    leaf.heads[0] = history.prefetchKeys(leaf.rows, leaf.count);
     const first = this.#keyOf(leaf.rows[0]);
     const last = leaf.rows[leaf.count - 1];
     history.locateKey(last < 0 ? -last : last);

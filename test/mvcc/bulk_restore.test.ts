@@ -107,3 +107,19 @@ test("a batch whose parts do not fit together, or that is out of order, adds no 
   store.endBulkRestore();
   expect(store.sizes().rowCount).toBe(2);
 });
+
+test("keys are written, deleted and compacted away in leaves that were never searched", () => {
+  const keys = Array.from({ length: 3000 }, (_, i) => utf8(`key${String(i).padStart(4, "0")}`));
+  const source = new Store();
+  for (const key of keys) put(source, key, key);
+  remove(source, keys[100], keys[400]);
+  const store = restored(source);
+  const added = keys.filter((_, i) => i % 131 === 0).map((key) => concatBytes([key, utf8("+")]));
+  for (const each of [source, store]) {
+    for (let i = 500; i < keys.length; i += 97) remove(each, keys[i]);
+    for (const key of added) put(each, key, key);
+    compact(each, each.revision);
+  }
+  const rows = (each: Store) => [...keys, ...added].map((key) => each.getRow(key, 0));
+  expect([rows(store), store.sizes().indexedCount]).toEqual([rows(source), source.sizes().indexedCount]);
+});
