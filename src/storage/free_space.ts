@@ -65,6 +65,24 @@ async function spaceOf(
   return { freeSize, reserveSize: Math.min(Math.floor(totalSize * RESERVE_SHARE), reserveSizeMax) };
 }
 
+/**
+ * Removes a file that a crash has left. Freeing its space takes half a second per gigabyte, so that happens in the
+ * background, unless the WAL needs the space. Rejects with DiskError.
+ */
+export async function removeUnfinished(disk: Disk, path: string): Promise<void> {
+  const isLarge = ((await disk.stat(path))?.size ?? 0) > WRITE_BACK_SIZE;
+  const canWait = isLarge && await usableSpace(disk, path) > 0;
+  // If it cannot be opened, `remove` frees it at once or says what is wrong.
+  const file = canWait ? await disk.open(path, { write: true }).catch(() => undefined) : undefined;
+  try {
+    await disk.remove(path);
+  } finally {
+    // The removal need not be durable first: a truncated remainder would be removed again.
+    if (file?.discard !== undefined) file.discard().catch(() => {});
+    else await file?.close();
+  }
+}
+
 /** Syncs a file while it is written. */
 export class WriteBack {
   readonly #file: File;

@@ -3,6 +3,7 @@
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
 import { TEMPORARY_PREFIX } from "./database.ts";
+import { removeUnfinished } from "./free_space.ts";
 import { type OnProgress, writeReceived } from "./received_file.ts";
 import {
   encodeSnapshotFile,
@@ -36,10 +37,10 @@ export class SnapshotDirectory {
     this.#namesAtStart = await this.#disk.list(this.path);
     for (const name of this.#namesAtStart) {
       const path = `${this.path}/${name}`;
-      if (name.startsWith(TEMPORARY_PREFIX)) await this.#disk.remove(path);
+      if (name.startsWith(TEMPORARY_PREFIX)) await removeUnfinished(this.#disk, path);
       else if (name.startsWith(DEFRAGMENTATION_PREFIX)) {
         this.#log.info("found orphaned defragmentation file; deleting", { path });
-        await this.#disk.remove(path);
+        await removeUnfinished(this.#disk, path);
       } else if (isSnapshotFileName(name)) await this.#check(path);
     }
   }

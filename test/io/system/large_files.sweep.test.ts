@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { readDirect } from "../../../src/io/system/direct_read.ts";
 import { FREE_STEP_SIZE } from "../../../src/io/system/gradual_free.ts";
 import { systemDisk } from "../../../src/io/system/mod.ts";
+import { removeUnfinished } from "../../../src/storage/free_space.ts";
 
 // The temporary directory may be in memory.
 const root = mkdtempSync(join(import.meta.dirname, "../../../node_modules/.large-files-"));
@@ -85,4 +86,12 @@ test("a discarded file stays whole while it has another reader or another name",
   rmSync(linked.path);
   await linked.file.discard!();
   expect(statSync(`${linked.path}.kept`).size).toBe(SIZE);
+});
+
+test("a start does not wait until an unfinished file is freed", async () => {
+  const { path, file } = await createSparse("unfinished");
+  await file.close();
+  await removeUnfinished(systemDisk, path);
+  expect([existsSync(path), namelessSizes().includes(SIZE)]).toEqual([false, true]);
+  while (namelessSizes().length > 0) await Bun.sleep(10);
 });
