@@ -222,13 +222,13 @@ export async function runProfile(store: Store, profile: Profile, { kubernetesSec
   };
 }
 
-/** A server that has just started still compiles its code, so the first period is reported apart. */
+/** At this rate the JIT compiler is busy for the first minute, so that period is reported apart. */
 async function cpuAtFixedRate(store: Store, profile: Profile, { besideSeconds }: Scale): Promise<Figures> {
   const { pid } = store.servers[0]!;
   const period = (seconds: number) => perSecond(() => cpuMicroseconds(pid) / 1e6, () => delay(seconds * 1000));
   let figures: Figures = {};
   const during = async () => {
-    figures = { cold: await period(1.5 * besideSeconds), cpu: await period(besideSeconds) };
+    figures = { cold: await period(3 * besideSeconds), cpu: await period(besideSeconds) };
   };
   const { writes } = await run(store, profile, { during });
   return { ...figures, p99: writes.p99! };
