@@ -20,7 +20,7 @@ export function writeRevisionKey(
   isTombstone: boolean,
 ): number {
   writeUint32(target, offset, Math.floor(main / TWO_32));
-  writeUint32(target, offset + 4, main % TWO_32);
+  writeUint32(target, offset + 4, main >>> 0);
   target[offset + 8] = SEPARATOR;
   writeUint32(target, offset + 9, 0);
   writeUint32(target, offset + 13, sub);
