@@ -79,3 +79,18 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     await cluster.stopAll();
   },
 );
+
+test("a new member that has saved its database while it waited for its peers starts again", async () => {
+  const cluster = await Cluster.start(3, { refreshesDatabase: true });
+  for (const machine of cluster.machines) {
+    cluster.crash(machine);
+    cluster.wipe(machine);
+  }
+  const [first] = cluster.machines;
+  await cluster.restart(first);
+  await cluster.clock.advance(5000);
+  cluster.crash(first);
+  for (const machine of cluster.machines) await cluster.restart(machine);
+  await cluster.ready();
+  expect(first.running.membership.list()).toHaveLength(3);
+});

@@ -224,7 +224,8 @@ async function restart(
   }, replay);
   try {
     const state = { directory, checkpoint, compaction: replay.compaction };
-    if (isUnbegun(opened)) return await beginAgain(options, state, opened);
+    // A refresh may have saved the first entries' effect while the WAL still lacks their commit index.
+    if (checkpoint.index === 0 && isUnbegun(opened)) return await beginAgain(options, state, opened);
     const fault = faultOf(directory, checkpoint.index, opened.lastIndex) ??
       learnersProblem(target.membership.list(), options.learnersMax ?? Infinity);
     if (fault !== undefined) throw new DataDirectoryError(fault);
