@@ -17,7 +17,7 @@ import { assert } from "../base/assert.ts";
 import type { Disk, File } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
-import { isDiskFull, requireSpace, WriteBack } from "./free_space.ts";
+import { closeRemoved, isDiskFull, requireSpace, WriteBack } from "./free_space.ts";
 import { parentOf } from "./path.ts";
 
 /** etcd removes files with this prefix when it starts. */
@@ -328,9 +328,7 @@ class SharedFile {
 
   async release(): Promise<void> {
     if (--this.#users > 0) return;
-    // Freeing takes seconds, and nothing depends on it.
-    if (this.isReplaced && this.file.discard !== undefined) this.file.discard().catch(() => {});
-    else await this.file.close();
+    await (this.isReplaced ? closeRemoved(this.file) : this.file.close());
   }
 }
 

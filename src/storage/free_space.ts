@@ -78,9 +78,14 @@ export async function removeUnfinished(disk: Disk, path: string): Promise<void> 
     await disk.remove(path);
   } finally {
     // The removal need not be durable first: a truncated remainder would be removed again.
-    if (file?.discard !== undefined) file.discard().catch(() => {});
-    else await file?.close();
+    if (file !== undefined) await closeRemoved(file);
   }
+}
+
+/** Closes a file that has lost its name. Freeing its space takes seconds and nothing depends on it, so that is not awaited. */
+export async function closeRemoved(file: File): Promise<void> {
+  if (file.discard !== undefined) file.discard().catch(() => {});
+  else await file.close();
 }
 
 /** Syncs a file while it is written. */
