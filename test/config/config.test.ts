@@ -139,7 +139,10 @@ test("the scrub runs daily at 16 MiB/s by default, and a rate that would never f
   expect(configOf([])).toMatchObject({ scrubIntervalMs: 86_400_000, scrubBytesPerSecond: 16 << 20 });
   expect(configOf(["--scrub-interval=0"]).scrubIntervalMs).toBe(0);
   expect(configOf(["--scrub-bytes-per-second=50MB"]).scrubBytesPerSecond).toBe(50e6);
-  expect(parseArguments(["--scrub-bytes-per-second=fast"], new Settings()).kind).toBe("error");
+  expect(parseArguments(["--scrub-bytes-per-second=fast"], new Settings())).toEqual({
+    kind: "error",
+    message: expect.stringContaining("-scrub-bytes-per-second: must be a size"),
+  });
   expect(() => configOf(["--scrub-bytes-per-second=16"])).toThrow("must be at least 65536");
   expect(() => configOf(["--scrub-interval=-1s"])).toThrow("must not be negative");
 });
