@@ -2,7 +2,7 @@ import type { AuditLog } from "../io/audit.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Crypto } from "../io/crypto.ts";
 import type { Logger } from "../io/log.ts";
-import { CallFigures, type Method, type Tracer } from "../rpc/call/mod.ts";
+import { CallFigures, type Method, type Tracer } from "../transport/rpc/call/mod.ts";
 import { ANYBODY, type Member } from "../member/mod.ts";
 import {
   withAccessChecks,

@@ -2,8 +2,8 @@
  * Every error a client can see, with etcd's codes and texts. Clients compare the whole text, so it is never decorated.
  * Source: etcd 3.7.1, rpctypes.
  */
-import type { ApplyError } from "../apply/mod.ts";
-import { Code, RpcError, tryLater } from "../rpc/call/mod.ts";
+import type { ApplyError } from "../state/apply/mod.ts";
+import { Code, RpcError, tryLater } from "../transport/rpc/call/mod.ts";
 import type {
   DowngradeError,
   LoginError,

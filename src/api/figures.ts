@@ -1,7 +1,7 @@
 /** Counters of the services for the metrics, with etcd's buckets. All start at zero with the process. */
 
 import { exponentialBounds, Histogram } from "../base/histogram.ts";
-import { Code, type RpcError } from "../rpc/call/mod.ts";
+import { Code, type RpcError } from "../transport/rpc/call/mod.ts";
 
 /** Versions that clients say they have, and the length of one, that are counted by name; all others are counted together. */
 const CLIENT_VERSIONS_MAX = 32;

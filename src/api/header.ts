@@ -1,9 +1,9 @@
-import { type BodyPart, DeferredCopy, type SmallRange, writeSmallRange } from "../apply/mod.ts";
-import { Reservation } from "../admission/mod.ts";
+import { type BodyPart, DeferredCopy, type SmallRange, writeSmallRange } from "../state/apply/mod.ts";
+import { Reservation } from "../transport/admission/mod.ts";
 import { WireWriter } from "../base/varint.ts";
-import type { UnaryCall } from "../rpc/call/mod.ts";
+import type { UnaryCall } from "../transport/rpc/call/mod.ts";
 import type { StateFacade } from "../member/mod.ts";
-import { type Part, Parts } from "../wire/mod.ts";
+import { type Part, Parts } from "../transport/wire/mod.ts";
 import { ApiError, fromApply } from "./errors.ts";
 import { fail } from "./request.ts";
 

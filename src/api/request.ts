@@ -1,8 +1,8 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { WireError } from "../base/varint.ts";
-import { decodeMessage as parse, TextError } from "../apply/mod.ts";
-import { DepthError } from "../wire/mod.ts";
-import { Code, RpcError, type StreamCall, type UnaryCall } from "../rpc/call/mod.ts";
+import { decodeMessage as parse, TextError } from "../state/apply/mod.ts";
+import { DepthError } from "../transport/wire/mod.ts";
+import { Code, RpcError, type StreamCall, type UnaryCall } from "../transport/rpc/call/mod.ts";
 
 /** grpc-go's texts for a message that is not valid protobuf, one for unary calls and one for streams. */
 const UNARY_TEXT = "grpc: error unmarshalling request: ";

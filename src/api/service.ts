@@ -1,4 +1,4 @@
-import type { StreamCall, UnaryCall } from "../rpc/call/mod.ts";
+import type { StreamCall, UnaryCall } from "../transport/rpc/call/mod.ts";
 import type { Caller } from "../member/mod.ts";
 
 type Done = void | Promise<void>;

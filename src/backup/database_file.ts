@@ -3,7 +3,7 @@
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
 import { OfflineState, openNameless, readMeta, type StateDigest } from "../member/mod.ts";
-import { mainOfKey } from "../mvcc/mod.ts";
+import { mainOfKey } from "../state/mvcc/mod.ts";
 import { BoltDatabase, BoltError } from "../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../storage/error.ts";
 import { DamagedObjectError } from "./error.ts";

@@ -14,7 +14,7 @@ import * as v from "valibot";
 import { concatBytes, hex, utf8, utf8Text } from "../base/bytes.ts";
 import type { Compression } from "../io/compression.ts";
 import type { Crypto } from "../io/crypto.ts";
-import type { Entry } from "../raft/mod.ts";
+import type { Entry } from "../cluster/raft/mod.ts";
 import { decodeEntries, encodeEntries, WalError } from "../storage/wal/mod.ts";
 import { DamagedObjectError } from "./error.ts";
 import { NO_LINK, type Position, positionAfter } from "./link.ts";

@@ -10,7 +10,7 @@
 
 import { concatBytes, hex, utf8 } from "../base/bytes.ts";
 import type { Crypto } from "../io/crypto.ts";
-import { type Entry, EntryType } from "../raft/mod.ts";
+import { type Entry, EntryType } from "../cluster/raft/mod.ts";
 
 /** The link of a position before which no request is known. It proves nothing, and contradicts nothing. */
 export const NO_LINK = "";

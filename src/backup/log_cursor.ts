@@ -2,7 +2,7 @@
 
 import type { Crypto } from "../io/crypto.ts";
 import type { Disk } from "../io/disk.ts";
-import type { Entry } from "../raft/mod.ts";
+import type { Entry } from "../cluster/raft/mod.ts";
 import { LogFollower, type WalMetadata, type WalPosition } from "../storage/wal/mod.ts";
 import { CHUNK_SIZE } from "./format.ts";
 import { NO_LINK, type Position, positionAfter } from "./link.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from "../io/clock.ts";
-import { idText } from "../membership/mod.ts";
+import { idText } from "../cluster/membership/mod.ts";
 import { peekFacts } from "./database_file.ts";
 import { HeldLog, type HeldLogParts } from "./held_log.ts";
 import { Notes, type Vouched } from "./notes.ts";

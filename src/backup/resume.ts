@@ -1,6 +1,6 @@
 /** Finds the end of a timeline, and proves that a member's WAL is the same history before anything is appended. */
 
-import { idText } from "../membership/mod.ts";
+import { idText } from "../cluster/membership/mod.ts";
 import type { WalPosition } from "../storage/wal/mod.ts";
 import { Detour } from "./detour.ts";
 import { BackupError, unlessDamaged } from "./error.ts";

@@ -8,8 +8,8 @@
  */
 
 import type { OfflineState } from "../member/mod.ts";
-import type { ClusterMember } from "../membership/mod.ts";
-import type { Entry } from "../raft/mod.ts";
+import type { ClusterMember } from "../cluster/membership/mod.ts";
+import type { Entry } from "../cluster/raft/mod.ts";
 import type { WalPosition } from "../storage/wal/mod.ts";
 import { newestHistory } from "./choice.ts";
 import type { LoadParts } from "./database_file.ts";

@@ -1,6 +1,6 @@
 /** Reads a timeline's log from a position on: chunks in order, read ahead, each checked against the link before it. */
 
-import type { Entry } from "../raft/mod.ts";
+import type { Entry } from "../cluster/raft/mod.ts";
 import { DamagedObjectError, isDamage } from "./error.ts";
 import { type Chunk, endOf, type Note, startOf } from "./format.ts";
 import { compareHistories, type Position, positionAfter } from "./link.ts";

@@ -1,6 +1,6 @@
 /** Appends a member's committed entries to one timeline, and heartbeats while there are none. */
 
-import type { Entry } from "../raft/mod.ts";
+import type { Entry } from "../cluster/raft/mod.ts";
 import type { WalPosition } from "../storage/wal/mod.ts";
 import { Detour } from "./detour.ts";
 import { isForcedChange } from "./forced_change.ts";

@@ -44,10 +44,10 @@ async function buildServer(): Promise<void> {
 }
 
 async function buildTesting(): Promise<void> {
-  const { outputs } = await Bun.build({ entrypoints: [join(SOURCES, "testing/mod.ts")], target: "node" });
+  const { outputs } = await Bun.build({ entrypoints: [join(SOURCES, "package/testing/mod.ts")], target: "node" });
   await mkdir(TESTING, { recursive: true });
   await writeFile(join(TESTING, "mod.js"), await outputs[0].text());
-  await buildTypes("testing", ["mod"], TESTING);
+  await buildTypes("package/testing", ["mod"], TESTING);
 }
 
 for (const folder of [dirname(BUNDLE), TESTING]) await rm(folder, { recursive: true, force: true });

@@ -1,4 +1,4 @@
-import { CLIENT_FLAGS } from "../session/mod.ts";
+import { CLIENT_FLAGS } from "../connection/mod.ts";
 import type { Command } from "../terminal/command_line/mod.ts";
 import { KEY_COMMANDS } from "./ctl/mod.ts";
 

@@ -5,7 +5,7 @@
 
 import { CLUSTER_VERSION, ETCD_VERSION } from "../base/version.ts";
 import { BACKUP } from "./backup/mod.ts";
-import { CLIENT_FLAGS } from "../session/mod.ts";
+import { CLIENT_FLAGS } from "../connection/mod.ts";
 import { type Command, flagsText, type Invocation } from "../terminal/command_line/mod.ts";
 import { completionCommands } from "./completion/mod.ts";
 import { CONSOLE } from "./console/mod.ts";

@@ -1,6 +1,6 @@
 /** `--cluster-peers` and the flags that go with it. */
 
-import { isIpAddress } from "../membership/mod.ts";
+import { isIpAddress } from "../cluster/membership/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 
 export interface PeerAddress {

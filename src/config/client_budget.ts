@@ -1,6 +1,11 @@
 /** What clients may take of this member: the flags `--max-...` beside etcd's. */
 
-import { type Budget, BUFFERED_BYTES_MIN, type ClientLimits, RPC_BUFFERED_BYTES_MAX } from "../admission/mod.ts";
+import {
+  type Budget,
+  BUFFERED_BYTES_MIN,
+  type ClientLimits,
+  RPC_BUFFERED_BYTES_MAX,
+} from "../transport/admission/mod.ts";
 import type { Logger } from "../io/log.ts";
 import type { Settings } from "./flags/mod.ts";
 

@@ -22,7 +22,7 @@ import type { Settings } from "./flags/mod.ts";
 import { readJoin } from "./join_settings.ts";
 import { JOURNAL, parseRotation, type Rotation } from "../observability/log/mod.ts";
 import { parseRetention } from "./retention.ts";
-import { type MemberUrl, parseUrls } from "../membership/mod.ts";
+import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
 import { readPortSecurity } from "./port_security.ts";
 import { isAdoptingSecret, secretProblem, urlsOf } from "./secret_settings.ts";
 import { providerProblem, readProvider } from "./provider.ts";

@@ -1,5 +1,5 @@
 /** What etcd refuses in a finished configuration, in its words. */
-import { isIpAddress, type MemberUrl } from "../membership/mod.ts";
+import { isIpAddress, type MemberUrl } from "../cluster/membership/mod.ts";
 import type { Config } from "./config_schema.ts";
 
 /** Election timeouts beyond this are refused: it is etcd's bound. */

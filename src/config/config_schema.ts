@@ -2,7 +2,7 @@
 import process from "node:process";
 import * as v from "valibot";
 import type { CompactionRetention } from "../member/mod.ts";
-import type { MemberUrl } from "../membership/mod.ts";
+import type { MemberUrl } from "../cluster/membership/mod.ts";
 import type { AuditSettings, TracingOptions } from "../observability/mod.ts";
 import type { AutopilotSettings } from "./autopilot_settings.ts";
 import type { BackupSettings } from "./backup_settings.ts";

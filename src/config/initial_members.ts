@@ -1,7 +1,7 @@
 /** Reads and checks `--initial-cluster` with etcd's error texts, for members and for the tools. */
 
 import type { InitialMember, PeerUrlComparison } from "../member/mod.ts";
-import { parseUrls } from "../membership/mod.ts";
+import { parseUrls } from "../cluster/membership/mod.ts";
 
 /** The members that "a=http://x,a=http://y,b=http://z" lists, their URLs sorted. Throws if one of these is wrong. */
 export function readInitialMembers(text: string): InitialMember[] {

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { isLoopbackHost } from "../base/addresses.ts";
 import { systemNetwork } from "../io/system/mod.ts";
-import { isIpAddress, parseUrls } from "../membership/mod.ts";
+import { isIpAddress, parseUrls } from "../cluster/membership/mod.ts";
 import { addressText, type AutopilotSettings, type PeerAddress, readAutopilot } from "./autopilot_settings.ts";
 import { interfaceAddresses } from "./default_host.ts";
 import { FLAGS, type Settings } from "./flags/mod.ts";

@@ -1,6 +1,6 @@
 /** TLS of the client port and of the peer port: what the flags ask for, and the certificates that a member makes for itself. */
 
-import { openSslCiphers, type SecurityOptions } from "../tls/mod.ts";
+import { openSslCiphers, type SecurityOptions } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 import { extraHosts } from "./secret_settings.ts";
 

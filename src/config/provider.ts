@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import type { Logger } from "../io/log.ts";
 import { systemClock } from "../io/system/mod.ts";
 import type { ProviderTokens } from "../io/tokens.ts";
-import { systemAuthorities, watchAuthorities } from "../tls/mod.ts";
+import { systemAuthorities, watchAuthorities } from "../transport/tls/mod.ts";
 import {
   discoverKeys,
   getDocument,
@@ -12,7 +12,7 @@ import {
   ProviderKeys,
   type ProviderRules,
   readKeySet,
-} from "../tokens/mod.ts";
+} from "../transport/tokens/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 
 const PREFIX = "auth-oidc-";

@@ -2,8 +2,8 @@
 
 import { isIP } from "node:net";
 import { isSecureScheme } from "../io/net.ts";
-import { type MemberUrl, parseUrls } from "../membership/mod.ts";
-import { secretPathProblem } from "../tls/mod.ts";
+import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
+import { secretPathProblem } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 
 /** Each gives the member a certificate, as the secret does, or makes a certificate mean something else. */

@@ -2,11 +2,11 @@
 
 import { Hono } from "hono";
 import type { DescService } from "@bufbuild/protobuf";
-import type { MemoryBudget } from "../admission/mod.ts";
+import type { MemoryBudget } from "../transport/admission/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
-import { Code, type Method, RpcError } from "../rpc/call/mod.ts";
-import { createConnectDoor } from "../rpc/connect/mod.ts";
+import { Code, type Method, RpcError } from "../transport/rpc/call/mod.ts";
+import { createConnectDoor } from "./connect/mod.ts";
 import { AccessControl, type AccessOptions, foreignOriginText, type RequestOrigin } from "./access.ts";
 import { cleanPath, redirect, textError } from "./answers.ts";
 import type { Central } from "./central.ts";

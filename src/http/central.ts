@@ -14,11 +14,11 @@ import {
   statusOf,
   tryLater,
   type UnaryMethod,
-} from "../rpc/call/mod.ts";
+} from "../transport/rpc/call/mod.ts";
 import { notFound } from "./answers.ts";
 import { type DebugOptions, debugResponse } from "./debug/mod.ts";
 import { versionResponse } from "./health.ts";
-import { clientAddress, LoginAttempts } from "../admission/mod.ts";
+import { clientAddress, LoginAttempts } from "../transport/admission/mod.ts";
 import { type OperationsOptions, operationsResponse } from "./operations.ts";
 import { SeenRequests } from "./seen_requests.ts";
 

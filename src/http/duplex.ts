@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
-import type { BudgetShare, ClientJob, Scheduler } from "../admission/mod.ts";
-import { HTTP_READ_SIZE } from "../rpc/connect/mod.ts";
+import type { BudgetShare, ClientJob, Scheduler } from "../transport/admission/mod.ts";
+import { HTTP_READ_SIZE } from "./connect/mod.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
 
 /** Milliseconds for an answer to a client that has closed its half of such a connection. Then it counts as gone. */

@@ -1,10 +1,10 @@
 /** An exchange of the HTTP/2 engine as a fetch request and response. */
 
-import { CLIENT_WAIT_MS, type MemoryBudget } from "../admission/mod.ts";
+import { CLIENT_WAIT_MS, type MemoryBudget } from "../transport/admission/mod.ts";
 import { utf8 } from "../base/bytes.ts";
 import { HTTP2_EXCHANGE_COST } from "./limits.ts";
 import type { HttpExchange, HttpField } from "../io/net.ts";
-import { retryAfterHeader } from "../rpc/call/mod.ts";
+import { retryAfterHeader } from "../transport/rpc/call/mod.ts";
 import { isFromBrowser } from "./access.ts";
 import type { HttpApp } from "./app.ts";
 import { applicationUrl } from "./request_head.ts";

@@ -1,6 +1,6 @@
-import type { BudgetShare } from "../admission/mod.ts";
+import type { BudgetShare } from "../transport/admission/mod.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../io/net.ts";
-import type { FrontClient, FrontRelay } from "../rpc/relay/mod.ts";
+import type { FrontClient, FrontRelay } from "../transport/rpc/relay/mod.ts";
 
 /** Opens a lane that lasts as long as `stream`. Returns the stream to be served in its place. */
 export function withLane(relay: FrontRelay, stream: ByteStream, share: BudgetShare): ByteStream {

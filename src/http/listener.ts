@@ -1,7 +1,7 @@
 /** Listening sockets of the client port, and the sniffing that tells HTTP/2 from HTTP/1.1. */
 
 import { rmSync } from "node:fs";
-import { Scheduler, TimeAccount } from "../admission/mod.ts";
+import { Scheduler, TimeAccount } from "../transport/admission/mod.ts";
 import { assert } from "../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../base/limits.ts";
@@ -15,7 +15,7 @@ import {
   type StreamServer,
   type TlsServer,
 } from "../io/net.ts";
-import { CLIENT_PREFACE } from "../rpc/http2/mod.ts";
+import { CLIENT_PREFACE } from "../transport/rpc/http2/mod.ts";
 import { EarlyConnections } from "./early_connections.ts";
 import { withStrictLineEnds } from "./request_head.ts";
 

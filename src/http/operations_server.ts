@@ -1,6 +1,6 @@
 /** `--listen-metrics-urls`: metrics and health on addresses of their own. */
 
-import { Budget } from "../admission/mod.ts";
+import { Budget } from "../transport/admission/mod.ts";
 import type { Network } from "../io/net.ts";
 import { notFound } from "./answers.ts";
 import { ConnectionLimit } from "./connection_limit.ts";

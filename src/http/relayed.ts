@@ -14,8 +14,8 @@ import {
   startUnary,
   type UnaryCall,
   type UnaryMethod,
-} from "../rpc/call/mod.ts";
-import type { FrontRelay, MethodShape } from "../rpc/relay/mod.ts";
+} from "../transport/rpc/call/mod.ts";
+import type { FrontRelay, MethodShape } from "../transport/rpc/relay/mod.ts";
 import type { Central, CentralClient, Credentials } from "./central.ts";
 import type { ConsoleOptions } from "./console/mod.ts";
 import { withLane } from "./held_stream.ts";

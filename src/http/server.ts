@@ -1,10 +1,10 @@
 /** The client port: listeners in front, native gRPC and the HTTP application behind. */
 
-import { Budget, type BudgetShare } from "../admission/mod.ts";
+import { Budget, type BudgetShare } from "../transport/admission/mod.ts";
 import type { ByteStream, Network } from "../io/net.ts";
-import { Code, RpcError } from "../rpc/call/mod.ts";
-import { GrpcRouter } from "../rpc/grpc/mod.ts";
-import { Http2Server, type Http2ServerOptions } from "../rpc/http2/mod.ts";
+import { Code, RpcError } from "../transport/rpc/call/mod.ts";
+import { GrpcRouter } from "../transport/rpc/grpc/mod.ts";
+import { Http2Server, type Http2ServerOptions } from "../transport/rpc/http2/mod.ts";
 import { createHttpApp, type HttpApp, type HttpAppOptions } from "./app.ts";
 import { serveExchange } from "./exchange.ts";
 import { Http1Server } from "./http1.ts";

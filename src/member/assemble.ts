@@ -5,9 +5,9 @@
  * the running program can be read here. None of those closures is called before all subsystems exist.
  */
 
-import type { Applier } from "../apply/mod.ts";
+import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
-import type { CompactionJob } from "../mvcc/mod.ts";
+import type { CompactionJob } from "../state/mvcc/mod.ts";
 import { assembleCluster, type ClusterSubsystem } from "./cluster/mod.ts";
 import { assembleCore, type Core, NO_PROCESS_FIGURES, type OpenedState } from "./core/mod.ts";
 import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";

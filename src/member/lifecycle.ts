@@ -1,6 +1,6 @@
 /** How a member begins and ends. */
 import type { Timer } from "../io/clock.ts";
-import { idText } from "../membership/mod.ts";
+import { idText } from "../cluster/membership/mod.ts";
 import type { Subsystems } from "./assemble.ts";
 import { advanceElection, defragmentAtStart } from "./startup/mod.ts";
 import { CorruptionError } from "./integrity/mod.ts";

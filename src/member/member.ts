@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { Applier } from "../apply/mod.ts";
+import { Applier } from "../state/apply/mod.ts";
 import type { Histogram } from "../base/histogram.ts";
 import type { WireWriter } from "../base/varint.ts";
 import {
@@ -8,8 +8,8 @@ import {
   type SeriesResponse,
   SeriesResponseSchema,
 } from "../gen/keelson/v1/inspect_pb.ts";
-import type { Keyspace } from "../keyspace/mod.ts";
-import type { ClusterMember, Membership } from "../membership/mod.ts";
+import type { Keyspace } from "../state/keyspace/mod.ts";
+import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
 import { bootstrap } from "./startup/mod.ts";
 import { type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";

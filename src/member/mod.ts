@@ -110,9 +110,9 @@ export {
   type TenantReport,
 } from "./facade/mod.ts";
 // Values of the core that appear in requests and responses.
-export { type Permission, PermissionType } from "../auth/mod.ts";
-export { OldRequestError } from "../apply/mod.ts";
-export { LEASE_COST } from "../keyspace/mod.ts";
-export type { LeaseListing, LeaseStatus } from "../lease/mod.ts";
-export { type WatchCreateRequest, watcherCost, type WatchOwner, type WatchStream } from "../watch/mod.ts";
+export { type Permission, PermissionType } from "../state/auth/mod.ts";
+export { OldRequestError } from "../state/apply/mod.ts";
+export { LEASE_COST } from "../state/keyspace/mod.ts";
+export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
+export { type WatchCreateRequest, watcherCost, type WatchOwner, type WatchStream } from "../state/watch/mod.ts";
 export { lostValuesIn } from "./integrity/mod.ts";

@@ -3,7 +3,7 @@
 import { CERTIFICATE_WARNING_DAYS } from "../base/thresholds.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
-import type { Expiry } from "../tls/mod.ts";
+import type { Expiry } from "../transport/tls/mod.ts";
 import { gauge, type Metric } from "./prometheus/mod.ts";
 
 const DAY_MS = 86_400_000;

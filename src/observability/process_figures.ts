@@ -1,11 +1,11 @@
 /** What a member shows of the process that it runs in, and of its clients. */
 
 import process from "node:process";
-import type { Budget } from "../admission/mod.ts";
-import { Code, type Method } from "../rpc/call/mod.ts";
+import type { Budget } from "../transport/admission/mod.ts";
+import { Code, type Method } from "../transport/rpc/call/mod.ts";
 import type { BackupFigures, ProcessFigures } from "../member/mod.ts";
-import type { PeerStatistics } from "../peer/mod.ts";
-import type { Expiry } from "../tls/mod.ts";
+import type { PeerStatistics } from "../cluster/peer/mod.ts";
+import type { Expiry } from "../transport/tls/mod.ts";
 
 export interface ProcessFiguresParts {
   readonly methods: readonly Method[];

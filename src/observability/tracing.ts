@@ -5,7 +5,7 @@
 import type { Attributes, Context, SpanContext } from "@opentelemetry/api";
 import type { SpanExporter } from "@opentelemetry/sdk-trace-base";
 import type { Logger } from "../io/log.ts";
-import { Code, type Metadata, type Span, type Tracer } from "../rpc/call/mod.ts";
+import { Code, type Metadata, type Span, type Tracer } from "../transport/rpc/call/mod.ts";
 
 export interface TracingOptions {
   readonly isEnabled: boolean;

@@ -4,8 +4,8 @@ import { durationProblem, parseDuration } from "../base/duration.ts";
 import type { Logger } from "../io/log.ts";
 import { systemClock, systemPasswords } from "../io/system/mod.ts";
 import type { AccessOptions } from "../member/mod.ts";
-import { type Certificate, readCertificate, WatchedFiles } from "../tls/mod.ts";
-import { type JwtKeys, JwtTokens, readKeys, SIGN_METHODS } from "../tokens/mod.ts";
+import { type Certificate, readCertificate, WatchedFiles } from "../transport/tls/mod.ts";
+import { type JwtKeys, JwtTokens, readKeys, SIGN_METHODS } from "../transport/tokens/mod.ts";
 import { type Config, openProvider } from "../config/mod.ts";
 
 /** What bcrypt takes; another cost is replaced by etcd's default, with a warning. */

@@ -2,8 +2,8 @@
 
 import { formatSize } from "../base/size.ts";
 import type { Member } from "../member/mod.ts";
-import { type ClusterMember, idText, lostQuorumText, quorumOf } from "../membership/mod.ts";
-import type { PeerStatistics } from "../peer/mod.ts";
+import { type ClusterMember, idText, lostQuorumText, quorumOf } from "../cluster/membership/mod.ts";
+import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import type { Config } from "../config/mod.ts";
 
 export interface HealthAdviceParts {

@@ -11,8 +11,8 @@ import {
   joinExistingCluster,
   PeerUrlComparison,
 } from "../member/mod.ts";
-import type { AskUrl } from "../peer/mod.ts";
-import { bootstrapMemberId, idText } from "../membership/mod.ts";
+import type { AskUrl } from "../cluster/peer/mod.ts";
+import { bootstrapMemberId, idText } from "../cluster/membership/mod.ts";
 import {
   advertisedProblem,
   type Config,
@@ -22,7 +22,7 @@ import {
   nameProblem,
   readInitialMembers,
 } from "../config/mod.ts";
-import { clusterFromRecords, joinRegistry, registryClient } from "../discovery/mod.ts";
+import { clusterFromRecords, joinRegistry, registryClient } from "../config/discovery/mod.ts";
 import { joinCluster } from "./join/mod.ts";
 
 export interface ClusterParts {

@@ -2,7 +2,7 @@
 
 import type { Config } from "../config/mod.ts";
 import { type Member, PeerUrlComparison, type PeerUrlParts } from "../member/mod.ts";
-import { idText } from "../membership/mod.ts";
+import { idText } from "../cluster/membership/mod.ts";
 
 /** The URLs are not changed here: a mistyped flag would then cut the member off. Never rejects. */
 export async function warnIfMoved(

@@ -2,13 +2,13 @@
 
 import type { ApiFigures } from "../api/mod.ts";
 import { type Config, gateStage } from "../config/mod.ts";
-import type { Budget } from "../admission/mod.ts";
+import type { Budget } from "../transport/admission/mod.ts";
 import { ETCD_VERSION } from "../base/version.ts";
 import { type DebugOptions, OperationsFigures, type OperationsOptions, type ServerStatus } from "../http/mod.ts";
-import type { Method } from "../rpc/call/mod.ts";
+import type { Method } from "../transport/rpc/call/mod.ts";
 import { systemClock } from "../io/system/mod.ts";
 import { type Member, MEMBER_ERROR_TEXTS } from "../member/mod.ts";
-import type { PeerStatistics } from "../peer/mod.ts";
+import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import { HealthAdvice } from "./advice.ts";
 import {
   allMetrics,

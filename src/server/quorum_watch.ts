@@ -3,8 +3,8 @@
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import type { Member } from "../member/mod.ts";
-import { idText, quorumOf } from "../membership/mod.ts";
-import type { PeerStatistics } from "../peer/mod.ts";
+import { idText, quorumOf } from "../cluster/membership/mod.ts";
+import type { PeerStatistics } from "../cluster/peer/mod.ts";
 
 const LOOK_MS = 500;
 /** Members that start together find each other within this time, and log nothing. */

@@ -6,8 +6,14 @@ import { join, resolve } from "node:path";
 import { isWildcardHost } from "../base/addresses.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { systemClock } from "../io/system/mod.ts";
-import type { MemberUrl } from "../membership/mod.ts";
-import { exposureOf, makeCertificate, type RefusedHandshake, Security, warnOfUnsupportedSuites } from "../tls/mod.ts";
+import type { MemberUrl } from "../cluster/membership/mod.ts";
+import {
+  exposureOf,
+  makeCertificate,
+  type RefusedHandshake,
+  Security,
+  warnOfUnsupportedSuites,
+} from "../transport/tls/mod.ts";
 import type { Config, PortSecurity } from "../config/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 

@@ -3,10 +3,10 @@
 import { hostname } from "node:os";
 import process from "node:process";
 import { ApiFigures, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
-import { Budget } from "../admission/mod.ts";
+import { Budget } from "../transport/admission/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer, OwnCentral } from "../http/mod.ts";
-import type { Method } from "../rpc/call/mod.ts";
+import type { Method } from "../transport/rpc/call/mod.ts";
 import {
   descriptorLimit,
   memoryLimit,
@@ -17,8 +17,8 @@ import {
   systemNetwork,
 } from "../io/system/mod.ts";
 import { type ClusterOrigin, Member, type ProcessFigures } from "../member/mod.ts";
-import { idText } from "../membership/mod.ts";
-import { type Transport, urlAsker } from "../peer/mod.ts";
+import { idText } from "../cluster/membership/mod.ts";
+import { type Transport, urlAsker } from "../cluster/peer/mod.ts";
 import { accessOptions } from "./access.ts";
 import { AuthenticationSetup } from "./authentication/mod.ts";
 import {
@@ -52,7 +52,7 @@ import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum } from "./quorum_watch.ts";
 import { openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
-import type { RefusedHandshake, Security } from "../tls/mod.ts";
+import type { RefusedHandshake, Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
 import { withoutSync } from "./unsafe_disk.ts";
 

@@ -3,8 +3,8 @@ import { arch, availableParallelism, platform } from "node:os";
 import { formatDuration } from "../base/duration.ts";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
 import type { LogFields } from "../io/log.ts";
-import { QUOTA_SIZE_DEFAULT } from "../keyspace/mod.ts";
-import type { MemberUrl } from "../membership/mod.ts";
+import { QUOTA_SIZE_DEFAULT } from "../state/keyspace/mod.ts";
+import type { MemberUrl } from "../cluster/membership/mod.ts";
 import type { Configured } from "../config/mod.ts";
 import { gitSha, goArchitecture, runtimeName } from "./version.ts";
 

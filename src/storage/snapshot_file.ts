@@ -16,7 +16,7 @@ import { updateCrc32c } from "../base/crc32c.ts";
 import { WireReader } from "../base/varint.ts";
 import { ConfStateSchema, SnapshotMetadataSchema, SnapshotSchema } from "../gen/raftpb/raft_pb.ts";
 import { snapshotSchema as FileSchema } from "../gen/snappb/snap_pb.ts";
-import type { ConfState } from "../raft/mod.ts";
+import type { ConfState } from "../cluster/raft/mod.ts";
 
 const SUFFIX = ".snap";
 

@@ -14,7 +14,7 @@ import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
 import { type Shown, TestMember } from "../harness/member.ts";
 import { enableAccess, logIn, permissionOf, withToken } from "../harness/users.ts";
 import { WATCH_SUSPENSION_MS } from "../../src/member/facade/watch_rights.ts";
-import { Code } from "../../src/rpc/call/mod.ts";
+import { Code } from "../../src/transport/rpc/call/mod.ts";
 
 const EMPTY_USER = "3 etcdserver: user name is empty";
 const DENIED = "7 etcdserver: permission denied";

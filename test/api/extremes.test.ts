@@ -1,14 +1,14 @@
 import { type DescMessage, type DescMethod, ScalarType } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { serviceDescriptors } from "../../src/api/mod.ts";
-import { decodeMessage } from "../../src/apply/mod.ts";
+import { decodeMessage } from "../../src/state/apply/mod.ts";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
 import { WireWriter } from "../../src/base/varint.ts";
 import { AuthStatusRequestSchema } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { Code, RpcError } from "../../src/rpc/call/call.ts";
-import { callUnary, startUnary, type UnaryMethod } from "../../src/rpc/call/local.ts";
+import { Code, RpcError } from "../../src/transport/rpc/call/call.ts";
+import { callUnary, startUnary, type UnaryMethod } from "../../src/transport/rpc/call/local.ts";
 import { TestMember } from "../harness/member.ts";
 import { SimulatedRandom } from "../harness/simulated_disk.ts";
 

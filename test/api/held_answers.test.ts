@@ -5,12 +5,12 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { PIN_LOOK_INTERVAL_MS } from "../../src/mvcc/pin.ts";
+import { PIN_LOOK_INTERVAL_MS } from "../../src/state/mvcc/pin.ts";
 import { KV, RangeRequestSchema, TxnRequestSchema, TxnResponseSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
-import { Code, type MessageBody, RpcError } from "../../src/rpc/call/call.ts";
-import { type LocalUnaryCall, startUnary, type UnaryMethod } from "../../src/rpc/call/local.ts";
-import { CompactedError } from "../../src/mvcc/mod.ts";
+import { Code, type MessageBody, RpcError } from "../../src/transport/rpc/call/call.ts";
+import { type LocalUnaryCall, startUnary, type UnaryMethod } from "../../src/transport/rpc/call/local.ts";
+import { CompactedError } from "../../src/state/mvcc/mod.ts";
 import { TestMember, type TestMemberOptions } from "../harness/member.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 

@@ -6,7 +6,7 @@ import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
-import { metadataFromPairs } from "../../src/rpc/call/local.ts";
+import { metadataFromPairs } from "../../src/transport/rpc/call/local.ts";
 import type { Person, ProviderTokens } from "../../src/io/tokens.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
 import { TestMember } from "../harness/member.ts";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { LOCAL_STREAM_HIGH_WATER } from "../../src/rpc/call/local.ts";
+import { LOCAL_STREAM_HIGH_WATER } from "../../src/transport/rpc/call/local.ts";
 import { SNAPSHOT_BLOCK_SIZE } from "../../src/base/limits.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";

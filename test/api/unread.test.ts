@@ -2,17 +2,17 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { HTTP2_STREAM_WINDOW_SIZE } from "../../src/rpc/http2/limits.ts";
+import { HTTP2_STREAM_WINDOW_SIZE } from "../../src/transport/rpc/http2/limits.ts";
 import { LeaseKeepAliveRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Watch, WatchRequestSchema } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { ServerReflectionRequestSchema } from "../../src/gen/grpc/reflection/v1/reflection_pb.ts";
-import { Code, RpcError } from "../../src/rpc/call/call.ts";
-import { GrpcRouter } from "../../src/rpc/grpc/mod.ts";
-import { Http2Server } from "../../src/rpc/http2/mod.ts";
-import { FrameType, Setting } from "../../src/rpc/common/mod.ts";
+import { Code, RpcError } from "../../src/transport/rpc/call/call.ts";
+import { GrpcRouter } from "../../src/transport/rpc/grpc/mod.ts";
+import { Http2Server } from "../../src/transport/rpc/http2/mod.ts";
+import { FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
 import { TestMember } from "../harness/member.ts";
-import { GrpcPeer, message } from "../rpc/grpc/peer.ts";
-import { setting } from "../rpc/http2/plain.ts";
+import { GrpcPeer, message } from "../transport/rpc/grpc/peer.ts";
+import { setting } from "../transport/rpc/http2/plain.ts";
 
 const FRAME_SIZE = 16_384;
 

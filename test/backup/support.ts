@@ -21,7 +21,7 @@ import { silentLogger } from "../../src/io/log.ts";
 import { systemCompression } from "../../src/io/stores/mod.ts";
 import { systemCrypto } from "../../src/io/system/mod.ts";
 import type { Member, MemberOptions, OfflineState } from "../../src/member/mod.ts";
-import { mainOfKey, TOMBSTONE_KEY_SIZE } from "../../src/mvcc/mod.ts";
+import { mainOfKey, TOMBSTONE_KEY_SIZE } from "../../src/state/mvcc/mod.ts";
 import { seededEntropy, TestMember } from "../harness/member.ts";
 import { SimulatedRandom } from "../harness/simulated_disk.ts";
 import { FaultyObjects } from "./faulty_objects.ts";

@@ -8,7 +8,7 @@ import { walkLog } from "../../src/backup/walk.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { OfflineState } from "../../src/member/mod.ts";
 import { BoltDatabase } from "../../src/storage/bolt/mod.ts";
-import type { Entry } from "../../src/raft/mod.ts";
+import type { Entry } from "../../src/cluster/raft/mod.ts";
 import { recreate, rollBackDisk, save } from "./disasters.ts";
 import { BackupWorld, describeState } from "./support.ts";
 

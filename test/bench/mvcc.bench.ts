@@ -4,7 +4,7 @@
  * growth of the process.
  */
 import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
-import { type RangeQuery, RECORD_FULL, Store } from "../../src/mvcc/mod.ts";
+import { type RangeQuery, RECORD_FULL, Store } from "../../src/state/mvcc/mod.ts";
 
 const count = Number(process.argv[2] ?? 1_000_000);
 const ALL = Uint8Array.of(0);

@@ -9,8 +9,8 @@ import {
   AppendStreamEncoder,
   MessageStreamDecoder,
   writeFramedMessage,
-} from "../../src/peer/codec/mod.ts";
-import { type Entry, EntryType, type Message, MessageType, newMessage } from "../../src/raft/mod.ts";
+} from "../../src/cluster/peer/codec/mod.ts";
+import { type Entry, EntryType, type Message, MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 
 const rounds = Number(process.argv[2] ?? 2000);
 const PARTS = 10;

@@ -3,7 +3,7 @@
  * acknowledge, commit, hand out, report applied), in batches of 64, in groups of different sizes. Prints one line per
  * figure: the median and the best of ten parts, since other processes share the machine.
  */
-import { EMPTY_CONF_STATE, type Message, Raft, RaftLog } from "../../src/raft/mod.ts";
+import { EMPTY_CONF_STATE, type Message, Raft, RaftLog } from "../../src/cluster/raft/mod.ts";
 
 const count = Number(process.argv[2] ?? 640_000);
 const PARTS = 10;

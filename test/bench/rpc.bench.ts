@@ -7,9 +7,9 @@
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
 import type { Clock } from "../../src/io/clock.ts";
 import { systemClock } from "../../src/io/system/mod.ts";
-import { GrpcRouter } from "../../src/rpc/grpc/mod.ts";
-import { CLIENT_PREFACE, Http2Server } from "../../src/rpc/http2/mod.ts";
-import { frame, MemoryStream, uint32 } from "../rpc/peer.ts";
+import { GrpcRouter } from "../../src/transport/rpc/grpc/mod.ts";
+import { CLIENT_PREFACE, Http2Server } from "../../src/transport/rpc/http2/mod.ts";
+import { frame, MemoryStream, uint32 } from "../transport/rpc/peer.ts";
 
 const calls = Number(process.argv[2] ?? 500_000);
 const BATCH = 10;

@@ -5,8 +5,8 @@
 
 import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
 import { WireWriter } from "../../src/base/varint.ts";
-import { Store } from "../../src/mvcc/mod.ts";
-import { WatchHub, WatchStream } from "../../src/watch/mod.ts";
+import { Store } from "../../src/state/mvcc/mod.ts";
+import { WatchHub, WatchStream } from "../../src/state/watch/mod.ts";
 
 const STREAMS = 10;
 const WATCHERS_PER_STREAM = 1000;

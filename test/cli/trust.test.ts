@@ -2,8 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { newSecret, readCertificate } from "../../src/tls/mod.ts";
-import { certificatesIn } from "../../src/tls/pem_files.ts";
+import { newSecret, readCertificate } from "../../src/transport/tls/mod.ts";
+import { certificatesIn } from "../../src/transport/tls/pem_files.ts";
 import { runTool } from "./tool.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-cert-"));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { encodeHeaders, HeaderDecoder } from "../../src/client/grpc/header_block.ts";
-import { HpackDecoder } from "../../src/rpc/http2/hpack.ts";
+import { HpackDecoder } from "../../src/transport/rpc/http2/hpack.ts";
 
 function fromHex(text: string): Uint8Array {
   return Uint8Array.fromHex(text.replaceAll(/\s/g, ""));

@@ -1,7 +1,7 @@
 /** What other members answer, by URL, to one that asks before it takes part in a cluster. */
 import { utf8 } from "../../src/base/bytes.ts";
-import { type ClusterMember, membersJson } from "../../src/membership/mod.ts";
-import type { Answer, AskUrl } from "../../src/peer/mod.ts";
+import { type ClusterMember, membersJson } from "../../src/cluster/membership/mod.ts";
+import type { Answer, AskUrl } from "../../src/cluster/peer/mod.ts";
 
 /** A member that runs: whom it knows, and which version the cluster agreed on. */
 export interface RunningMember {

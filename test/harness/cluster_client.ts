@@ -12,7 +12,7 @@ import {
 } from "@bufbuild/protobuf";
 import { services } from "../../src/api/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import type { Method, RpcError } from "../../src/rpc/call/call.ts";
+import type { Method, RpcError } from "../../src/transport/rpc/call/call.ts";
 import {
   callUnary,
   type LocalStreamCall,
@@ -20,7 +20,7 @@ import {
   startStream,
   type StreamMethod,
   type UnaryMethod,
-} from "../../src/rpc/call/local.ts";
+} from "../../src/transport/rpc/call/local.ts";
 import { systemCrypto } from "../../src/io/system/mod.ts";
 import type { Cluster, ClusterMember } from "./cluster.ts";
 

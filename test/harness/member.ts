@@ -11,12 +11,12 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { Budget, type BudgetShare, type ClientLimits } from "../../src/admission/budget.ts";
+import { Budget, type BudgetShare, type ClientLimits } from "../../src/transport/admission/budget.ts";
 import { services } from "../../src/api/mod.ts";
 import type { AuditLog } from "../../src/io/audit.ts";
 import type { Entropy } from "../../src/io/entropy.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import { Code, type Method, RpcError } from "../../src/rpc/call/call.ts";
+import { Code, type Method, RpcError } from "../../src/transport/rpc/call/call.ts";
 import {
   gatherMessage,
   type LocalCallOptions,
@@ -24,7 +24,7 @@ import {
   type LocalUnaryCall,
   startStream,
   startUnary,
-} from "../../src/rpc/call/local.ts";
+} from "../../src/transport/rpc/call/local.ts";
 import { systemCrypto } from "../../src/io/system/mod.ts";
 import { Member, type MemberOptions } from "../../src/member/mod.ts";
 import { checkAfterTest } from "./held.ts";

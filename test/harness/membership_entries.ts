@@ -3,7 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../src/base/bytes.ts";
 import { InternalRaftRequestSchema } from "../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { ConfChangeSchema } from "../../src/gen/raftpb/raft_pb.ts";
-import { ChangeType } from "../../src/membership/mod.ts";
+import { ChangeType } from "../../src/cluster/membership/mod.ts";
 
 function change(type: number, id: bigint, fields?: string): Uint8Array {
   const context = utf8(fields === undefined ? "" : `{"id":${id},${fields}}`);

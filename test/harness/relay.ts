@@ -1,10 +1,10 @@
 /** Both ends of a relay on one thread. With KEELSON_RING=4096 the tests of the doors call their methods through such a one. */
 import process from "node:process";
-import type { Budget } from "../../src/admission/budget.ts";
+import type { Budget } from "../../src/transport/admission/budget.ts";
 import type { Clock } from "../../src/io/clock.ts";
-import type { Method } from "../../src/rpc/call/call.ts";
+import type { Method } from "../../src/transport/rpc/call/call.ts";
 import type { Waker } from "../../src/io/threads.ts";
-import { CoreRelay, FrontRelay, linkEnds } from "../../src/rpc/relay/mod.ts";
+import { CoreRelay, FrontRelay, linkEnds } from "../../src/transport/rpc/relay/mod.ts";
 
 /** Undefined: the doors call their methods directly. */
 export const RING_SIZE: number | undefined = Number(process.env["KEELSON_RING"]) || undefined;

@@ -2,7 +2,7 @@
 import { utf8 } from "../../src/base/bytes.ts";
 import { Permission_Type } from "../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
-import { metadataFromPairs } from "../../src/rpc/call/local.ts";
+import { metadataFromPairs } from "../../src/transport/rpc/call/local.ts";
 import type { Shown, TestMember } from "./member.ts";
 
 /** "rw a", "r a-c" (from a to before c), "w a-" (from a on). */

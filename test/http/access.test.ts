@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { ask, type RawAnswer, RawConnection, startDoors } from "./support.ts";
 import { AccessControl } from "../../src/http/access.ts";
-import type { Method } from "../../src/rpc/call/call.ts";
+import type { Method } from "../../src/transport/rpc/call/call.ts";
 
 const METHODS: readonly Method[] = [{
   kind: "unary",

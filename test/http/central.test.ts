@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { Budget } from "../../src/admission/mod.ts";
+import { Budget } from "../../src/transport/admission/mod.ts";
 import { type CentralOptions, OwnCentral } from "../../src/http/central.ts";
-import { Code, type Method, RpcError } from "../../src/rpc/call/mod.ts";
-import { ManualClock } from "../rpc/clock.ts";
+import { Code, type Method, RpcError } from "../../src/transport/rpc/call/mod.ts";
+import { ManualClock } from "../transport/rpc/clock.ts";
 
 const WRONG_PASSWORD: Method = {
   kind: "unary",

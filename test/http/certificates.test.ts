@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { hex, utf8 } from "../../src/base/bytes.ts";
 import { ClientServer } from "../../src/http/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import type { Method } from "../../src/rpc/call/call.ts";
+import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { systemNetwork } from "../../src/io/system/mod.ts";
-import { Security } from "../../src/tls/mod.ts";
+import { Security } from "../../src/transport/tls/mod.ts";
 import { Authority, derOf, type Identity } from "../harness/certificates.ts";
 import { startDoors, tcpUrl, type TestServer } from "./support.ts";
 

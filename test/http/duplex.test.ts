@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { Budget } from "../../src/admission/budget.ts";
-import { HTTP_READ_SIZE } from "../../src/rpc/connect/raw_messages.ts";
-import { Scheduler } from "../../src/admission/scheduler.ts";
+import { Budget } from "../../src/transport/admission/budget.ts";
+import { HTTP_READ_SIZE } from "../../src/http/connect/raw_messages.ts";
+import { Scheduler } from "../../src/transport/admission/scheduler.ts";
 import { systemClock } from "../../src/io/system/mod.ts";
 import { StreamDuplex } from "../../src/http/duplex.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";

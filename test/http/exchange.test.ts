@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { Budget } from "../../src/admission/budget.ts";
+import { Budget } from "../../src/transport/admission/budget.ts";
 import { HTTP2_EXCHANGE_COST } from "../../src/http/limits.ts";
 import { serveExchange } from "../../src/http/exchange.ts";
-import { exchangeApplication } from "../../src/rpc/http2/mod.ts";
-import { FrameType } from "../../src/rpc/common/mod.ts";
-import { frame, makeServer, RawPeer, requestFields, uint32 } from "../rpc/peer.ts";
+import { exchangeApplication } from "../../src/transport/rpc/http2/mod.ts";
+import { FrameType } from "../../src/transport/rpc/common/mod.ts";
+import { frame, makeServer, RawPeer, requestFields, uint32 } from "../transport/rpc/peer.ts";
 
 test("the body of an answer is cancelled, though its client left before there was one", async () => {
   let isCancelled = false;

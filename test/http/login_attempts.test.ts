@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LOGIN_FREE_FAILURES, LoginAttempts } from "../../src/admission/login_attempts.ts";
+import { LOGIN_FREE_FAILURES, LoginAttempts } from "../../src/transport/admission/login_attempts.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
 test("an attempt that the member refused for its load neither counts nor clears earlier failures", () => {

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { Code as ConnectCode, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcTransport, createGrpcWebTransport } from "@connectrpc/connect-node";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { retryAfterMs, tryLater } from "../../src/rpc/call/retry_info.ts";
-import type { Method } from "../../src/rpc/call/call.ts";
+import { retryAfterMs, tryLater } from "../../src/transport/rpc/call/retry_info.ts";
+import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { ask, startDoors } from "./support.ts";
 
 const METHOD: Method = {

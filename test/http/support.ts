@@ -4,13 +4,13 @@ import { create, type DescMessage, type DescMethodUnary, type MessageInitShape, 
 import { request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
 import { gzipSync } from "node:zlib";
-import { Budget } from "../../src/admission/budget.ts";
+import { Budget } from "../../src/transport/admission/budget.ts";
 import { type ConsoleSetting, serviceDescriptors, services, withoutChanges } from "../../src/api/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { ClientServer, type ClientServerOptions, type ListenUrl, OperationsFigures } from "../../src/http/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import type { Method } from "../../src/rpc/call/call.ts";
-import { callUnary, type UnaryMethod } from "../../src/rpc/call/local.ts";
+import type { Method } from "../../src/transport/rpc/call/call.ts";
+import { callUnary, type UnaryMethod } from "../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto, systemEntropy, systemNetwork } from "../../src/io/system/mod.ts";
 import { Member } from "../../src/member/mod.ts";
 import { plainPasswords } from "../harness/passwords.ts";

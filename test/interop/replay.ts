@@ -1,17 +1,17 @@
 /** Applies the log of a data directory to an empty state, and describes that as `dbdump` describes a database. */
-import { Applier, applyConfChange, finished } from "../../src/apply/mod.ts";
+import { Applier, applyConfChange, finished } from "../../src/state/apply/mod.ts";
 import { compareBytes, EMPTY_BYTES, hex, type Pair, utf8 } from "../../src/base/bytes.ts";
 import { WireWriter } from "../../src/base/varint.ts";
 import { systemClock, systemDisk } from "../../src/io/system/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import { encodeAlarm, Keyspace } from "../../src/keyspace/mod.ts";
-import { writeLease } from "../../src/lease/mod.ts";
-import { Membership } from "../../src/membership/mod.ts";
-import { type RevisionCursor, revisionKey } from "../../src/mvcc/mod.ts";
-import { type Entry, EntryType } from "../../src/raft/mod.ts";
+import { encodeAlarm, Keyspace } from "../../src/state/keyspace/mod.ts";
+import { writeLease } from "../../src/state/lease/mod.ts";
+import { Membership } from "../../src/cluster/membership/mod.ts";
+import { type RevisionCursor, revisionKey } from "../../src/state/mvcc/mod.ts";
+import { type Entry, EntryType } from "../../src/cluster/raft/mod.ts";
 import { Wal } from "../../src/storage/wal/mod.ts";
-import { decodeRaftRequest } from "../../src/wire/mod.ts";
-import { recordsOf } from "../lease/support.ts";
+import { decodeRaftRequest } from "../../src/transport/wire/mod.ts";
+import { recordsOf } from "../state/lease/support.ts";
 
 /** The state after a log, in etcd's terms. */
 export interface Replayed {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { ReconfigurationError } from "../../src/member/mod.ts";
 import { ANYBODY, MemberRemovedError } from "../../src/member/mod.ts";
-import { MessageType, newMessage } from "../../src/raft/mod.ts";
+import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 import { Cluster, type ClusterMember, peerUrl } from "../harness/cluster.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 

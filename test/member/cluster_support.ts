@@ -2,8 +2,8 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { PutRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANYBODY, type CorruptionOptions, type MemberError } from "../../src/member/mod.ts";
-import { NO_ROW, RecordView } from "../../src/mvcc/mod.ts";
-import { RaftOperation } from "../../src/wire/mod.ts";
+import { NO_ROW, RecordView } from "../../src/state/mvcc/mod.ts";
+import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 
 /** A put that was begun, and what is known of it. */

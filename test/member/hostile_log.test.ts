@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import type { Entry } from "../../src/raft/mod.ts";
+import type { Entry } from "../../src/cluster/raft/mod.ts";
 import { Wal } from "../../src/storage/wal/mod.ts";
 import { MEMBER_DEFAULTS, TestMember } from "../harness/member.ts";
 import { POISON } from "./poison.ts";

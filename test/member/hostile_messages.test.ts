@@ -1,6 +1,6 @@
 /** What a program may say in a member's name without ending the others. */
 import { expect, test } from "bun:test";
-import { MessageType, newMessage } from "../../src/raft/mod.ts";
+import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { put, untilEqual, valueAt } from "./cluster_support.ts";
 import { POISON, UNREACHABLE } from "./poison.ts";

@@ -13,20 +13,20 @@ import {
   type MessageInitShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { Applier, finished, type Outcome } from "../../src/apply/mod.ts";
+import { Applier, finished, type Outcome } from "../../src/state/apply/mod.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { updateCrc32c } from "../../src/base/crc32c.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import type { ResponseHeader } from "../../src/gen/etcdserverpb/header_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
-import { Keyspace } from "../../src/keyspace/mod.ts";
-import { Membership } from "../../src/membership/mod.ts";
-import { RecordView } from "../../src/mvcc/mod.ts";
+import { Keyspace } from "../../src/state/keyspace/mod.ts";
+import { Membership } from "../../src/cluster/membership/mod.ts";
+import { RecordView } from "../../src/state/mvcc/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { readMeta, restoreState } from "../../src/member/database/restore.ts";
 import { BoltDatabase } from "../../src/storage/bolt/mod.ts";
-import { RaftOperation } from "../../src/wire/mod.ts";
+import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { TestMember } from "../harness/member.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 import {
@@ -36,7 +36,7 @@ import {
   type SimulatedDiskOptions,
   SimulatedRandom,
 } from "../harness/simulated_disk.ts";
-import { recordsOf } from "../lease/support.ts";
+import { recordsOf } from "../state/lease/support.ts";
 
 export type Phase = "first start" | "restart" | "run";
 

@@ -9,8 +9,8 @@ import {
   DowngradeInfoSetRequestSchema,
 } from "../../src/gen/membershippb/membership_pb.ts";
 import { ConfChangeSchema } from "../../src/gen/raftpb/raft_pb.ts";
-import { type Entry, EntryType } from "../../src/raft/mod.ts";
-import { encodeRaftRequest, RaftOperation } from "../../src/wire/mod.ts";
+import { type Entry, EntryType } from "../../src/cluster/raft/mod.ts";
+import { encodeRaftRequest, RaftOperation } from "../../src/transport/wire/mod.ts";
 
 const GARBAGE = new Uint8Array([255, 255, 255, 1, 2, 3]);
 

@@ -5,7 +5,7 @@ import { makeConfig } from "../../src/config/config.ts";
 import { parseArguments, Settings } from "../../src/config/flags/mod.ts";
 import { startTracing } from "../../src/observability/tracing.ts";
 import { silentLogger } from "../../src/io/log.ts";
-import { Code, type Metadata } from "../../src/rpc/call/call.ts";
+import { Code, type Metadata } from "../../src/transport/rpc/call/call.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 
 /** A collector that keeps the bytes it is sent. */

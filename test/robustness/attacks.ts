@@ -3,7 +3,7 @@ import { gzipSync } from "node:zlib";
 import { concatBytes } from "../../src/base/bytes.ts";
 import { KV, RangeRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { LeaseKeepAliveRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
-import { CLIENT_PREFACE, ErrorCode, Flag, FrameType, Setting } from "../../src/rpc/common/mod.ts";
+import { CLIENT_PREFACE, ErrorCode, Flag, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
 import { bytes, encode, pathOf } from "./client.ts";
 import { Connection, frame, headerBlock, requestFields, setting, uint32 } from "./connection.ts";
 import { check, type Random } from "./context.ts";

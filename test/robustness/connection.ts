@@ -5,9 +5,9 @@
  */
 import { createConnection, type Socket } from "node:net";
 import { concatBytes } from "../../src/base/bytes.ts";
-import { HpackDecoder } from "../../src/rpc/http2/hpack.ts";
-import { CLIENT_PREFACE, Flag, FRAME_HEADER_SIZE, FrameType, Setting } from "../../src/rpc/common/mod.ts";
-import { type Fields, frame, goaway, headerBlock, requestFields, uint32 } from "../rpc/peer.ts";
+import { HpackDecoder } from "../../src/transport/rpc/http2/hpack.ts";
+import { CLIENT_PREFACE, Flag, FRAME_HEADER_SIZE, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
+import { type Fields, frame, goaway, headerBlock, requestFields, uint32 } from "../transport/rpc/peer.ts";
 
 export { type Fields, frame, headerBlock, requestFields, uint32 };
 

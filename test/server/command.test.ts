@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { CLIENT_FLAGS } from "../../src/session/client_flags.ts";
+import { CLIENT_FLAGS } from "../../src/connection/client_flags.ts";
 import { findFlag } from "../../src/config/flags/mod.ts";
 import { findTool } from "../../src/cli/tools.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { type ClusterMember, parseUrls } from "../../src/membership/mod.ts";
-import { PeerStatistics } from "../../src/peer/mod.ts";
+import { type ClusterMember, parseUrls } from "../../src/cluster/membership/mod.ts";
+import { PeerStatistics } from "../../src/cluster/peer/mod.ts";
 import { warnIfMoved } from "../../src/server/moved_member.ts";
 import { awaitQuorum } from "../../src/server/quorum_watch.ts";
 import { RecordingLog } from "../harness/recording_log.ts";

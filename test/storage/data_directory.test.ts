@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../src/io/log.ts";
-import { EMPTY_CONF_STATE } from "../../src/raft/mod.ts";
+import { EMPTY_CONF_STATE } from "../../src/cluster/raft/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../src/storage/data_directory.ts";
 import { encodeSnapshotFile } from "../../src/storage/snapshot_file.ts";
 import { SimulatedDisk } from "../harness/simulated_disk.ts";

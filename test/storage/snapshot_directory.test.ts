@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../src/io/log.ts";
-import { EMPTY_CONF_STATE } from "../../src/raft/mod.ts";
+import { EMPTY_CONF_STATE } from "../../src/cluster/raft/mod.ts";
 import { encodeMeta } from "../../src/storage/bolt/format.ts";
 import { SnapshotDirectory } from "../../src/storage/snapshot_directory.ts";
 import { encodeSnapshotFile, snapshotFileFault, snapshotFileName } from "../../src/storage/snapshot_file.ts";

@@ -15,17 +15,25 @@ interface Rule {
   readonly isAtEdge?: boolean | "browser";
 }
 
-const CORE = ["raft", "mvcc", "lease", "auth", "membership", "watch", "keyspace"];
+const CORE = [
+  "cluster/raft",
+  "state/mvcc",
+  "state/lease",
+  "state/auth",
+  "cluster/membership",
+  "state/watch",
+  "state/keyspace",
+];
 const PROTOBUF = ["@bufbuild/protobuf"];
 
-const RPC = ["admission", "rpc/call"];
+const RPC = ["transport/admission", "transport/rpc/call"];
 const CLIENT = ["client", "client/grpc", "client/messages"];
 const OBSERVABILITY = ["observability", "observability/log", "observability/prometheus"];
 const TERMINAL = ["terminal", "terminal/command_line", "terminal/output"];
 
 /** A part of `member` may import everything below the member, and the named other parts. */
 function memberPart(...parts: string[]): Rule {
-  const below = ["base", "io", ...RPC, "gen", "wire", ...CORE, "apply", "storage", "peer"];
+  const below = ["base", "io", ...RPC, "gen", "transport/wire", ...CORE, "state/apply", "storage", "cluster/peer"];
   return { imports: [...below, ...parts.map((part) => `member/${part}`)], packages: PROTOBUF };
 }
 
@@ -33,8 +41,8 @@ function memberPart(...parts: string[]): Rule {
 export const RULES: Readonly<Record<string, Rule>> = {
   base: { imports: [] },
   io: { imports: ["base"] },
-  admission: { imports: ["base", "io"] },
-  wire: { imports: ["base", "admission"] },
+  "transport/admission": { imports: ["base", "io"] },
+  "transport/wire": { imports: ["base", "transport/admission"] },
   "io/outbound": { imports: [], isAtEdge: true },
   "io/stores": {
     imports: ["base", "io", "io/outbound"],
@@ -43,21 +51,24 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "io/system": { imports: ["base", "io"], packages: "any", isAtEdge: true },
 
-  tls: { imports: ["base", "io"], packages: ["@peculiar/x509", "reflect-metadata"], isAtEdge: true },
-  tokens: { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
+  "transport/tls": { imports: ["base", "io"], packages: ["@peculiar/x509", "reflect-metadata"], isAtEdge: true },
+  "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
 
-  raft: { imports: ["base"] },
-  mvcc: { imports: ["base"] },
-  lease: { imports: ["base"] },
-  auth: { imports: ["base"] },
-  membership: { imports: ["base"] },
-  autopilot: { imports: ["membership"] },
-  watch: { imports: ["base", "mvcc"] },
-  keyspace: { imports: ["base", "mvcc", "lease", "auth", "watch"] },
-  apply: { imports: ["base", "admission", "gen", "wire", ...CORE], packages: PROTOBUF },
+  "cluster/raft": { imports: ["base"] },
+  "state/mvcc": { imports: ["base"] },
+  "state/lease": { imports: ["base"] },
+  "state/auth": { imports: ["base"] },
+  "cluster/membership": { imports: ["base"] },
+  "cluster/autopilot": { imports: ["cluster/membership"] },
+  "state/watch": { imports: ["base", "state/mvcc"] },
+  "state/keyspace": { imports: ["base", "state/mvcc", "state/lease", "state/auth", "state/watch"] },
+  "state/apply": { imports: ["base", "transport/admission", "gen", "transport/wire", ...CORE], packages: PROTOBUF },
 
-  storage: { imports: ["base", "io", "gen", "wire", "raft"], packages: PROTOBUF },
-  peer: { imports: ["base", "io", "gen", "wire", "raft", "membership"], packages: PROTOBUF },
+  storage: { imports: ["base", "io", "gen", "transport/wire", "cluster/raft"], packages: PROTOBUF },
+  "cluster/peer": {
+    imports: ["base", "io", "gen", "transport/wire", "cluster/raft", "cluster/membership"],
+    packages: PROTOBUF,
+  },
   "member/core": memberPart(),
   "member/database": memberPart("core"),
   "member/space": memberPart("core"),
@@ -82,38 +93,58 @@ export const RULES: Readonly<Record<string, Rule>> = {
     "stats",
     "provisioning",
   ),
-  backup: { imports: ["base", "io", "raft", "mvcc", "membership", "storage", "member"], packages: ["valibot"] },
+  backup: {
+    imports: ["base", "io", "cluster/raft", "state/mvcc", "cluster/membership", "storage", "member"],
+    packages: ["valibot"],
+  },
   // The state is behind the member's facade: the api sees neither stores nor raft, the disk or a peer.
-  api: { imports: ["base", "io", ...RPC, "gen", "wire", "membership", "apply", "member"], packages: PROTOBUF },
+  api: {
+    imports: ["base", "io", ...RPC, "gen", "transport/wire", "cluster/membership", "state/apply", "member"],
+    packages: PROTOBUF,
+  },
 
-  "rpc/call": { imports: ["base", "io", "admission"] },
-  "rpc/common": { imports: [] },
-  "rpc/http2": { imports: ["base", "io", ...RPC, "rpc/common"], isAtEdge: true },
-  "rpc/grpc": { imports: ["base", "io", ...RPC, "rpc/http2"], isAtEdge: true },
-  "rpc/relay": { imports: ["base", "io", ...RPC] },
-  "rpc/connect": { imports: ["base", "io", ...RPC, "gen", "wire", "api"], packages: "any", isAtEdge: true },
+  "transport/rpc/call": { imports: ["base", "io", "transport/admission"] },
+  "transport/rpc/common": { imports: [] },
+  "transport/rpc/http2": { imports: ["base", "io", ...RPC, "transport/rpc/common"], isAtEdge: true },
+  "transport/rpc/grpc": { imports: ["base", "io", ...RPC, "transport/rpc/http2"], isAtEdge: true },
+  "transport/rpc/relay": { imports: ["base", "io", ...RPC] },
+  "http/connect": { imports: ["base", "io", ...RPC, "gen", "transport/wire", "api"], packages: "any", isAtEdge: true },
   http: {
-    imports: ["base", "io", ...RPC, "gen", "wire", "api", "rpc/http2", "rpc/grpc", "rpc/connect", "rpc/relay"],
+    imports: [
+      "base",
+      "io",
+      ...RPC,
+      "gen",
+      "transport/wire",
+      "api",
+      "transport/rpc/http2",
+      "transport/rpc/grpc",
+      "http/connect",
+      "transport/rpc/relay",
+    ],
     packages: "any",
     isAtEdge: true,
   },
   // A page: a client like any other, and nothing of the server.
   console: {
-    imports: ["base", "client", "client/messages", "kubernetes", "rollback"],
+    imports: ["base", "client", "client/messages", "client/kubernetes", "client/rollback"],
     packages: "any",
     isAtEdge: "browser",
   },
-  rollback: { imports: ["base", "client", "client/messages"], isAtEdge: "browser" },
-  kubernetes: { imports: ["base"], isAtEdge: "browser" },
+  "client/rollback": { imports: ["base", "client", "client/messages"], isAtEdge: "browser" },
+  "client/kubernetes": { imports: ["base"], isAtEdge: "browser" },
   client: { imports: ["base", "client/messages"], isAtEdge: "browser" },
   "client/messages": { imports: ["base"] },
-  "client/grpc": { imports: ["base", "client", "client/messages", "rpc/common"], isAtEdge: true },
-  "proxy/tcp": { imports: ["base", "io"] },
-  "proxy/grpc": { imports: ["base", "io", ...RPC, "wire", "api", "client", "client/messages"], packages: PROTOBUF },
+  "client/grpc": { imports: ["base", "client", "client/messages", "transport/rpc/common"], isAtEdge: true },
+  "server/proxy/tcp": { imports: ["base", "io"] },
+  "server/proxy/grpc": {
+    imports: ["base", "io", ...RPC, "transport/wire", "api", "client", "client/messages"],
+    packages: PROTOBUF,
+  },
 
   "terminal/command_line": { imports: ["base", "io"], packages: "any", isAtEdge: true },
   "terminal/output": {
-    imports: ["base", "client", "client/messages", "kubernetes", "terminal/command_line"],
+    imports: ["base", "client", "client/messages", "client/kubernetes", "terminal/command_line"],
     packages: "any",
     isAtEdge: true,
   },
@@ -126,10 +157,10 @@ export const RULES: Readonly<Record<string, Rule>> = {
       "io",
       "io/system",
       ...RPC,
-      "tls",
-      "wire",
-      "membership",
-      "peer",
+      "transport/tls",
+      "transport/wire",
+      "cluster/membership",
+      "cluster/peer",
       "member",
       "api",
       "http",
@@ -144,10 +175,10 @@ export const RULES: Readonly<Record<string, Rule>> = {
       "base",
       "io",
       "io/system",
-      "admission",
-      "tls",
-      "tokens",
-      "membership",
+      "transport/admission",
+      "transport/tls",
+      "transport/tokens",
+      "cluster/membership",
       "member",
       ...OBSERVABILITY,
       "terminal/command_line",
@@ -155,9 +186,15 @@ export const RULES: Readonly<Record<string, Rule>> = {
     packages: "any",
     isAtEdge: true,
   },
-  discovery: { imports: ["base", "io", "tls", "membership", ...CLIENT, "config"], isAtEdge: true },
-  "session/remedies": { imports: [] },
-  session: { imports: ["base", "tls", ...CLIENT, ...TERMINAL, "discovery", "session/remedies"], isAtEdge: true },
+  "config/discovery": {
+    imports: ["base", "io", "transport/tls", "cluster/membership", ...CLIENT, "config"],
+    isAtEdge: true,
+  },
+  "connection/remedies": { imports: [] },
+  connection: {
+    imports: ["base", "transport/tls", ...CLIENT, ...TERMINAL, "config/discovery", "connection/remedies"],
+    isAtEdge: true,
+  },
   "server/backup": {
     imports: ["base", "io", "io/system", "member", "backup", "config", "observability/prometheus"],
     isAtEdge: true,
@@ -169,39 +206,52 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "io",
         "io/system",
         ...RPC,
-        "tls",
-        "tokens",
-        "keyspace",
-        "membership",
+        "transport/tls",
+        "transport/tokens",
+        "state/keyspace",
+        "cluster/membership",
         "storage",
-        "peer",
+        "cluster/peer",
         "member",
         "api",
       ],
       ...[
-        "rpc/relay",
+        "transport/rpc/relay",
         "http",
         ...CLIENT,
         ...TERMINAL,
         ...OBSERVABILITY,
         "config",
-        "discovery",
-        "session",
+        "config/discovery",
+        "connection",
         "server/backup",
-        "autopilot",
+        "cluster/autopilot",
       ],
     ],
     packages: "any",
     isAtEdge: true,
   },
-  local: { imports: [], isAtEdge: true },
+  "package/local": { imports: [], isAtEdge: true },
   package: { imports: [], isAtEdge: true },
-  testing: { imports: ["local", "package"], isAtEdge: true },
+  "package/testing": { imports: ["package/local", "package"], isAtEdge: true },
   cli: {
     imports: [
-      ...["base", "io", "io/system", "io/stores", ...RPC, "tls", "gen", ...CORE, "apply", "storage", "peer", "member"],
-      ...["backup", "api", "http", ...CLIENT, "proxy/tcp", "proxy/grpc", ...TERMINAL, ...OBSERVABILITY],
-      ...["config", "discovery", "session", "server/backup", "server", "local", "rollback"],
+      ...[
+        "base",
+        "io",
+        "io/system",
+        "io/stores",
+        ...RPC,
+        "transport/tls",
+        "gen",
+        ...CORE,
+        "state/apply",
+        "storage",
+        "cluster/peer",
+        "member",
+      ],
+      ...["backup", "api", "http", ...CLIENT, "server/proxy/tcp", "server/proxy/grpc", ...TERMINAL, ...OBSERVABILITY],
+      ...["config", "config/discovery", "connection", "server/backup", "server", "package/local", "client/rollback"],
     ],
     packages: "any",
     isAtEdge: true,
@@ -210,14 +260,14 @@ export const RULES: Readonly<Record<string, Rule>> = {
     imports: [
       "base",
       "io",
-      "rpc/call",
+      "transport/rpc/call",
       "api",
       "http",
       ...TERMINAL,
       ...OBSERVABILITY,
       "config",
-      "session",
-      "session/remedies",
+      "connection",
+      "connection/remedies",
       "server/backup",
       "server",
       "cli",
@@ -244,7 +294,7 @@ const GLOBALS = [
 ];
 
 /** Folders that serve clients, and so ask a facade or the member instead of looking at the state. */
-const OUTSIDE = /^(?:api|http|rpc|config|observability|server|cli)\/(?!utl\/)/;
+const OUTSIDE = /^(?:api|http|transport|config|observability|server|cli)\/(?!utl\/)/;
 
 /** Places where code outside reads a member's state itself. Its fields are there for tests that compare members. */
 export function checkStateReads(files: ReadonlyMap<string, string>): string[] {
@@ -262,7 +312,7 @@ export function checkStateReads(files: ReadonlyMap<string, string>): string[] {
 /** Folders whose code nobody writes by hand. */
 const GENERATED = "gen";
 
-/** `files` maps paths below src ("mvcc/store.ts") to sources. Returns one line per offence, with path and line number. */
+/** `files` maps paths below src ("base/bytes.ts") to sources. Returns one line per offence, with path and line number. */
 export function checkImports(files: ReadonlyMap<string, string>): string[] {
   const offences: string[] = [];
   for (const [path, source] of files) {
@@ -380,10 +430,12 @@ function closedDoor(path: string, target: string, files: ReadonlyMap<string, str
   return undefined;
 }
 
-/** "mvcc" of "mvcc/store.ts", "rpc/grpc" of "rpc/grpc/call.ts", "main" of "main.ts". */
+/** The deepest folder of a path that has a rule, or else its top folder: "state/mvcc" of "state/mvcc/values/stub.ts". */
 function moduleOf(path: string): string {
   const parts = path.split("/");
-  if (parts.length === 1) return parts[0].replace(/\.ts$/, "");
-  const nested = parts.slice(0, 2).join("/");
-  return parts.length > 2 && Object.hasOwn(RULES, nested) ? nested : parts[0];
+  for (let length = parts.length - 1; length > 1; length--) {
+    const folder = parts.slice(0, length).join("/");
+    if (Object.hasOwn(RULES, folder)) return folder;
+  }
+  return parts[0].replace(/\.ts$/, "");
 }

@@ -62,6 +62,15 @@ test("a circle is found whatever its length and kind", () => {
   expect(checkCircles(files)).toEqual(["these files import each other: a/1.ts, a/2.ts, b/3.ts"]);
 });
 
+test("the top folders form layers too", () => {
+  const top = (module: string) => module.split("/")[0];
+  const folders = [...new Set(Object.keys(RULES).map(top))];
+  const sourceOf = (folder: string) =>
+    Object.entries(RULES).filter(([module]) => top(module) === folder).flatMap(([, rule]) => rule.imports.map(top))
+      .filter((other) => other !== folder).map((other) => `import "./${other}";`).join("\n");
+  expect(checkCircles(new Map(folders.map((folder) => [folder, sourceOf(folder)])))).toEqual([]);
+});
+
 test("every rule names modules that have rules, and none its own", () => {
   for (const [module, rule] of Object.entries(RULES)) {
     expect(rule.imports).not.toContain(module);
@@ -76,22 +85,22 @@ test("no two modules may import each other", () => {
 });
 
 test("an import from above or beside is an offence, with its place and text", () => {
-  expect(offencesOf("mvcc/a.ts", '\nimport { x } from "../lease/mod.ts";\n')).toEqual([
-    'src/mvcc/a.ts:2: mvcc must not import lease: import { x } from "../lease/mod.ts";',
+  expect(offencesOf("state/mvcc/a.ts", '\nimport { x } from "../lease/mod.ts";\n')).toEqual([
+    'src/state/mvcc/a.ts:2: state/mvcc must not import state/lease: import { x } from "../lease/mod.ts";',
   ]);
   const cases: [path: string, specifier: string][] = [
     ["base/a.ts", "../io/log.ts"],
     ["io/a.ts", "./system/mod.ts"],
-    ["raft/a.ts", "../io/log.ts"],
-    ["watch/a.ts", "../lease/mod.ts"],
-    ["keyspace/a.ts", "../membership/mod.ts"],
-    ["apply/a.ts", "../io/disk.ts"],
-    ["storage/wal/a.ts", "../../mvcc/mod.ts"],
+    ["cluster/raft/a.ts", "../../io/log.ts"],
+    ["state/watch/a.ts", "../lease/mod.ts"],
+    ["state/keyspace/a.ts", "../../cluster/membership/mod.ts"],
+    ["state/apply/a.ts", "../../io/disk.ts"],
+    ["storage/wal/a.ts", "../../state/mvcc/mod.ts"],
     ["member/a.ts", "../api/mod.ts"],
     ["api/a.ts", "../storage/wal/mod.ts"],
-    ["rpc/http2/a.ts", "../grpc/mod.ts"],
-    ["rpc/grpc/a.ts", "../../api/mod.ts"],
-    ["rpc/connect/a.ts", "../../member/mod.ts"],
+    ["transport/rpc/http2/a.ts", "../grpc/mod.ts"],
+    ["transport/rpc/grpc/a.ts", "../../../api/mod.ts"],
+    ["http/connect/a.ts", "../../member/mod.ts"],
     ["http/a.ts", "../member/mod.ts"],
     ["main.ts", "./member/mod.ts"],
   ];
@@ -113,31 +122,31 @@ test("every form of import is seen", () => {
     'const lease = await import("../lease/mod.ts");',
     'type X = import("../lease/mod.ts").X;',
   ];
-  for (const form of forms) expect(offencesOf("mvcc/a.ts", form)).toHaveLength(1);
+  for (const form of forms) expect(offencesOf("state/mvcc/a.ts", form)).toHaveLength(1);
 });
 
 test("a module is entered by its door alone", () => {
-  const files = ["mvcc/mod.ts", "mvcc/b.ts", "cli/flags/mod.ts", "cli/flags/b.ts"];
-  expect(offencesOf("watch/a.ts", 'import { x } from "../mvcc/b.ts";', files)).toEqual([
-    expect.stringContaining("the only door is mvcc/mod.ts"),
+  const files = ["state/mvcc/mod.ts", "state/mvcc/b.ts", "cli/flags/mod.ts", "cli/flags/b.ts"];
+  expect(offencesOf("state/watch/a.ts", 'import { x } from "../mvcc/b.ts";', files)).toEqual([
+    expect.stringContaining("the only door is state/mvcc/mod.ts"),
   ]);
   expect(offencesOf("cli/a.ts", 'import { x } from "./flags/b.ts";', files)).toHaveLength(1);
   expect(offencesOf("cli/a.ts", 'import { x } from "./flags/mod.ts";', files)).toEqual([]);
-  expect(offencesOf("mvcc/a.ts", 'import { x } from "./b.ts";', files)).toEqual([]);
+  expect(offencesOf("state/mvcc/a.ts", 'import { x } from "./b.ts";', files)).toEqual([]);
 });
 
 test("only the edge imports node's modules, and only some modules packages", () => {
   expect(offencesOf("storage/wal/a.ts", 'import { open } from "node:fs";')).toHaveLength(1);
   expect(offencesOf("io/system/a.ts", 'import { open } from "node:fs";')).toEqual([]);
-  expect(offencesOf("mvcc/a.ts", 'import { create } from "@bufbuild/protobuf";')).toHaveLength(1);
-  expect(offencesOf("apply/a.ts", 'import { create } from "@bufbuild/protobuf";')).toEqual([]);
-  expect(offencesOf("apply/a.ts", 'import { Hono } from "hono";')).toHaveLength(1);
-  expect(offencesOf("rpc/http2/a.ts", 'import { Hono } from "hono";')).toHaveLength(1);
+  expect(offencesOf("state/mvcc/a.ts", 'import { create } from "@bufbuild/protobuf";')).toHaveLength(1);
+  expect(offencesOf("state/apply/a.ts", 'import { create } from "@bufbuild/protobuf";')).toEqual([]);
+  expect(offencesOf("state/apply/a.ts", 'import { Hono } from "hono";')).toHaveLength(1);
+  expect(offencesOf("transport/rpc/http2/a.ts", 'import { Hono } from "hono";')).toHaveLength(1);
 });
 
 test("an import says where its file is", () => {
-  expect(offencesOf("mvcc/a.ts", 'import { x } from "./b";')).toHaveLength(1);
-  expect(offencesOf("mvcc/a.ts", 'import { x } from "../../test/b.ts";')).toHaveLength(1);
+  expect(offencesOf("state/mvcc/a.ts", 'import { x } from "./b";')).toHaveLength(1);
+  expect(offencesOf("state/mvcc/a.ts", 'import { x } from "../../../test/b.ts";')).toHaveLength(1);
 });
 
 test("a folder without a rule is an offence", () => {
@@ -161,7 +170,9 @@ test("the machine is out of reach below the edge, also by globals", () => {
     "const text = `at ${Date.now()}`;",
   ];
   for (const use of uses) {
-    expect(offencesOf("raft/a.ts", use)).toEqual([expect.stringContaining("only the edge may touch the machine")]);
+    expect(offencesOf("cluster/raft/a.ts", use)).toEqual([
+      expect.stringContaining("only the edge may touch the machine"),
+    ]);
     expect(offencesOf("cli/a.ts", use)).toEqual([]);
   }
 });
@@ -176,12 +187,12 @@ test("comments, strings and other people's names are no offence", () => {
     "const dated = updateDate.valueOf(); refetch(x);",
     'const text = `// ${a} import "x" ${`${b}`} Date.now()`;',
   ];
-  for (const source of innocent) expect(offencesOf("raft/a.ts", source)).toEqual([]);
+  for (const source of innocent) expect(offencesOf("cluster/raft/a.ts", source)).toEqual([]);
 });
 
 test("line numbers survive what stands before", () => {
   const source = '/* a\nb */ const t = `x\n${y}\n`;\nconst s = "//";\nimport { x } from "../lease/mod.ts";\n';
-  expect(offencesOf("mvcc/a.ts", source)[0]).toStartWith("src/mvcc/a.ts:6:");
+  expect(offencesOf("state/mvcc/a.ts", source)[0]).toStartWith("src/state/mvcc/a.ts:6:");
   expect(readSource(source).codeOnly.split("\n")).toHaveLength(7);
 });
 

@@ -16,11 +16,12 @@ const LETTER_WIDTH = 7.3;
 
 /** What the colours mean. */
 const KINDS = [
-  { name: "at the edge: sockets, files, clocks, processes", fill: "#ffe3c2" },
+  { name: "has modules that use sockets, files, clocks or processes", fill: "#ffe3c2" },
   { name: "pure: can be simulated", fill: "#cfe5ff" },
 ];
 
-export function drawArchitecture(rules: typeof RULES = RULES): string {
+export function drawArchitecture(): string {
+  const rules = topFolders();
   const rows = layersOf(rules).reverse();
   const height = rows.length * ROW_HEIGHT + 2 * MARGIN + 30;
   const shapes = rows.flatMap((names, row) => {
@@ -53,6 +54,18 @@ export function drawArchitecture(rules: typeof RULES = RULES): string {
     ...shapes,
     "</svg>\n",
   ].join("\n");
+}
+
+/** The rules of each top folder's modules, merged. */
+function topFolders(): typeof RULES {
+  const merged: Record<string, { imports: string[]; isAtEdge: boolean }> = {};
+  for (const [module, rule] of Object.entries(RULES)) {
+    const [folder] = module.split("/");
+    const entry = merged[folder] ??= { imports: [], isAtEdge: false };
+    entry.imports.push(...rule.imports.map((other) => other.split("/")[0]).filter((other) => other !== folder));
+    entry.isAtEdge ||= Boolean(rule.isAtEdge);
+  }
+  return merged;
 }
 
 /** The lowest first. */

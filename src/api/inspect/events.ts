@@ -3,7 +3,7 @@
 import { Severity } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Member } from "../../member/mod.ts";
-import { idText } from "../../membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 
 /** Milliseconds between two looks. A state that lasts less may be missed. */
 const LOOK_INTERVAL_MS = 250;

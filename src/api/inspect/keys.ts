@@ -9,7 +9,7 @@ import {
   ListFolderResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
-import type { UnaryCall } from "../../rpc/call/mod.ts";
+import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, KeyHead, StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 import { replyWithMessage } from "../header.ts";

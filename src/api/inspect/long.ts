@@ -7,7 +7,7 @@ import {
   SpaceResponseSchema,
   type UseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
-import { Code, RpcError, type StreamCall } from "../../rpc/call/mod.ts";
+import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, SearchProgress, SpaceProgress, SpaceUse, StateFacade } from "../../member/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import { delimiterOf, keyValueOf, limitOf } from "./keys.ts";

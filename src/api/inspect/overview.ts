@@ -12,7 +12,7 @@ import {
   Severity,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { StreamCall } from "../../rpc/call/mod.ts";
+import type { StreamCall } from "../../transport/rpc/call/mod.ts";
 import { type Caller, LEASE_COST, type Member } from "../../member/mod.ts";
 import {
   clockOffsetOf,
@@ -22,7 +22,7 @@ import {
   idText,
   type Measurements,
   summaryOf,
-} from "../../membership/mod.ts";
+} from "../../cluster/membership/mod.ts";
 import { fromApply } from "../errors.ts";
 import { decodeStreamMessage, fail } from "../request.ts";
 import type { ClusterEvent, ClusterEvents } from "./events.ts";

@@ -1,7 +1,7 @@
-import { clientAddress } from "../../admission/mod.ts";
+import { clientAddress } from "../../transport/admission/mod.ts";
 import type { ReportingSteps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type StreamCall, tryLater } from "../../rpc/call/mod.ts";
+import { type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { InspectionError, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 import { fail } from "../request.ts";

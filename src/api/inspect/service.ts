@@ -6,7 +6,7 @@ import {
   SeriesResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
-import { Code, RpcError, type StreamCall, type UnaryCall } from "../../rpc/call/mod.ts";
+import { Code, RpcError, type StreamCall, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, Member } from "../../member/mod.ts";
 import { replyWithMessage } from "../header.ts";
 import { decodeMessage } from "../request.ts";

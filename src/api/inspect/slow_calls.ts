@@ -2,7 +2,7 @@
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { SlowCallSchema, SlowCallsRequestSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Call, StreamCall } from "../../rpc/call/mod.ts";
+import type { Call, StreamCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 import { decodeStreamMessage, fail } from "../request.ts";

@@ -1,7 +1,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
 import { ConsoleMode, WhoAmIRequestSchema, WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { UnaryCall } from "../../rpc/call/mod.ts";
+import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, Member } from "../../member/mod.ts";
 import { decodeMessage } from "../request.ts";
 

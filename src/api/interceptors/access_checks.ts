@@ -1,4 +1,4 @@
-import type { StreamCall, UnaryCall } from "../../rpc/call/mod.ts";
+import type { StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 import type { ServiceMethod } from "../service.ts";

@@ -1,4 +1,4 @@
-import { BudgetShare, type Wait } from "../../admission/mod.ts";
+import { BudgetShare, type Wait } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import {
   type Call,
@@ -9,7 +9,7 @@ import {
   type StreamCall,
   tryLater,
   type UnaryCall,
-} from "../../rpc/call/mod.ts";
+} from "../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../member/mod.ts";
 import type { ServiceMethod } from "../service.ts";
 

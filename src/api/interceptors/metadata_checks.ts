@@ -1,7 +1,7 @@
 import { bytesFromLatin1 } from "../../base/bytes.ts";
-import type { Call, Method, StreamCall, UnaryCall } from "../../rpc/call/mod.ts";
+import type { Call, Method, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { ANYBODY, type Caller, type Member } from "../../member/mod.ts";
-import { decodeRangeRequest } from "../../wire/mod.ts";
+import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
 import type { ApiFigures, VersionCounts } from "../figures.ts";
 import { OpenStreams } from "./open_streams.ts";

@@ -1,4 +1,4 @@
-import type { StreamCall } from "../../rpc/call/mod.ts";
+import type { StreamCall } from "../../transport/rpc/call/mod.ts";
 import type { ApiError } from "../errors.ts";
 
 /** Streams to be ended together; closed ones among them are let go of when there are so many, and then at twice what is left. */

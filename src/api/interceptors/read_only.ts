@@ -1,4 +1,4 @@
-import { Code, type Method, RpcError, type StreamCall, type UnaryCall } from "../../rpc/call/mod.ts";
+import { Code, type Method, RpcError, type StreamCall, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { changesSomething } from "./audit/mod.ts";
 
 const READ_ONLY = new RpcError(

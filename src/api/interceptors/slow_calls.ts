@@ -10,7 +10,7 @@ import {
   type Span,
   type Tracer,
   type UnaryCall,
-} from "../../rpc/call/mod.ts";
+} from "../../transport/rpc/call/mod.ts";
 import type { SlowCalls } from "../inspect/mod.ts";
 
 export interface SlowCallOptions {

@@ -20,9 +20,9 @@ import {
   AuthUserRevokeRoleRequestSchema,
 } from "../../gen/etcdserverpb/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
-import { Code, RpcError, type UnaryCall } from "../../rpc/call/mod.ts";
+import { Code, RpcError, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import { fromApply, fromLogin, fromMember } from "../errors.ts";
 import { answer, propose } from "./kv.ts";
 import { decodeMessage, fail } from "../request.ts";

@@ -1,5 +1,5 @@
 import { ApiError } from "../errors.ts";
-import { startStream, type StreamMethod, type UnaryCall, wholeMessage } from "../../rpc/call/mod.ts";
+import { startStream, type StreamMethod, type UnaryCall, wholeMessage } from "../../transport/rpc/call/mod.ts";
 import type { LocalServices } from "./local_client.ts";
 import type { ServiceMethod } from "../service.ts";
 

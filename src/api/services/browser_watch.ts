@@ -6,7 +6,7 @@ import {
 } from "../../gen/etcdserverpb/watch_pb.ts";
 import { HeartbeatSchema, WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 import {
   Code,
   type LocalStreamCall,
@@ -15,9 +15,9 @@ import {
   startStream,
   statusOf,
   type StreamCall,
-} from "../../rpc/call/mod.ts";
+} from "../../transport/rpc/call/mod.ts";
 import type { LocalServices } from "./local_client.ts";
-import { countWatchCreates, watchCreatesIn } from "../../wire/mod.ts";
+import { countWatchCreates, watchCreatesIn } from "../../transport/wire/mod.ts";
 import { decodeStreamed } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 

@@ -7,9 +7,9 @@ import {
 } from "../../gen/etcdserverpb/cluster_pb.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
-import type { UnaryCall } from "../../rpc/call/mod.ts";
+import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { type Member, type ReconfigurationSettle, shownToken } from "../../member/mod.ts";
-import { type ClusterMember, parseUrls } from "../../membership/mod.ts";
+import { type ClusterMember, parseUrls } from "../../cluster/membership/mod.ts";
 import { ApiError, fromMember, fromReconfiguration } from "../errors.ts";
 import { decodeMessage, fail } from "../request.ts";
 import type { Access, ServiceMethod } from "../service.ts";

@@ -14,7 +14,7 @@ import {
   ResignRequestSchema,
   ResignResponseSchema,
 } from "../../gen/v3electionpb/election_pb.ts";
-import { Code, RpcError, type StreamCall } from "../../rpc/call/mod.ts";
+import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import { createdAt, LeaseQueue, sessionLease } from "./lease_queue.ts";
 import { type LocalClient, type LocalServices, localStreamMethod, localUnaryMethod } from "./local_client.ts";
 import { decodeMessage, decodeStreamMessage } from "../request.ts";

@@ -6,7 +6,7 @@ import {
   HealthListRequestSchema,
   HealthListResponseSchema,
 } from "../../gen/grpc/health/v1/health_pb.ts";
-import { Code, RpcError } from "../../rpc/call/mod.ts";
+import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { decodeMessage, decodeStreamMessage, ignoringRequest } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 

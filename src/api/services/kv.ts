@@ -15,7 +15,7 @@ import {
   TXN_DEPTH_VALID_MAX,
   TxnDecoder,
   type TxnRequest,
-} from "../../wire/mod.ts";
+} from "../../transport/wire/mod.ts";
 import { runThrough, type Steps } from "../../base/steps.ts";
 import {
   decodeTxn,
@@ -28,10 +28,10 @@ import {
   TXN_STEP_OPERATIONS,
   TXN_TURN_SIZE_MAX,
   txnCost,
-} from "../../apply/mod.ts";
-import { Reservation } from "../../admission/mod.ts";
+} from "../../state/apply/mod.ts";
+import { Reservation } from "../../transport/admission/mod.ts";
 import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
-import type { StreamCall, UnaryCall } from "../../rpc/call/mod.ts";
+import type { StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { type AdmittedWrite, type Caller, NamespaceRefusal, type StateFacade } from "../../member/mod.ts";
 import { ApiError, fromApply, fromMember, fromRead } from "../errors.ts";
 import { replyWithHeader, replyWithSmallRange } from "../header.ts";

@@ -17,10 +17,10 @@ import {
   type LeaseStatus,
   type StateFacade,
 } from "../../member/mod.ts";
-import { Reservation } from "../../admission/mod.ts";
+import { Reservation } from "../../transport/admission/mod.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { RpcError, type StreamCall, type UnaryCall } from "../../rpc/call/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { RpcError, type StreamCall, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import { ApiError, fromApply, fromMember, fromRead } from "../errors.ts";
 import type { ApiFigures } from "../figures.ts";
 import { replyWithHeader } from "../header.ts";

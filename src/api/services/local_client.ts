@@ -26,7 +26,7 @@ import {
   WatchResponseSchema,
 } from "../../gen/etcdserverpb/watch_pb.ts";
 import type { Clock } from "../../io/clock.ts";
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 import {
   type Call,
   callUnary,
@@ -42,7 +42,7 @@ import {
   tryLater,
   type UnaryCall,
   type UnaryMethod,
-} from "../../rpc/call/mod.ts";
+} from "../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../member/mod.ts";
 import { ApiError } from "../errors.ts";
 import { type QueueClaim, QueueClaims } from "./queue_claims.ts";

@@ -7,7 +7,7 @@ import {
   UnlockRequestSchema,
   UnlockResponseSchema,
 } from "../../gen/v3lockpb/lock_pb.ts";
-import { Code, RpcError } from "../../rpc/call/mod.ts";
+import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 import { createdAt, LeaseQueue, sessionLease } from "./lease_queue.ts";
 import { type LocalClient, type LocalServices, localUnaryMethod } from "./local_client.ts";
 import { decodeMessage } from "../request.ts";

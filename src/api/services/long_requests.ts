@@ -1,6 +1,6 @@
-import { Reservation } from "../../admission/mod.ts";
+import { Reservation } from "../../transport/admission/mod.ts";
 import type { Steps } from "../../base/steps.ts";
-import type { UnaryCall } from "../../rpc/call/mod.ts";
+import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { StateFacade } from "../../member/mod.ts";
 import { ApiError } from "../errors.ts";
 import { fail } from "../request.ts";

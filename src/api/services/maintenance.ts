@@ -13,7 +13,7 @@ import {
 import { ETCD_VERSION } from "../../base/version.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { clampInt64, WireWriter } from "../../base/varint.ts";
-import { Code, type UnaryCall } from "../../rpc/call/mod.ts";
+import { Code, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   type DowngradeSettle,
@@ -22,8 +22,8 @@ import {
   shortVersion,
   type StateFacade,
 } from "../../member/mod.ts";
-import { DAMAGED_STATUS_TEXT } from "../../membership/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { DAMAGED_STATUS_TEXT } from "../../cluster/membership/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import { ApiError, fromApply, fromDowngrade, fromTransfer } from "../errors.ts";
 import { replyWithHeader } from "../header.ts";
 import { propose } from "./kv.ts";

@@ -22,7 +22,7 @@ import {
   type NamespaceUsage,
   type StateFacade,
 } from "../../member/mod.ts";
-import { Code, RpcError, tryLater, type UnaryCall } from "../../rpc/call/mod.ts";
+import { Code, RpcError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { fromApply, fromMember } from "../errors.ts";
 import { replyWithHeader } from "../header.ts";
 import { decodeMessage } from "../request.ts";

@@ -12,7 +12,7 @@ import {
   ServerReflectionRequestSchema,
   ServerReflectionResponseSchema,
 } from "../../gen/grpc/reflection/v1/reflection_pb.ts";
-import { Code, type StreamCall } from "../../rpc/call/mod.ts";
+import { Code, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 

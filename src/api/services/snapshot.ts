@@ -17,8 +17,8 @@ import { SnapshotRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts"
 import type { Clock } from "../../io/clock.ts";
 import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
-import { Scheduler } from "../../admission/mod.ts";
-import { Code, RpcError, type StreamCall, tryLater } from "../../rpc/call/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
+import { Code, RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { type DatabaseSnapshot, type MemberDatabase, ProgressLog } from "../../member/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";

@@ -9,7 +9,7 @@ import {
   objectionToPut,
   objectionToRange,
   objectionToTxn,
-} from "../../apply/mod.ts";
+} from "../../state/apply/mod.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -17,7 +17,7 @@ import {
   SortOrder,
   SortTarget,
   type TxnRequest,
-} from "../../wire/mod.ts";
+} from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
 
 const TEXTS: Record<Objection, ApiError> = {

@@ -2,7 +2,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
-import { Code, RpcError, type StreamCall } from "../../rpc/call/mod.ts";
+import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   type StateFacade,
@@ -15,7 +15,7 @@ import { denialText, fromApply } from "../errors.ts";
 import type { ApiFigures } from "../figures.ts";
 import { decodeStreamed } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
-import { decodeWatchRequest } from "../../wire/mod.ts";
+import { decodeWatchRequest } from "../../transport/wire/mod.ts";
 
 const NO_ROOM = new RpcError(
   Code.RESOURCE_EXHAUSTED,

@@ -1,4 +1,4 @@
-import { CLIENT_FLAGS } from "../../session/mod.ts";
+import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { type Command, type Flag, flagHead, flagUsage } from "../../terminal/command_line/mod.ts";
 import { loadTools } from "../../cli/mod.ts";
 import { cell, code, table } from "./markdown.ts";

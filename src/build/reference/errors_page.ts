@@ -1,6 +1,6 @@
 import { allErrors } from "../../api/mod.ts";
-import { Code } from "../../rpc/call/mod.ts";
-import { explainedTexts, explanationOf } from "../../session/remedies/mod.ts";
+import { Code } from "../../transport/rpc/call/mod.ts";
+import { explainedTexts, explanationOf } from "../../connection/remedies/mod.ts";
 import { cell, code, table } from "./markdown.ts";
 
 const CODE_NAMES = new Map<number, string>(Object.entries(Code).map(([name, number]) => [number, name]));

@@ -1,5 +1,5 @@
 import { KEELSON_VERSION } from "../../base/version.ts";
-import { CLIENT_FLAGS } from "../../session/mod.ts";
+import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { type Command, ExitCode, type Flag, flagHead, flagUsage } from "../../terminal/command_line/mod.ts";
 import { FLAGS, variableName } from "../../config/mod.ts";
 import { loadTools } from "../../cli/mod.ts";

@@ -15,7 +15,7 @@ import { DiskError } from "../../io/disk.ts";
 import { ObjectsError } from "../../io/objects.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
-import { OldRequestError } from "../../apply/mod.ts";
+import { OldRequestError } from "../../state/apply/mod.ts";
 import {
   CommandError,
   type Console,

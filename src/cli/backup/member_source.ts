@@ -4,7 +4,7 @@ import type { BackupSource } from "../../backup/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { Cluster, Maintenance } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
-import type { Session } from "../../session/mod.ts";
+import type { Session } from "../../connection/mod.ts";
 import { SnapshotFile } from "../snapshot_file.ts";
 
 export function memberSource(session: Session): BackupSource {

@@ -6,7 +6,7 @@ import { Archiver, type BackupSource } from "../../backup/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { openSession } from "../../session/mod.ts";
+import { openSession } from "../../connection/mod.ts";
 import { keepBackup } from "./keeper.ts";
 import { restoredFrom } from "./lineage.ts";
 import { memberSource } from "./member_source.ts";

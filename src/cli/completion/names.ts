@@ -7,7 +7,7 @@ import { Auth, Cluster, KV, Lease, Namespaces } from "../../client/messages/mod.
 import { CommandError, type Console } from "../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../terminal/output/mod.ts";
 import type { Candidate, NameSource } from "./candidates.ts";
-import { openCaller, readSettings } from "../../session/mod.ts";
+import { openCaller, readSettings } from "../../connection/mod.ts";
 
 /** Candidates that a shell is offered, keys read at once for them, and milliseconds after which it gets none. */
 const COMPLETIONS_MAX = 200;

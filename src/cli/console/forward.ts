@@ -4,8 +4,15 @@ import { serviceDescriptors } from "../../api/mod.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Inspect, type Method as ClientMethod } from "../../client/messages/mod.ts";
 import { ConsoleMode } from "../../gen/keelson/v1/inspect_pb.ts";
-import { refusalOf } from "../../proxy/grpc/mod.ts";
-import { type Call, Code, type Method, RpcError, type StreamCall, type UnaryCall } from "../../rpc/call/mod.ts";
+import { refusalOf } from "../../server/proxy/grpc/mod.ts";
+import {
+  type Call,
+  Code,
+  type Method,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../../transport/rpc/call/mod.ts";
 import type { Links } from "./links.ts";
 
 const NO_SESSION = new RpcError(

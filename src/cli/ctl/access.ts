@@ -6,7 +6,7 @@ import { Auth, type HeaderResponse, type Init, type Method } from "../../client/
 import { type Console, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { readAll } from "./input.ts";
 import { badArguments, expectArguments } from "./numbers.ts";
-import { openSession } from "../../session/mod.ts";
+import { openSession } from "../../connection/mod.ts";
 
 const ZERO = new Uint8Array(1);
 /** Numbers of etcd's protocol. */

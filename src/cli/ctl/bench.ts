@@ -8,7 +8,7 @@ import { type Console, ExitCode, type Invocation } from "../../terminal/command_
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { type Measured, openConnections, runLoad } from "./load.ts";
 import { badArguments } from "./numbers.ts";
-import { openSession } from "../../session/mod.ts";
+import { openSession } from "../../connection/mod.ts";
 
 /** Clients that `bench` plays at once. */
 const BENCH_CLIENTS_MAX = 10_000;

@@ -13,7 +13,7 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine, quotedText } from "../../terminal/output/mod.ts";
 import { type LoadPlan, type Measured, openConnections, runLoad } from "./load.ts";
-import { openSession, readMetric, type Session } from "../../session/mod.ts";
+import { openSession, readMetric, type Session } from "../../connection/mod.ts";
 
 interface Workload {
   readonly clientCount: number;

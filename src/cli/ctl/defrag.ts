@@ -4,7 +4,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { endpointsOf } from "./endpoints.ts";
-import { openSession, withFirstLine } from "../../session/mod.ts";
+import { openSession, withFirstLine } from "../../connection/mod.ts";
 
 export async function defragmentMembers(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;

@@ -7,7 +7,7 @@ import { CommandError, ExitCode, type Invocation } from "../../terminal/command_
 import type { AtEndpoint, Health } from "../../terminal/output/mod.ts";
 import { memberNamed } from "./member_names.ts";
 import { badArguments, expectArguments } from "./numbers.ts";
-import { explain, headline, openSession, type Session, withFirstLine } from "../../session/mod.ts";
+import { explain, headline, openSession, type Session, withFirstLine } from "../../connection/mod.ts";
 
 const ALARMS = ["UNKNOWN", "NOSPACE", "CORRUPT"];
 

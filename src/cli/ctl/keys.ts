@@ -19,7 +19,7 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { quotedText } from "../../terminal/output/mod.ts";
 import { badArguments, expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
-import { openSession, type Session } from "../../session/mod.ts";
+import { openSession, type Session } from "../../connection/mod.ts";
 
 /** Milliseconds in which `del` of a range can still be interrupted (etcdctl's figure). */
 const DELETE_GRACE_MS = 2000;

@@ -6,7 +6,7 @@ import { Lease } from "../../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../terminal/output/mod.ts";
 import { badArguments, expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
-import { openSession } from "../../session/mod.ts";
+import { openSession } from "../../connection/mod.ts";
 
 export async function grantLease(invocation: Invocation): Promise<number> {
   const [ttl] = expectArguments(invocation, 1, "lease grant command needs TTL argument");

@@ -2,7 +2,7 @@
 
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Latencies } from "./latencies.ts";
-import { openCaller, type Session } from "../../session/mod.ts";
+import { openCaller, type Session } from "../../connection/mod.ts";
 
 /** Calls of a load that share a connection, as those of a busy client do. */
 const LOAD_CALLS_PER_CONNECTION = 10;

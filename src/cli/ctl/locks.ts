@@ -6,7 +6,7 @@ import { KV } from "../../client/messages/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { badArguments } from "./numbers.ts";
 import { runCommand } from "./run_command.ts";
-import { openSession, type Session } from "../../session/mod.ts";
+import { openSession, type Session } from "../../connection/mod.ts";
 
 /** Seconds after which an office is free if its holder is gone (etcdctl's figure). */
 const ELECTION_TTL = 60;

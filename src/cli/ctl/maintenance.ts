@@ -3,7 +3,7 @@
 import { Maintenance } from "../../client/messages/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { badArguments, expectArguments } from "./numbers.ts";
-import { openSession } from "../../session/mod.ts";
+import { openSession } from "../../connection/mod.ts";
 
 /** Numbers of etcd's protocol. */
 const GET = 0, DEACTIVATE = 2;

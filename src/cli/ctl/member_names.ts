@@ -1,5 +1,5 @@
 import { Cluster } from "../../client/messages/mod.ts";
-import type { Session } from "../../session/mod.ts";
+import type { Session } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { parseMemberId } from "./numbers.ts";
 

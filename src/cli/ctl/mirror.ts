@@ -20,7 +20,7 @@ import {
   readLogin,
   type Session,
   tlsOf,
-} from "../../session/mod.ts";
+} from "../../connection/mod.ts";
 
 /** Bytes that `make-mirror` asks for at once, more or less, and puts into one transaction. */
 const MIRROR_PAGE_SIZE = 4 * 1024 * 1024;

@@ -12,7 +12,7 @@ import { TransferProgress } from "../../terminal/output/mod.ts";
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { SnapshotFile } from "../snapshot_file.ts";
-import { explain, openSession, type Session, withFirstLine } from "../../session/mod.ts";
+import { explain, openSession, type Session, withFirstLine } from "../../connection/mod.ts";
 
 export async function saveSnapshot(invocation: Invocation): Promise<number> {
   const { arguments: paths, console } = invocation;

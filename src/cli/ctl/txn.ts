@@ -18,7 +18,7 @@ import { DEL_FLAGS, GET_FLAGS, PUT_FLAGS } from "./key_flags.ts";
 import { deleteRequest, putRequest, rangeRequest } from "./keys.ts";
 import { expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { unquoted, wordsOf } from "./words.ts";
-import { openSession } from "../../session/mod.ts";
+import { openSession } from "../../connection/mod.ts";
 
 const REQUESTS: Command = {
   name: "txn",

@@ -18,7 +18,7 @@ import { WATCH_FLAGS } from "./key_flags.ts";
 import { badArguments } from "./numbers.ts";
 import { runCommand } from "./run_command.ts";
 import { wordsOf } from "./words.ts";
-import { openSession, type Session } from "../../session/mod.ts";
+import { openSession, type Session } from "../../connection/mod.ts";
 
 interface Wanted {
   readonly create: Init<WatchCreateRequest>;

@@ -2,7 +2,7 @@
 
 import { Inspect, type OverviewResponse } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
-import { type ClientSettings, openCaller } from "../../session/mod.ts";
+import { type ClientSettings, openCaller } from "../../connection/mod.ts";
 import { type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
 
 /** The first overview that a responding member sends. Undefined if none does: etcd has no such RPC. */

@@ -3,8 +3,8 @@
 import { X509Certificate } from "node:crypto";
 import { EtcdError } from "../../client/mod.ts";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
-import { certificateFinding } from "../../membership/mod.ts";
-import { type ClientSettings, explain, openSession } from "../../session/mod.ts";
+import { certificateFinding } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, explain, openSession } from "../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import {
   type Finding,

@@ -4,9 +4,9 @@ import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { quantileOf } from "../../base/histogram.ts";
 import { targetOf } from "../../client/grpc/mod.ts";
-import { clockOffsetOf, type Measurements } from "../../membership/mod.ts";
-import { type ClientSettings, readPage } from "../../session/mod.ts";
-import { isDerivedCaName } from "../../tls/mod.ts";
+import { clockOffsetOf, type Measurements } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, readPage } from "../../connection/mod.ts";
+import { isDerivedCaName } from "../../transport/tls/mod.ts";
 import type { Survey } from "../overview/mod.ts";
 
 /** Milliseconds that a TLS handshake may take. */

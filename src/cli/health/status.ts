@@ -3,7 +3,7 @@
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { type ClientSettings, explain, explainLostLeader, openSession, type Session } from "../../session/mod.ts";
+import { type ClientSettings, explain, explainLostLeader, openSession, type Session } from "../../connection/mod.ts";
 import {
   inPlace,
   isJson,

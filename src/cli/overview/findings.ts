@@ -6,7 +6,7 @@ import {
   type Finding,
   findingsOf as findingsOfCluster,
   summaryOf as summaryOfCluster,
-} from "../../membership/mod.ts";
+} from "../../cluster/membership/mod.ts";
 import { ALARMS, type Survey } from "./survey.ts";
 
 export type { Finding };

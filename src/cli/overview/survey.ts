@@ -9,8 +9,8 @@ import {
   type Member,
   type StatusResponse,
 } from "../../client/messages/mod.ts";
-import type { Measurements } from "../../membership/mod.ts";
-import { type ClientSettings, explain, openCaller } from "../../session/mod.ts";
+import type { Measurements } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, explain, openCaller } from "../../connection/mod.ts";
 
 /** Milliseconds in which a member has to connect and respond twice, unless --command-timeout is given. */
 export const SURVEY_MS_MAX = 2500;

@@ -11,9 +11,9 @@ import { KV } from "../../client/messages/mod.ts";
 import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { typedCommand } from "../../io/system/mod.ts";
 import { putDemoData } from "./demo_data.ts";
-import type { LocalMember } from "../../local/mod.ts";
+import type { LocalMember } from "../../package/local/mod.ts";
 import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } from "./members.ts";
-import { type ClientSettings, openCaller, readSettings } from "../../session/mod.ts";
+import { type ClientSettings, openCaller, readSettings } from "../../connection/mod.ts";
 import { inPlace, screenOf, type Style, styleOf, survey } from "../overview/mod.ts";
 
 const NAMES = ["a", "b", "c"];

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { ownCommand } from "../../io/system/mod.ts";
-import { localCluster, type LocalMember, type MemberAddress } from "../../local/mod.ts";
+import { localCluster, type LocalMember, type MemberAddress } from "../../package/local/mod.ts";
 import { CommandError, type Console, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
 
 /** Linux's own disk in memory. */

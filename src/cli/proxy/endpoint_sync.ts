@@ -1,4 +1,4 @@
-import { PROXY_SYNC_TIMEOUT_MS, type Upstream } from "../../proxy/grpc/mod.ts";
+import { PROXY_SYNC_TIMEOUT_MS, type Upstream } from "../../server/proxy/grpc/mod.ts";
 import type { Client, Transport } from "../../client/mod.ts";
 import { Cluster } from "../../client/messages/mod.ts";
 import type { Logger } from "../../io/log.ts";

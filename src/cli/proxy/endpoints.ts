@@ -6,9 +6,9 @@ import { isWildcardHost } from "../../base/addresses.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ChainRequest, TlsClient } from "../../io/net.ts";
 import { systemNetwork } from "../../io/system/mod.ts";
-import { systemAuthorities, TrustAnchors } from "../../tls/mod.ts";
+import { systemAuthorities, TrustAnchors } from "../../transport/tls/mod.ts";
 import type { FlagValues } from "../../terminal/command_line/mod.ts";
-import { discover, type Location, locationUrl } from "../../discovery/mod.ts";
+import { discover, type Location, locationUrl } from "../../config/discovery/mod.ts";
 import type { Address } from "./listen_address.ts";
 
 /** Milliseconds in which a member that DNS has named must show its certificate (etcd's figure). */

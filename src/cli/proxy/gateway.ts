@@ -1,7 +1,7 @@
 /** `gateway start`: one address in front of a cluster. */
 
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
-import { type ServiceEndpoint, TcpGateway } from "../../proxy/tcp/mod.ts";
+import { type ServiceEndpoint, TcpGateway } from "../../server/proxy/tcp/mod.ts";
 import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { connectionsFor, runUntilEnd, tellReady } from "../../server/mod.ts";
 import { circleProblem, discoverMembers, endpointQuery } from "./endpoints.ts";

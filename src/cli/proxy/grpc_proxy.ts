@@ -1,19 +1,19 @@
 /** `grpc-proxy start`: serves a cluster's services, and spares the cluster work. */
 
 import { hostname } from "node:os";
-import { Budget } from "../../admission/mod.ts";
+import { Budget } from "../../transport/admission/mod.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { serviceDescriptors } from "../../api/mod.ts";
 import { Client, type Transport } from "../../client/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { ClientServer, ListenError, type ListenUrl, OperationsFigures, OwnCentral } from "../../http/mod.ts";
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
-import { GrpcProxy, type ProxyAddress, Upstream } from "../../proxy/grpc/mod.ts";
-import type { Security } from "../../tls/mod.ts";
+import { GrpcProxy, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
+import type { Security } from "../../transport/tls/mod.ts";
 import { ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { tellConnectionRefused } from "../../config/mod.ts";
 import { connectionsFor, processVars, type RunningServer, runUntilEnd, tellReady } from "../../server/mod.ts";
-import { locationUrl } from "../../discovery/mod.ts";
+import { locationUrl } from "../../config/discovery/mod.ts";
 import type { ProcessLogger } from "../../observability/log/mod.ts";
 import { circleProblem, discoverMembers, endpointQuery } from "./endpoints.ts";
 import { followMembers } from "./endpoint_sync.ts";

@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import type { TlsOptions } from "../../client/grpc/mod.ts";
-import { openSslCiphers, Security, type SecurityOptions, warnOfUnsupportedSuites } from "../../tls/mod.ts";
+import { openSslCiphers, Security, type SecurityOptions, warnOfUnsupportedSuites } from "../../transport/tls/mod.ts";
 import type { FlagValues } from "../../terminal/command_line/mod.ts";
 import type { ProcessLogger } from "../../observability/log/mod.ts";
 import { ownCertificate } from "../../server/mod.ts";

@@ -1,7 +1,7 @@
 /**
  * etcd's servers that are no members: `gateway` passes on connections, `grpc-proxy` calls.
  *
- * Knows nothing of bytes: it reads flags, finds the cluster, and puts the parts of `src/proxy` together.
+ * Knows nothing of bytes: it reads flags, finds the cluster, and puts the parts of `src/server/proxy` together.
  *
  * Read in this order: flags, log, listen_address, endpoints, gateway; flag_problem, grpc_proxy_security, operations,
  * endpoint_sync, grpc_proxy.

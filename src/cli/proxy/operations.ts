@@ -14,10 +14,10 @@ import {
 } from "../../http/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TlsClient } from "../../io/net.ts";
-import { callUnary, Code, type Method, RpcError, startStream } from "../../rpc/call/mod.ts";
+import { callUnary, Code, type Method, RpcError, startStream } from "../../transport/rpc/call/mod.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
-import { urlAsker } from "../../peer/mod.ts";
-import type { GrpcProxy, Upstream } from "../../proxy/grpc/mod.ts";
+import { urlAsker } from "../../cluster/peer/mod.ts";
+import type { GrpcProxy, Upstream } from "../../server/proxy/grpc/mod.ts";
 import { type Metric, metricsText } from "../../observability/prometheus/mod.ts";
 
 /** Milliseconds that a read, and then a watch, may take for /health (etcd's figures). */

@@ -1,7 +1,7 @@
 /** Whether the other members still run, as far as their peer ports tell. */
 
 import type { ListenAddress, Network } from "../../io/net.ts";
-import { type ClusterMember, parseUrls } from "../../membership/mod.ts";
+import { type ClusterMember, parseUrls } from "../../cluster/membership/mod.ts";
 
 /** Milliseconds in which a member has to take a connection, or `recover` counts it as lost. */
 const RECOVER_ANSWER_MS_MAX = 3000;

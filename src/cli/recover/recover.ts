@@ -5,7 +5,7 @@ import { timeText } from "../../base/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
-import { type ClusterMember, idText, quorumOf, votersOf } from "../../membership/mod.ts";
+import { type ClusterMember, idText, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";

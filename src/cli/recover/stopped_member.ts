@@ -6,7 +6,7 @@ import type { StoppedLog } from "../../backup/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemDisk } from "../../io/system/mod.ts";
 import { newestRevisionTime, OfflineState, QuarantineFile, type RevisionTime } from "../../member/mod.ts";
-import type { Entry } from "../../raft/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import { findSnapshot, Wal, type WalMetadata } from "../../storage/wal/mod.ts";

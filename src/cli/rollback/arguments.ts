@@ -2,7 +2,7 @@
 
 import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
 import { keyBytes, keyText } from "../../base/key_text.ts";
-import { CLIENT_FLAGS } from "../../session/mod.ts";
+import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const SECRET_FLAGS = ["password", "auth-jwt-token"];

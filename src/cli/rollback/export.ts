@@ -4,7 +4,7 @@ import { existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatSize } from "../../base/size.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { isManaged, keyCountText, type Stored } from "../../rollback/mod.ts";
+import { isManaged, keyCountText, type Stored } from "../../client/rollback/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { badArguments, prefixName, readSelection, readTarget } from "./arguments.ts";

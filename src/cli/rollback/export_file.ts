@@ -17,7 +17,7 @@ import { updateCrc32c } from "../../base/crc32c.ts";
 import { WireError } from "../../base/varint.ts";
 import { RangeRequest, RangeResponse, type Schema } from "../../client/messages/mod.ts";
 import type { Disk, File } from "../../io/disk.ts";
-import type { Stored } from "../../rollback/mod.ts";
+import type { Stored } from "../../client/rollback/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 const MAGIC_NAME = "keelson export ";

@@ -3,8 +3,8 @@
 import { keyText } from "../../base/key_text.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { DiskError } from "../../io/disk.ts";
-import { RollbackError, type RollbackErrorKind } from "../../rollback/mod.ts";
-import { type ClientSettings, explain } from "../../session/mod.ts";
+import { RollbackError, type RollbackErrorKind } from "../../client/rollback/mod.ts";
+import { type ClientSettings, explain } from "../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 const BY_REVISION = "Use --to-revision (`keelson watch --prefix PREFIX --rev R -w json` lists the changes since R), " +

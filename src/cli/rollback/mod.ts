@@ -1,6 +1,6 @@
 /**
  * `keelson rollback`, `export` and `import`: one prefix, taken from the history, a backup, a snapshot or an export file,
- * and written into a running cluster by `src/rollback`, or into a file.
+ * and written into a running cluster by `src/client/rollback`, or into a file.
  *
  * Invariants
  * 1. Nothing is written to a cluster before the difference is shown and confirmed, and the command to undo it is printed.

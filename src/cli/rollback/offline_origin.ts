@@ -6,7 +6,7 @@ import { timeText } from "../../base/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
 import { RangeResponse } from "../../client/messages/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
-import type { Source } from "../../rollback/mod.ts";
+import type { Source } from "../../client/rollback/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";

@@ -1,8 +1,8 @@
 /** The state that `--to-revision`, `--to-time` and `--from` select. */
 
 import { exactTimeText, type Target } from "../../backup/mod.ts";
-import { currentRevision, historySource, type Moment, momentAt, RollbackError } from "../../rollback/mod.ts";
-import { openCaller, openSession, Session } from "../../session/mod.ts";
+import { currentRevision, historySource, type Moment, momentAt, RollbackError } from "../../client/rollback/mod.ts";
+import { openCaller, openSession, Session } from "../../connection/mod.ts";
 import type { FlagValues, Invocation } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS } from "../backup/mod.ts";
 import { badArguments } from "./arguments.ts";

@@ -10,8 +10,8 @@ import {
   type Plan,
   planRollback,
   type Source,
-} from "../../rollback/mod.ts";
-import type { Session } from "../../session/mod.ts";
+} from "../../client/rollback/mod.ts";
+import type { Session } from "../../connection/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { prefixNote } from "../prefix_note.ts";

@@ -3,7 +3,14 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { keyText } from "../../base/key_text.ts";
 import { formatSize } from "../../base/size.ts";
-import { type Change, type Conflict, keyCountText, type Outcome, planNotes, type Summary } from "../../rollback/mod.ts";
+import {
+  type Change,
+  type Conflict,
+  keyCountText,
+  type Outcome,
+  planNotes,
+  type Summary,
+} from "../../client/rollback/mod.ts";
 
 export function changeLine({ key, before, after }: Change): string {
   const [old, wanted] = [before, after].map((state) => formatSize(state?.value.length ?? 0));

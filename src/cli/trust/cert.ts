@@ -1,8 +1,8 @@
 import { lstatSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readSecretFile } from "../../session/mod.ts";
+import { readSecretFile } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../tls/mod.ts";
+import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 
 /** RFC 5280's limit for a common name. */
 const NAME_LENGTH_MAX = 64;

@@ -1,6 +1,6 @@
 import { fchmodSync, fstatSync } from "node:fs";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { newSecret } from "../../tls/mod.ts";
+import { newSecret } from "../../transport/tls/mod.ts";
 
 const STANDARD_OUTPUT = 1;
 

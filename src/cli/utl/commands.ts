@@ -1,7 +1,7 @@
 /** etcdutl's commands with their flags: names and defaults are etcdutl's. What a command does is loaded when it is called. */
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
-import { WRITE_OUT } from "../../session/mod.ts";
+import { WRITE_OUT } from "../../connection/mod.ts";
 
 /** Bytes that etcd maps into memory at first. Nothing is mapped here. */
 const MEMORY_MAP_SIZE = 10n * 1024n ** 3n;

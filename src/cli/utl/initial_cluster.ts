@@ -3,7 +3,7 @@
 import { silentLogger } from "../../io/log.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { type InitialMember, PeerUrlComparison } from "../../member/mod.ts";
-import { parseUrls } from "../../membership/mod.ts";
+import { parseUrls } from "../../cluster/membership/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "../../config/mod.ts";
 

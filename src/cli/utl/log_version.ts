@@ -17,7 +17,7 @@ import {
   etcd_version_field,
   etcd_version_msg,
 } from "../../gen/versionpb/version_pb.ts";
-import { type Entry, EntryType } from "../../raft/mod.ts";
+import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { compareVersions, parseSchemaVersion, type SchemaVersion } from "./schema_version.ts";
 
 export class MinimalVersion {

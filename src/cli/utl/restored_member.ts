@@ -20,8 +20,8 @@ import {
   idText,
   memberJson,
   Membership,
-} from "../../membership/mod.ts";
-import { EMPTY_CONF_STATE, EntryType } from "../../raft/mod.ts";
+} from "../../cluster/membership/mod.ts";
+import { EMPTY_CONF_STATE, EntryType } from "../../cluster/raft/mod.ts";
 import { encodeSnapshotFile, snapshotFileName } from "../../storage/snapshot_file.ts";
 import { Wal, WalError } from "../../storage/wal/mod.ts";
 import {

@@ -8,7 +8,7 @@ import {
   SEPARATOR,
   TOMBSTONE_KEY_SIZE,
   TOMBSTONE_MARK,
-} from "../../mvcc/mod.ts";
+} from "../../state/mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 
 /** The key of a whole transaction at any int64, also where no store could hold it: a restore may raise revisions so far. */

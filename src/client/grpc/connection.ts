@@ -15,7 +15,7 @@ import {
   FrameType,
   readUint32,
   Setting,
-} from "../../rpc/common/mod.ts";
+} from "../../transport/rpc/common/mod.ts";
 import type { Headers } from "../transport.ts";
 import { frameBytes, greetingBytes, resetName, uint32, unpadded } from "./frames.ts";
 import { encodeHeaders, HeaderDecoder } from "./header_block.ts";

@@ -11,7 +11,7 @@ import {
   FrameType,
   Setting,
   writeUint32,
-} from "../../rpc/common/mod.ts";
+} from "../../transport/rpc/common/mod.ts";
 
 export function frameBytes(type: number, flags: number, id: number, body: Uint8Array): Uint8Array {
   const frame = new Uint8Array(FRAME_HEADER_SIZE + body.length);

@@ -4,7 +4,7 @@
  */
 
 import { bytesFromLatin1, concatBytes, latin1 } from "../../base/bytes.ts";
-import { DEFAULT_HEADER_TABLE_SIZE, HUFFMAN_CODE_LENGTHS, STATIC_FIELDS } from "../../rpc/common/mod.ts";
+import { DEFAULT_HEADER_TABLE_SIZE, HUFFMAN_CODE_LENGTHS, STATIC_FIELDS } from "../../transport/rpc/common/mod.ts";
 import type { Headers } from "../transport.ts";
 
 /** Literal fields, without Huffman's code (section 6.2.2). Texts have one UTF-16 unit per byte. */

@@ -1,6 +1,6 @@
 /** One stream of an HTTP/2 connection, and its flow control. */
 
-import { ErrorCode } from "../../rpc/common/mod.ts";
+import { ErrorCode } from "../../transport/rpc/common/mod.ts";
 import { CLIENT_WINDOW_SIZE } from "./limits.ts";
 
 /** Hears of one stream. Nothing follows `onClose`. */

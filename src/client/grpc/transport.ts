@@ -1,6 +1,6 @@
 /** gRPC over HTTP/2: each message behind a byte 0 (not compressed) and its size, u32; the status in the trailers. */
 
-import { readUint32 } from "../../rpc/common/mod.ts";
+import { readUint32 } from "../../transport/rpc/common/mod.ts";
 import { EtcdError, statusNamed } from "../error.ts";
 import {
   type CallListener,

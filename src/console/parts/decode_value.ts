@@ -3,7 +3,7 @@
 import { utf8Text } from "../../base/bytes.ts";
 import { hexRows } from "../../base/hex_dump.ts";
 import { indentedJson } from "../../base/json_text.ts";
-import { kubernetesText } from "../../kubernetes/mod.ts";
+import { kubernetesText } from "../../client/kubernetes/mod.ts";
 
 export type Format = "Kubernetes" | "JSON" | "YAML" | "Text" | "Hex";
 

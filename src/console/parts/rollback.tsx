@@ -10,7 +10,7 @@ import {
   type Outcome,
   RollbackError,
   type RollbackErrorKind,
-} from "../../rollback/mod.ts";
+} from "../../client/rollback/mod.ts";
 import { etcd, explain, mayWrite } from "../session.ts";
 import { ask } from "./ask.tsx";
 import { count, counted } from "./format.ts";

@@ -11,7 +11,7 @@ import {
   planNotes,
   type PlanOptions,
   planRollback,
-} from "../../rollback/mod.ts";
+} from "../../client/rollback/mod.ts";
 import { etcd } from "../session.ts";
 import { Diff } from "./diff.tsx";
 import { count, counted, size } from "./format.ts";

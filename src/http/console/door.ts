@@ -1,7 +1,7 @@
 import type { DescService } from "@bufbuild/protobuf";
 import type { Clock } from "../../io/clock.ts";
-import { Code, type Method, RpcError } from "../../rpc/call/mod.ts";
-import { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "../../rpc/connect/mod.ts";
+import { Code, type Method, RpcError } from "../../transport/rpc/call/mod.ts";
+import { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "../connect/mod.ts";
 import type { AccessControl, RequestOrigin } from "../access.ts";
 import { notFound, redirect, textError } from "../answers.ts";
 import type { Central } from "../central.ts";

@@ -1,6 +1,6 @@
 import { utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
-import { Code, retryAfterHeader, retryAfterMs, RpcError, statusOf } from "../../rpc/call/mod.ts";
+import { Code, retryAfterHeader, retryAfterMs, RpcError, statusOf } from "../../transport/rpc/call/mod.ts";
 import type { Central, CentralClient, Credentials } from "../central.ts";
 
 /** Maximum size of a login request. */

@@ -1,6 +1,6 @@
 /** Answers of the gateway that carry no message of a method. */
 
-import { Code, retryAfterHeader, retryAfterMs, RpcError } from "../../rpc/call/mod.ts";
+import { Code, retryAfterHeader, retryAfterMs, RpcError } from "../../transport/rpc/call/mod.ts";
 
 /** HTTP statuses of gRPC codes, by code. */
 const HTTP_STATUS = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];

@@ -10,9 +10,9 @@ import {
   pacedJson,
   PIECED_ANSWER_COST,
   WHOLE_ANSWER_SIZE_MAX,
-} from "../../rpc/connect/mod.ts";
+} from "../connect/mod.ts";
 import { GATEWAY_BODY_SIZE_MAX } from "../limits.ts";
-import { type Pacing, Reservation, Scheduler } from "../../admission/mod.ts";
+import { type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import {
   type Call,
@@ -30,7 +30,7 @@ import {
   type StreamMethod,
   tryLater,
   type UnaryMethod,
-} from "../../rpc/call/mod.ts";
+} from "../../transport/rpc/call/mod.ts";
 import {
   errorHeaders,
   errorResponse,

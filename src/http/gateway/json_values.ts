@@ -3,7 +3,7 @@
  * follows a value is not looked at) and with the texts of its errors.
  */
 
-import { JSON_VALUES_MAX, TOO_MANY_VALUES } from "../../rpc/connect/mod.ts";
+import { JSON_VALUES_MAX, TOO_MANY_VALUES } from "../connect/mod.ts";
 
 /** Nesting of a JSON request (Go's decoder: 10,000), so that reading it cannot exhaust the stack; deeper is malformed. */
 const GATEWAY_JSON_DEPTH_MAX = 3001;

@@ -1,7 +1,7 @@
 /** HTTP request headers as the metadata of a call: grpc-gateway's default rules. */
 
 import { hostOfPeer } from "../../io/net.ts";
-import { Code, type Metadata, metadataFromPairs, RpcError } from "../../rpc/call/mod.ts";
+import { Code, type Metadata, metadataFromPairs, RpcError } from "../../transport/rpc/call/mod.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
 

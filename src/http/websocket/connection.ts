@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import type { Duplex } from "node:stream";
-import { type MemoryBudget, Reservation } from "../../admission/mod.ts";
+import { type MemoryBudget, Reservation } from "../../transport/admission/mod.ts";
 import { CloseCode, closeFrame, frame, FrameReader, Opcode } from "./frames.ts";
 
 export interface WebSocketRequest {

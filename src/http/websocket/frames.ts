@@ -6,7 +6,7 @@
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { GATEWAY_BODY_SIZE_MAX } from "../limits.ts";
-import type { Reservation } from "../../admission/mod.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
 
 /** First allocation for a message that arrives in pieces; it doubles as bytes arrive. */
 const WEBSOCKET_MESSAGE_BUFFER_FIRST = 1024;

@@ -1,4 +1,4 @@
-import type { ClusterMember } from "../../membership/mod.ts";
+import type { ClusterMember } from "../../cluster/membership/mod.ts";
 
 /** Why a member must not take part in a cluster with more learners than its own `--max-learners`; undefined: it may. */
 export function learnersProblem(members: readonly ClusterMember[], learnersMax: number): string | undefined {

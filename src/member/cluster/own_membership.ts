@@ -1,8 +1,8 @@
-import { applyConfChange } from "../../apply/mod.ts";
+import { applyConfChange } from "../../state/apply/mod.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText, type Membership } from "../../membership/mod.ts";
-import type { ConfChange, ConfState, Entry, Raft } from "../../raft/mod.ts";
+import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import type { ConfChange, ConfState, Entry, Raft } from "../../cluster/raft/mod.ts";
 import type { Peers } from "./peers.ts";
 import type { Reconfiguration } from "./reconfiguration.ts";
 

@@ -6,7 +6,7 @@
  *     {"header":{"revision":4},"hash":535221974,"compact_revision":-1,"hash_revision":3}
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import type { Answer, Question } from "../../peer/mod.ts";
+import type { Answer, Question } from "../../cluster/peer/mod.ts";
 import type { KvHash, KvHashError, KvHashSettle, PeerHashError } from "../integrity/mod.ts";
 import { textAnswer } from "./peer_texts.ts";
 import { parseObject } from "../integrity/mod.ts";

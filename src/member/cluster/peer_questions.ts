@@ -7,9 +7,9 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import { MemberStateSchema, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
-import { type ClusterMember, idText, membersFromJson } from "../../membership/mod.ts";
-import type { Answer, Question, Transport } from "../../peer/mod.ts";
-import { NO_MEMBER } from "../../raft/mod.ts";
+import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
+import type { Answer, Question, Transport } from "../../cluster/peer/mod.ts";
+import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { KvHash, PeerHashError, RepairAnswer } from "../integrity/mod.ts";
 import { hashKvQuestion, readHashKv } from "./peer_hash.ts";
 import {

@@ -3,7 +3,7 @@
  * member tells some errors apart by their texts). Source: etcd 3.7.1.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import type { Answer } from "../../peer/mod.ts";
+import type { Answer } from "../../cluster/peer/mod.ts";
 
 export const LEASES_PATH = "/leases";
 export const LEASES_INTERNAL_PATH = "/leases/internal";

@@ -1,7 +1,7 @@
 import type { Logger } from "../../io/log.ts";
-import { type ClusterMember, idText, isMemberId, type Membership, quorumOf } from "../../membership/mod.ts";
-import type { Answer, Question, Transport, TransportHandler } from "../../peer/mod.ts";
-import { type Message, MessageType } from "../../raft/mod.ts";
+import { type ClusterMember, idText, isMemberId, type Membership, quorumOf } from "../../cluster/membership/mod.ts";
+import type { Answer, Question, Transport, TransportHandler } from "../../cluster/peer/mod.ts";
+import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { Job } from "../../base/steps.ts";

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../../io/clock.ts";
-import { NO_MEMBER } from "../../raft/mod.ts";
+import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import type { PromotionAnswer } from "./peer_questions.ts";
 import { PROMOTION_TEXTS } from "./peer_texts.ts";

@@ -1,9 +1,9 @@
 import { type Job, jobOf, type Steps } from "../../base/steps.ts";
-import { checkConfChange, checkProposal } from "../../apply/mod.ts";
+import { checkConfChange, checkProposal } from "../../state/apply/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText, type Membership } from "../../membership/mod.ts";
-import { type Entry, EntryType, type Message } from "../../raft/mod.ts";
+import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
 
 /** Bytes of proposals of other members that may be looked at in steps at the same time; of more, some are lost. */
 export const LONG_PROPOSALS_SIZE_MAX = 8 * 1024 * 1024;

@@ -1,6 +1,6 @@
 /** Changes of the membership, from the request to the entry in the log, and the answer once it is applied. */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { type AppliedConfChange, readConfChange } from "../../apply/mod.ts";
+import { type AppliedConfChange, readConfChange } from "../../state/apply/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { FORWARDED_HELD_MS_MAX, type MemberError } from "../core/mod.ts";
 import { WireError } from "../../base/varint.ts";
@@ -16,9 +16,9 @@ import {
   MembershipError,
   promotionJson,
   type Sha1,
-} from "../../membership/mod.ts";
-import { EntryType, type Message, MessageType, NO_MEMBER, type Raft } from "../../raft/mod.ts";
-import type { RequestId } from "../../wire/mod.ts";
+} from "../../cluster/membership/mod.ts";
+import { EntryType, type Message, MessageType, NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
+import type { RequestId } from "../../transport/wire/mod.ts";
 import {
   ReconfigurationChecks,
   type ReconfigurationChecksParts,

@@ -10,7 +10,7 @@ import {
   type MembershipChange,
   quorumOf,
   votersOf,
-} from "../../membership/mod.ts";
+} from "../../cluster/membership/mod.ts";
 
 /** Why a change is not made, besides what may befall any request. */
 export type ReconfigurationError =

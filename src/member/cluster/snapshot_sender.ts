@@ -1,9 +1,9 @@
 import { formatSize } from "../../base/size.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
-import type { SnapshotView, Transport } from "../../peer/mod.ts";
-import { type Message, MessageType, newMessage } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { SnapshotView, Transport } from "../../cluster/peer/mod.ts";
+import { type Message, MessageType, newMessage } from "../../cluster/raft/mod.ts";
 import { ProgressLog } from "../core/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { LogHolds } from "./log_holds.ts";

@@ -10,8 +10,8 @@ import { ETCD_VERSION } from "../../base/version.ts";
 import { ClusterVersionSetRequestSchema, DowngradeInfoSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { compareVersions, idText, type Membership, parseVersion, type Version } from "../../membership/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { compareVersions, idText, type Membership, parseVersion, type Version } from "../../cluster/membership/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { MemberError, Read, Settle } from "../core/mod.ts";
 
 export interface VersionsParts {

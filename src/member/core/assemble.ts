@@ -2,13 +2,13 @@
 
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { Keyspace } from "../../keyspace/mod.ts";
-import { Membership } from "../../membership/mod.ts";
-import type { Raft } from "../../raft/mod.ts";
+import { Keyspace } from "../../state/keyspace/mod.ts";
+import { Membership } from "../../cluster/membership/mod.ts";
+import type { Raft } from "../../cluster/raft/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { AppliedWaits } from "./applied_waits.ts";
 import { Inbox } from "./inbox.ts";
-import type { TimeAccount } from "../../admission/mod.ts";
+import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { type MemberOptions, requestTimeoutMs } from "./options.ts";
 import { Proposals, type Settle } from "./pending_proposals.ts";

@@ -1,5 +1,5 @@
-import type { Membership } from "../../membership/mod.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "../../raft/mod.ts";
+import type { Membership } from "../../cluster/membership/mod.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "../../cluster/raft/mod.ts";
 
 /** The configuration that a membership works under, as etcd derives it. */
 export function confStateOf(membership: Membership): ConfState {

@@ -1,6 +1,6 @@
 import { formatSize } from "../../base/size.ts";
 import type { LogFields } from "../../io/log.ts";
-import type { Quota } from "../../keyspace/mod.ts";
+import type { Quota } from "../../state/keyspace/mod.ts";
 
 /** The two sizes of the database that etcd reports, in bytes. */
 export interface DatabaseSizes {

@@ -1,5 +1,5 @@
 import { RingBuffer } from "../../base/ring_buffer.ts";
-import type { Message } from "../../raft/mod.ts";
+import type { Message } from "../../cluster/raft/mod.ts";
 
 /** Messages from other members, and their bytes, that wait for the next turn; more are dropped, as if they had been lost. */
 export const INBOX_MESSAGES_MAX = 4096;

@@ -1,4 +1,4 @@
-import type { Scheduler, TimeAccount } from "../../admission/mod.ts";
+import type { Scheduler, TimeAccount } from "../../transport/admission/mod.ts";
 import type { Job } from "../../base/steps.ts";
 
 export interface JobsParts {

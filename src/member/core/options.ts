@@ -5,9 +5,9 @@ import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import type { PasswordHasher } from "../../io/passwords.ts";
 import type { ProviderTokens, SignedTokens } from "../../io/tokens.ts";
-import type { ClusterMember } from "../../membership/mod.ts";
-import type { ValueDamage } from "../../mvcc/mod.ts";
-import type { Transport } from "../../peer/mod.ts";
+import type { ClusterMember } from "../../cluster/membership/mod.ts";
+import type { ValueDamage } from "../../state/mvcc/mod.ts";
+import type { Transport } from "../../cluster/peer/mod.ts";
 import type { ProcessFigures } from "./process_figures.ts";
 
 /** How much history is kept. */

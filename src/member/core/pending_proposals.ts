@@ -1,8 +1,8 @@
-import type { Outcome } from "../../apply/mod.ts";
-import { NOBODY, type Requester } from "../../auth/mod.ts";
+import type { Outcome } from "../../state/apply/mod.ts";
+import { NOBODY, type Requester } from "../../state/auth/mod.ts";
 import { IdMap } from "../../base/id_map.ts";
-import type { Reservation } from "../../admission/mod.ts";
-import { encodeRaftRequest, encodeRequester } from "../../wire/mod.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
+import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
 import type { RequestIds } from "./request_ids.ts";
 import type { Statistics } from "./statistics.ts";
 

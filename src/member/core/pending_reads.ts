@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
-import { RAFT_READS_MAX, type ReadState } from "../../raft/mod.ts";
+import { RAFT_READS_MAX, type ReadState } from "../../cluster/raft/mod.ts";
 import type { Logger } from "../../io/log.ts";
-import type { RequestId } from "../../wire/mod.ts";
+import type { RequestId } from "../../transport/wire/mod.ts";
 import type { MemberError } from "./pending_proposals.ts";
 import type { Statistics } from "./statistics.ts";
 

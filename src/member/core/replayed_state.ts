@@ -6,14 +6,14 @@ import {
   readConfChange,
   readEntry,
   refuseOldRequest,
-} from "../../apply/mod.ts";
+} from "../../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { type Membership, MembershipError, RefusedMembers } from "../../membership/mod.ts";
-import type { CompactionJob } from "../../mvcc/mod.ts";
-import { type Entry, EntryType } from "../../raft/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { type Membership, MembershipError, RefusedMembers } from "../../cluster/membership/mod.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
+import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { logPassedOver } from "./passed_over.ts";
 import { WireError } from "../../base/varint.ts";
 

@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import type { Membership } from "../../membership/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import type { Membership } from "../../cluster/membership/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 
 /** A position in the log. */

@@ -1,4 +1,4 @@
-import type { RequestId } from "../../wire/mod.ts";
+import type { RequestId } from "../../transport/wire/mod.ts";
 
 const SEQUENCES = 2 ** 48;
 const MILLISECONDS = 2 ** 40;

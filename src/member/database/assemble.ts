@@ -1,7 +1,7 @@
 /** Assembles the parts that write and replace the database file. */
 
-import type { CompactionJob } from "../../mvcc/mod.ts";
-import type { Snapshot } from "../../raft/mod.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
+import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { Wal } from "../../storage/wal/mod.ts";
 import { type Core, type DatabaseSizes, databaseSizes, newKeyspace, newMembership } from "../core/mod.ts";
 import { BackPressure } from "./back_pressure.ts";

@@ -18,11 +18,11 @@
  */
 
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import { encodeAlarm, type Keyspace } from "../../keyspace/mod.ts";
-import type { LeaseSnapshot } from "../../lease/mod.ts";
-import type { Membership } from "../../membership/mod.ts";
-import { type Places, type RevisionCursor, revisionKey, type Store } from "../../mvcc/mod.ts";
-import type { ConfState } from "../../raft/mod.ts";
+import { encodeAlarm, type Keyspace } from "../../state/keyspace/mod.ts";
+import type { LeaseSnapshot } from "../../state/lease/mod.ts";
+import type { Membership } from "../../cluster/membership/mod.ts";
+import { type Places, type RevisionCursor, revisionKey, type Store } from "../../state/mvcc/mod.ts";
+import type { ConfState } from "../../cluster/raft/mod.ts";
 import { type BoltRow, bucketOfRows, type BucketSource } from "../../storage/bolt/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
 import { ReadAhead } from "./read_ahead.ts";

@@ -10,7 +10,7 @@
  */
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { Pin, Places } from "../../mvcc/mod.ts";
+import type { Pin, Places } from "../../state/mvcc/mod.ts";
 import { areaSizeOf, type BoltDatabase } from "../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../storage/database.ts";
 import { usableSpace } from "../../storage/free_space.ts";

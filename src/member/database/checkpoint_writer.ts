@@ -1,6 +1,6 @@
 /** Chooses how a checkpoint gets into the database file: appended, appended after sealing, or by a rewrite. */
 
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 import { formatDuration } from "../../base/duration.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { type Database, WriteGivenUp, type WritePace, type Written } from "../../storage/database.ts";

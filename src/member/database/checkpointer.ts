@@ -21,8 +21,8 @@
 
 import { assert } from "../../base/assert.ts";
 import { formatDuration } from "../../base/duration.ts";
-import { idText } from "../../membership/mod.ts";
-import type { ConfState, Snapshot } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { ConfState, Snapshot } from "../../cluster/raft/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../storage/wal/mod.ts";

@@ -1,5 +1,5 @@
 import { utf8Text } from "../../base/bytes.ts";
-import type { ValueDamage } from "../../mvcc/mod.ts";
+import type { ValueDamage } from "../../state/mvcc/mod.ts";
 
 /** Bytes of a key that a message shows. */
 const SHOWN_KEY_SIZE_MAX = 512;

@@ -1,5 +1,5 @@
 import type { DatabaseSizes } from "../core/mod.ts";
-import type { ConfState } from "../../raft/mod.ts";
+import type { ConfState } from "../../cluster/raft/mod.ts";
 
 /** Methods of a member that concern its database file. */
 export interface MemberDatabase {

@@ -6,10 +6,10 @@
  * for S and has not taken its place yet.
  */
 
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { compareVersions, type Membership, parseVersion } from "../../membership/mod.ts";
-import type { CompactionJob } from "../../mvcc/mod.ts";
-import { EMPTY_CONF_STATE } from "../../raft/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { compareVersions, type Membership, parseVersion } from "../../cluster/membership/mod.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
+import { EMPTY_CONF_STATE } from "../../cluster/raft/mod.ts";
 import { type BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
@@ -23,7 +23,7 @@ import { confStateOf, type MemberOptions } from "../core/mod.ts";
 import { encodeV2Store } from "./v2_store.ts";
 import { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
 import { shelfOf } from "./shelving.ts";
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 
 export interface DatabaseTarget {
   readonly keyspace: Keyspace;

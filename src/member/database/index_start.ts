@@ -3,7 +3,7 @@
 import { WireError } from "../../base/varint.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import { ROW_BATCH_FORMAT, type Store } from "../../mvcc/mod.ts";
+import { ROW_BATCH_FORMAT, type Store } from "../../state/mvcc/mod.ts";
 import { type BoltDatabase, descendsFrom } from "../../storage/bolt/mod.ts";
 import { IndexDamage, type IndexedState, type IndexFile } from "../../storage/index_file.ts";
 

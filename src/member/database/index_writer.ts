@@ -17,7 +17,7 @@ import {
   ROW_BATCH_FORMAT,
   type RowBatches,
   type Store,
-} from "../../mvcc/mod.ts";
+} from "../../state/mvcc/mod.ts";
 import { fingerprintOf } from "../../storage/bolt/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { WriteGivenUp, type WritePace } from "../../storage/database.ts";

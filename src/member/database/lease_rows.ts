@@ -2,7 +2,7 @@
 
 import { MergeSort } from "../../base/merge_sort.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { type LeaseRecord, type LeaseSnapshot, writeLease } from "../../lease/mod.ts";
+import { type LeaseRecord, type LeaseSnapshot, writeLease } from "../../state/lease/mod.ts";
 import type { RowCursor } from "../../storage/bolt/mod.ts";
 
 const KEY_SIZE = 8;

@@ -5,7 +5,7 @@
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../io/disk.ts";
-import type { ShelfFile, Store, ValueDamage } from "../../mvcc/mod.ts";
+import type { ShelfFile, Store, ValueDamage } from "../../state/mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
 import { damagedValueText } from "./damaged_value.ts";

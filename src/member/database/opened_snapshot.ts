@@ -1,4 +1,4 @@
-import type { ConfState } from "../../raft/mod.ts";
+import type { ConfState } from "../../cluster/raft/mod.ts";
 import type { DatabaseView } from "../../storage/database.ts";
 import type { CheckpointState } from "./checkpoint_state.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";

@@ -1,4 +1,4 @@
-import type { Load, RevisionCursor, Store } from "../../mvcc/mod.ts";
+import type { Load, RevisionCursor, Store } from "../../state/mvcc/mod.ts";
 
 /** Bytes of rows in one load, and bytes that are loaded ahead of the writer. One value may exceed either. */
 const WINDOW_SIZE = 1024 * 1024;

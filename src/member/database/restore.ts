@@ -2,15 +2,15 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { assert } from "../../base/assert.ts";
-import { AuthRecordError } from "../../auth/mod.ts";
+import { AuthRecordError } from "../../state/auth/mod.ts";
 import { type Pair, utf8, utf8Text } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { WireError } from "../../base/varint.ts";
 import { AlarmMemberSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { decodeLease } from "../../lease/mod.ts";
-import { type Membership, MembershipError } from "../../membership/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { decodeLease } from "../../state/lease/mod.ts";
+import { type Membership, MembershipError } from "../../cluster/membership/mod.ts";
 import {
   type CompactionJob,
   isRevisionKey,
@@ -20,7 +20,7 @@ import {
   type ShelfFile,
   subOfKey,
   TOMBSTONE_KEY_SIZE,
-} from "../../mvcc/mod.ts";
+} from "../../state/mvcc/mod.ts";
 import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import type { IndexFile } from "../../storage/index_file.ts";

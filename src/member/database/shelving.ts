@@ -1,6 +1,6 @@
 /** Lets the store read large values from the database file, and keeps its cache within the limit (see mvcc/value_cache). */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type ShelfFile, type Store } from "../../mvcc/mod.ts";
+import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type ShelfFile, type Store } from "../../state/mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { Job, JobState } from "../../base/steps.ts";

@@ -1,17 +1,17 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { Keyspace } from "../../keyspace/mod.ts";
-import { Membership } from "../../membership/mod.ts";
-import type { CompactionJob, ShelfFile } from "../../mvcc/mod.ts";
-import type { Snapshot } from "../../raft/mod.ts";
+import { Keyspace } from "../../state/keyspace/mod.ts";
+import { Membership } from "../../cluster/membership/mod.ts";
+import type { CompactionJob, ShelfFile } from "../../state/mvcc/mod.ts";
+import type { Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import type { Checkpointer } from "./checkpointer.ts";
 import { checkpointState } from "./database_start.ts";
 import type { Replica } from "../core/mod.ts";
 import { readMeta, restoreState } from "./restore.ts";
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 
 export interface SnapshotInstallParts {
   readonly clock: Clock;

@@ -11,7 +11,7 @@
  */
 
 import { utf8 } from "../../base/bytes.ts";
-import { idText, type Membership } from "../../membership/mod.ts";
+import { idText, type Membership } from "../../cluster/membership/mod.ts";
 
 interface Node {
   readonly Path: string;

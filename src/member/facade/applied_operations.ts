@@ -1,5 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { changesAccess, type Outcome } from "../../apply/mod.ts";
+import { changesAccess, type Outcome } from "../../state/apply/mod.ts";
 import { formatDuration } from "../../base/duration.ts";
 import {
   LeaseCheckpointRequestSchema,
@@ -7,7 +7,7 @@ import {
   LeaseRevokeRequestSchema,
 } from "../../gen/etcdserverpb/lease_pb.ts";
 import type { Logger } from "../../io/log.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { LeaseDuties } from "./lease_duties.ts";
 import type { NamespaceGate } from "./namespaces/mod.ts";
 import { logPassedOver, type Replica, type Statistics } from "../core/mod.ts";

@@ -1,7 +1,7 @@
 /** Assembles the facade and the duties behind it. */
 
-import { NO_MEMBER } from "../../raft/mod.ts";
-import { HeaderIdentity } from "../../wire/mod.ts";
+import { NO_MEMBER } from "../../cluster/raft/mod.ts";
+import { HeaderIdentity } from "../../transport/wire/mod.ts";
 import type { ClusterSubsystem } from "../cluster/mod.ts";
 import type { Core } from "../core/mod.ts";
 import { hashWhole, type IntegritySubsystem } from "../integrity/mod.ts";

@@ -1,6 +1,6 @@
-import { type AuthError, NOBODY, type Requester } from "../../auth/mod.ts";
+import { type AuthError, NOBODY, type Requester } from "../../state/auth/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Call } from "../../rpc/call/mod.ts";
+import type { Call } from "../../transport/rpc/call/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Person, TokenClaims } from "../../io/tokens.ts";
 import type { AccessOptions, AppliedWaits, Replica } from "../core/mod.ts";

@@ -1,9 +1,9 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { LeaseCheckpointRequestSchema, LeaseRevokeRequestSchema } from "../../gen/etcdserverpb/lease_pb.ts";
-import { LEASE_CHECKPOINTS_MAX, type LeaseCheckpoint } from "../../lease/mod.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { LEASE_CHECKPOINTS_MAX, type LeaseCheckpoint } from "../../state/lease/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { MemberError, Statistics } from "../core/mod.ts";
 
 /** Leases whose waiting renewals are looked at again in one round; the others follow in the next one, half a second later. */

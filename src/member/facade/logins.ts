@@ -1,6 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import { failed, type Outcome } from "../../apply/mod.ts";
-import type { AuthError, User } from "../../auth/mod.ts";
+import { failed, type Outcome } from "../../state/apply/mod.ts";
+import type { AuthError, User } from "../../state/auth/mod.ts";
 import { concatBytes, EMPTY_BYTES, latin1, utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
@@ -11,7 +11,7 @@ import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import { PASSWORD_SIZE_MAX, PasswordsBusyError } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { AccessOptions, MemberError, Replica } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { type HeaderIdentity, writeResponseHeader } from "../../wire/mod.ts";
+import { type HeaderIdentity, writeResponseHeader } from "../../transport/wire/mod.ts";
 
 /** Writes the headers of this member's responses. */
 export class ResponseHeaders {

@@ -1,4 +1,4 @@
-import { type AuthError, failsToReduce, type Permission } from "../../auth/mod.ts";
+import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
 import type { Caller } from "./callers.ts";
 import type { MemberError, Replica } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";

@@ -1,10 +1,10 @@
-import type { TimeAccount } from "../../admission/mod.ts";
+import type { TimeAccount } from "../../transport/admission/mod.ts";
 import { type Job, jobOf, type Steps } from "../../base/steps.ts";
-import { isPermittedSoFar, leaseAccess } from "../../apply/mod.ts";
-import type { AuthError, Requester } from "../../auth/mod.ts";
+import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
+import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { LeaseListing, LeaseStatus } from "../../lease/mod.ts";
+import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Caller } from "./callers.ts";
 import type { MemberError, Replica, RequestIds } from "../core/mod.ts";

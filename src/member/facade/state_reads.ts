@@ -12,13 +12,13 @@ import {
   readTxn,
   RESPONSE_COPY_SIZE_MAX,
   type SmallRange,
-} from "../../apply/mod.ts";
-import type { Requester } from "../../auth/mod.ts";
-import { Reservation, type TimeAccount } from "../../admission/mod.ts";
+} from "../../state/apply/mod.ts";
+import type { Requester } from "../../state/auth/mod.ts";
+import { Reservation, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Call } from "../../rpc/call/mod.ts";
-import type { RangeJob } from "../../mvcc/mod.ts";
-import { RaftOperation, type RangeRequest, type TxnRequest } from "../../wire/mod.ts";
+import type { Call } from "../../transport/rpc/call/mod.ts";
+import type { RangeJob } from "../../state/mvcc/mod.ts";
+import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import type { Caller } from "./callers.ts";
 import { type MemberError, READ_ONLY_TXN, type Replica, type Statistics, type Timeline } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";

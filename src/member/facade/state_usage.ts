@@ -1,4 +1,4 @@
-import type { Keyspace } from "../../keyspace/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 
 /** Statistics of the keyspace's data and work. Sizes are in bytes. */
 export interface StateUsage {

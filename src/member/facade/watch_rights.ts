@@ -1,5 +1,5 @@
-import type { AuthError, Requester } from "../../auth/mod.ts";
-import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../watch/mod.ts";
+import type { AuthError, Requester } from "../../state/auth/mod.ts";
+import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
 import type { Caller } from "./callers.ts";
 import { type Job, jobOf } from "../../base/steps.ts";
 import type { AccessOptions, Replica } from "../core/mod.ts";

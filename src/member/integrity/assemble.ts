@@ -1,7 +1,7 @@
 /** Assembles corruption checks, quarantine and self-repair. */
 
 import { DiskError } from "../../io/disk.ts";
-import type { Store } from "../../mvcc/mod.ts";
+import type { Store } from "../../state/mvcc/mod.ts";
 import { BoltError } from "../../storage/bolt/mod.ts";
 import { type Core, newKeyspace, newMembership } from "../core/mod.ts";
 import type { Checkpointer, PositionedSnapshot } from "../database/mod.ts";

@@ -13,10 +13,10 @@ import {
 } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { idText, type Membership, quorumOf } from "../../membership/mod.ts";
-import type { KeyValueHash } from "../../mvcc/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { idText, type Membership, quorumOf } from "../../cluster/membership/mod.ts";
+import type { KeyValueHash } from "../../state/mvcc/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { KvHashError, KvHashSettle } from "./kv_hash.ts";
 import type { CorruptionOptions, Read, Settle } from "../core/mod.ts";
 import { areContradictory, type Position } from "./position.ts";

@@ -9,9 +9,9 @@
  */
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { idText, type Membership } from "../../membership/mod.ts";
-import type { Store } from "../../mvcc/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import type { Store } from "../../state/mvcc/mod.ts";
 import type { KvHashSettle } from "./kv_hash.ts";
 import type { Lineage } from "./lineage.ts";
 

@@ -1,5 +1,5 @@
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { KeyValueHash, Store } from "../../mvcc/mod.ts";
+import type { KeyValueHash, Store } from "../../state/mvcc/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import type { Statistics } from "../core/mod.ts";
 

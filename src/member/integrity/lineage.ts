@@ -4,7 +4,7 @@
  *     {"origin":"revision 26, hash 535221974, ...","unverified":["8e9e05c52164694d"],"hasAgreed":false}
  */
 import type { Disk } from "../../io/disk.ts";
-import { idFromText, idText } from "../../membership/mod.ts";
+import { idFromText, idText } from "../../cluster/membership/mod.ts";
 import { readJsonFile, writeJsonFile } from "./json_file.ts";
 
 export interface LineageRecord {

@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Clock } from "../../io/clock.ts";
-import { idText, type Membership, quorumOf } from "../../membership/mod.ts";
-import type { Store } from "../../mvcc/mod.ts";
+import { idText, type Membership, quorumOf } from "../../cluster/membership/mod.ts";
+import type { Store } from "../../state/mvcc/mod.ts";
 import type { KvHash, PeerHashError } from "./corruption.ts";
 import type { KvHashSettle } from "./kv_hash.ts";
 import { areContradictory, type Position, type PositionedStore } from "./position.ts";

@@ -1,8 +1,8 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
-import type { Raft } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { Raft } from "../../cluster/raft/mod.ts";
 import { type DamagedValueError, DataDirectoryError } from "../../storage/error.ts";
 import { LOST_VALUE_ADVICE } from "../database/mod.ts";
 import type { RepairAnswer } from "./corruption.ts";

@@ -1,5 +1,5 @@
 import { updateCrc32c } from "../../base/crc32c.ts";
-import { type Store, TOMBSTONE_KEY_SIZE } from "../../mvcc/mod.ts";
+import { type Store, TOMBSTONE_KEY_SIZE } from "../../state/mvcc/mod.ts";
 
 /** Bytes of rows in one step, where each row counts as at least ROW_COST. */
 const STEP_SIZE = 1024 * 1024;

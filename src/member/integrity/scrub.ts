@@ -3,7 +3,7 @@ import type { Clock, Timer } from "../../io/clock.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import type { Database } from "../../storage/database.ts";
 import type { MemberOptions, Statistics } from "../core/mod.ts";

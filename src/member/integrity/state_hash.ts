@@ -6,10 +6,10 @@
 import { utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import type { Membership } from "../../membership/mod.ts";
-import { RevisionCursor, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../../mvcc/mod.ts";
-import type { ConfState } from "../../raft/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import type { Membership } from "../../cluster/membership/mod.ts";
+import { RevisionCursor, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../../state/mvcc/mod.ts";
+import type { ConfState } from "../../cluster/raft/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
 import { type Job, jobOf, type Steps } from "../../base/steps.ts";
 import type { Replica, Statistics } from "../core/mod.ts";

@@ -1,12 +1,12 @@
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { idText, type Membership } from "../../membership/mod.ts";
-import type { Store } from "../../mvcc/mod.ts";
-import type { Raft } from "../../raft/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import type { Store } from "../../state/mvcc/mod.ts";
+import type { Raft } from "../../cluster/raft/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { type Checkpointer, heldShelf, readMeta, restoreState } from "../database/mod.ts";

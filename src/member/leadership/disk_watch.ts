@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
-import type { ProgressTracker } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { ProgressTracker } from "../../cluster/raft/mod.ts";
 import type { Statistics } from "../core/mod.ts";
 import { successorOf } from "./successor.ts";
 

@@ -1,7 +1,7 @@
 /** What elections bring, in the words of etcd's raft: people and alerts search logs for them. */
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
-import { NO_MEMBER, type SoftState } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import { NO_MEMBER, type SoftState } from "../../cluster/raft/mod.ts";
 
 export class ElectionLog {
   readonly #log: Logger;

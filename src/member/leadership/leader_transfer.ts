@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText, type Membership } from "../../membership/mod.ts";
+import { idText, type Membership } from "../../cluster/membership/mod.ts";
 
 export interface LeaderTransferParts {
   readonly clock: Clock;

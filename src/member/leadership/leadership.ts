@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { type ConfState, type Entry, NO_MEMBER, type Raft, type SoftState } from "../../raft/mod.ts";
+import { type ConfState, type Entry, NO_MEMBER, type Raft, type SoftState } from "../../cluster/raft/mod.ts";
 import { ElectionLog } from "./election_log.ts";
 import { LeaderLoss } from "./leader_loss.ts";
 import type { MemberError, Replica, Statistics } from "../core/mod.ts";

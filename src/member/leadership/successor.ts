@@ -1,4 +1,4 @@
-import type { Raft } from "../../raft/mod.ts";
+import type { Raft } from "../../cluster/raft/mod.ts";
 
 /** The parts of raft that this needs. */
 export type WatchedProgress = Pick<Raft, "id" | "progress">;

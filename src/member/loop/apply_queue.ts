@@ -1,11 +1,11 @@
 import type { Steps } from "../../base/steps.ts";
-import { type Applier, changesAccess, type Outcome, readEntry } from "../../apply/mod.ts";
+import { type Applier, changesAccess, type Outcome, readEntry } from "../../state/apply/mod.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { CompactionJob } from "../../mvcc/mod.ts";
-import { type Entry, EntryType, type Raft } from "../../raft/mod.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
+import { type Entry, EntryType, type Raft } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
-import type { RaftRequest } from "../../wire/mod.ts";
+import type { RaftRequest } from "../../transport/wire/mod.ts";
 import type { Proposals, Replica, Timeline } from "../core/mod.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
 

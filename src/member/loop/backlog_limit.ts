@@ -7,10 +7,10 @@
  * requests with which an operator frees space.
  */
 
-import { readEntry } from "../../apply/mod.ts";
+import { readEntry } from "../../state/apply/mod.ts";
 import type { Logger } from "../../io/log.ts";
-import { type Entry, EntryType, type Message, type Raft } from "../../raft/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { type Entry, EntryType, type Message, type Raft } from "../../cluster/raft/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import { backlogSizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
 
 /** A limit that lasts this long is no burst of writes: it is logged, and a leader hands over. */

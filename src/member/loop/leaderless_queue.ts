@@ -1,5 +1,5 @@
 import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX } from "../core/mod.ts";
-import { EntryType, type Message, MessageType } from "../../raft/mod.ts";
+import { EntryType, type Message, MessageType } from "../../cluster/raft/mod.ts";
 
 interface Held {
   readonly data: Uint8Array;

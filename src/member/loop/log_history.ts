@@ -1,4 +1,4 @@
-import type { RaftLog } from "../../raft/mod.ts";
+import type { RaftLog } from "../../cluster/raft/mod.ts";
 
 /** Bytes of entries after which a new span begins: the precision of `forget`. */
 const HISTORY_SPAN_SIZE = 1024 * 1024;

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { LogHold } from "../cluster/mod.ts";
 import { LOG_MEMORY_SIZE_MAX, type Replica } from "../core/mod.ts";
-import type { Raft } from "../../raft/mod.ts";
+import type { Raft } from "../../cluster/raft/mod.ts";
 
 /** The log in memory is cut back once per this many entries. */
 const LOG_COMPACTION_SLACK = 100;

@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import type { Entry, HardState, Message, Raft, Ready, Snapshot } from "../../raft/mod.ts";
+import type { Entry, HardState, Message, Raft, Ready, Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import type { Wal, WalSnapshot } from "../../storage/wal/mod.ts";
 import { type Replica, StateReplaced, type Timeline } from "../core/mod.ts";

@@ -1,6 +1,6 @@
-import { Scheduler } from "../../admission/mod.ts";
+import { Scheduler } from "../../transport/admission/mod.ts";
 import type { Histogram } from "../../base/histogram.ts";
-import { type ConfState, type Message, NO_MEMBER, type Snapshot } from "../../raft/mod.ts";
+import { type ConfState, type Message, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
 import { Jobs, type PendingReads, Timeline, TurnClock } from "../core/mod.ts";

@@ -1,4 +1,4 @@
-import { type Message, MessageType, type Raft } from "../../raft/mod.ts";
+import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
 import type { BacklogLimit } from "./backlog_limit.ts";
 import { HeldProposals } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";

@@ -1,4 +1,4 @@
-import { type Message, MessageType, type Raft } from "../../raft/mod.ts";
+import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
 import type { Inbox, TurnClock } from "../core/mod.ts";
 import type { BacklogLimit } from "./backlog_limit.ts";
 import type { LogWriter } from "./log_writer.ts";

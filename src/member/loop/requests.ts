@@ -1,8 +1,8 @@
-import type { Requester } from "../../auth/mod.ts";
-import type { Reservation } from "../../admission/mod.ts";
+import type { Requester } from "../../state/auth/mod.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Raft } from "../../raft/mod.ts";
-import { encodeRaftRequest, encodeRequester } from "../../wire/mod.ts";
+import type { Raft } from "../../cluster/raft/mod.ts";
+import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
 import type { BacklogLimit } from "./backlog_limit.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { PendingReads, Proposals, Read, Replica, RequestIds, Settle } from "../core/mod.ts";

@@ -1,6 +1,6 @@
-import { expectedRows } from "../../apply/mod.ts";
-import { type Load, RECORD_FULL } from "../../mvcc/mod.ts";
-import { type Entry, EntryType } from "../../raft/mod.ts";
+import { expectedRows } from "../../state/apply/mod.ts";
+import { type Load, RECORD_FULL } from "../../state/mvcc/mod.ts";
+import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import type { Replica } from "../core/mod.ts";
 
 /** Bytes of values held for entries that are not applied yet. Further entries read theirs when they are applied. */

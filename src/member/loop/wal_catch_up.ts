@@ -7,8 +7,8 @@
 
 import { formatSize } from "../../base/size.ts";
 import { DiskError } from "../../io/disk.ts";
-import { idText } from "../../membership/mod.ts";
-import { type Entry, EntryType, NO_ENTRIES, type OlderLog, type Raft } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import { type Entry, EntryType, NO_ENTRIES, type OlderLog, type Raft } from "../../cluster/raft/mod.ts";
 import { SEGMENT_SIZE, type SegmentRetention, WalCursor, WalError } from "../../storage/wal/mod.ts";
 import type { LogHold } from "../cluster/mod.ts";
 import type { MemberOptions } from "../core/mod.ts";

@@ -1,4 +1,4 @@
-import type { Entry } from "../../raft/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
 import type { WalCursor } from "../../storage/wal/mod.ts";
 
 /** Bytes that an entry takes in a message besides its data, at most. */

@@ -1,4 +1,4 @@
-import type { Permission } from "../../auth/mod.ts";
+import type { Permission } from "../../state/auth/mod.ts";
 
 export interface DeclaredRole {
   readonly name: string;

@@ -1,5 +1,5 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import { type AuthStore, failsToReduce, type Permission, PermissionType, ROOT } from "../../auth/mod.ts";
+import { type AuthStore, failsToReduce, type Permission, PermissionType, ROOT } from "../../state/auth/mod.ts";
 import { equalBytes, latin1 } from "../../base/bytes.ts";
 import {
   AuthEnableRequestSchema,
@@ -10,8 +10,8 @@ import {
   AuthUserChangePasswordRequestSchema,
   AuthUserGrantRoleRequestSchema,
 } from "../../gen/etcdserverpb/auth_pb.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Read } from "../core/mod.ts";
 import type { Caller, StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";

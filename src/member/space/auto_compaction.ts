@@ -7,7 +7,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { CompactionRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { LogFields, Logger } from "../../io/log.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { CompactionRetention, Settle } from "../core/mod.ts";
 
 export interface AutoCompactionParts {

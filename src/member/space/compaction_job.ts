@@ -1,5 +1,5 @@
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { type CompactionJob, PIN_LOOK_INTERVAL_MS } from "../../mvcc/mod.ts";
+import { type CompactionJob, PIN_LOOK_INTERVAL_MS } from "../../state/mvcc/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 

@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { CompactionJob } from "../../mvcc/mod.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { PacedCompaction } from "./compaction_job.ts";
 import type { Job } from "../../base/steps.ts";
 import { type DatabaseSizes, sizeFields, type Statistics } from "../core/mod.ts";

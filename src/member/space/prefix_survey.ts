@@ -1,6 +1,6 @@
 import { bytesFromLatin1, latin1, utf8Text } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { RecordView, type Store } from "../../mvcc/mod.ts";
+import { RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 
 /** Key prefixes counted at once to find the largest; when full, the smaller half is forgotten. */

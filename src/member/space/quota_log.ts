@@ -1,6 +1,6 @@
 import { formatSize } from "../../base/size.ts";
 import type { Logger } from "../../io/log.ts";
-import { QUOTA_SIZE_DEFAULT, QUOTA_SIZE_SUGGESTED_MAX } from "../../keyspace/mod.ts";
+import { QUOTA_SIZE_DEFAULT, QUOTA_SIZE_SUGGESTED_MAX } from "../../state/keyspace/mod.ts";
 
 /** Says at the start which quota is in force, in etcd's words. `setting` as `--quota-backend-bytes`. */
 export function logQuota(log: Logger, setting: number): void {

@@ -6,8 +6,8 @@ import {
   AlarmType as AlarmTypeProto,
 } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import type { Logger } from "../../io/log.ts";
-import { AlarmType, type Keyspace } from "../../keyspace/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Settle } from "../core/mod.ts";
 
 export interface SpaceAlarmParts {

@@ -2,7 +2,7 @@ import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { formatSize } from "../../base/size.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { type PrefixSize, PrefixSurvey } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";

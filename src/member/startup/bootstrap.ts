@@ -5,7 +5,7 @@
  * a cluster begins with an empty log. A start that broke off before anything was known to be durable is made again.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { type Applier, readEntry, refuseOldRequest } from "../../apply/mod.ts";
+import { type Applier, readEntry, refuseOldRequest } from "../../state/apply/mod.ts";
 import {
   type ClusterOrigin,
   confStateOf,
@@ -24,7 +24,7 @@ import {
   idText,
   memberJson,
   type Membership,
-} from "../../membership/mod.ts";
+} from "../../cluster/membership/mod.ts";
 import {
   type ConfState,
   EMPTY_CONF_STATE,
@@ -33,9 +33,9 @@ import {
   type HardState,
   Raft,
   RaftLog,
-} from "../../raft/mod.ts";
-import type { Keyspace } from "../../keyspace/mod.ts";
-import type { CompactionJob } from "../../mvcc/mod.ts";
+} from "../../cluster/raft/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import {

@@ -1,8 +1,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
 import { ConfChangeSchema, type ConfChangeType } from "../../gen/raftpb/raft_pb.ts";
-import { ChangeType, idText, memberJson, type Membership, promotionJson } from "../../membership/mod.ts";
-import { type Entry, EntryType } from "../../raft/mod.ts";
+import { ChangeType, idText, memberJson, type Membership, promotionJson } from "../../cluster/membership/mod.ts";
+import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import type { Disk } from "../../io/disk.ts";
 import { QuarantineFile } from "../integrity/mod.ts";

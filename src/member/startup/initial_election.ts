@@ -1,6 +1,6 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import type { Loop } from "../loop/mod.ts";
 import type { Peers } from "../cluster/mod.ts";
 

@@ -16,8 +16,8 @@ import {
   membersFromJson,
   parseVersion,
   type Version,
-} from "../../membership/mod.ts";
-import type { Answer, AskUrl } from "../../peer/mod.ts";
+} from "../../cluster/membership/mod.ts";
+import type { Answer, AskUrl } from "../../cluster/peer/mod.ts";
 import { learnersProblem } from "../cluster/mod.ts";
 import type { ClusterOrigin, ExistingCluster, InitialMember } from "../core/mod.ts";
 import { PeerUrlComparison } from "./peer_urls.ts";

@@ -3,8 +3,8 @@ import { formatDuration } from "../../base/duration.ts";
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { MemberError } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 

@@ -1,5 +1,5 @@
-import { idText } from "../../membership/mod.ts";
-import { ProgressState, type Raft, type Role } from "../../raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import { ProgressState, type Raft, type Role } from "../../cluster/raft/mod.ts";
 
 export const ROLE_NAMES: Readonly<Record<Role, string>> = {
   follower: "StateFollower",

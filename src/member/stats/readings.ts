@@ -1,5 +1,5 @@
 import type { Histogram } from "../../base/histogram.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { DatabaseSizes, ProcessFigures, Statistics } from "../core/mod.ts";
 import type { StateUsage } from "../facade/mod.ts";
 

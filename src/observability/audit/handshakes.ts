@@ -1,7 +1,7 @@
 import { AUDIT_NAME_SIZE_MAX } from "../../api/mod.ts";
 import type { AuditLog } from "../../io/audit.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { RefusedHandshake } from "../../tls/mod.ts";
+import type { RefusedHandshake } from "../../transport/tls/mod.ts";
 
 /** Refused TLS handshakes of a second that are written down; the others are counted. */
 const AUDIT_HANDSHAKES_PER_SECOND_MAX = 20;

@@ -2,7 +2,7 @@
 
 import type { ApiFigures } from "../../api/mod.ts";
 import type { OperationsFigures } from "../../http/mod.ts";
-import { Code, type Method } from "../../rpc/call/mod.ts";
+import { Code, type Method } from "../../transport/rpc/call/mod.ts";
 import {
   counter,
   gauge,

@@ -2,8 +2,8 @@
 
 import { ETCD_VERSION } from "../../base/version.ts";
 import { type Member, type OperationTimes, READ_ONLY_TXN, shortVersion } from "../../member/mod.ts";
-import { idText } from "../../membership/mod.ts";
-import { RaftOperation } from "../../wire/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
 import { counter, gauge, histogram, type HistogramSample, type Labels, type Metric } from "../prometheus/mod.ts";
 
 /** "DELETE_RANGE" is etcd's "DeleteRange". */

@@ -10,11 +10,11 @@
  * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
  */
 import type { ApiFigures } from "../../api/mod.ts";
-import type { Budget } from "../../admission/mod.ts";
+import type { Budget } from "../../transport/admission/mod.ts";
 import type { OperationsFigures } from "../../http/mod.ts";
-import type { Method } from "../../rpc/call/mod.ts";
+import type { Method } from "../../transport/rpc/call/mod.ts";
 import type { Member } from "../../member/mod.ts";
-import type { PeerStatistics } from "../../peer/mod.ts";
+import type { PeerStatistics } from "../../cluster/peer/mod.ts";
 import { apiMetrics, callMetrics, operationsMetrics } from "./calls.ts";
 import { diskMetrics } from "./disk.ts";
 import { memberMetrics } from "./member.ts";

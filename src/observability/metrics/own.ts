@@ -1,7 +1,7 @@
 /** Figures that etcd has not, or has no need of. */
 
 import process from "node:process";
-import type { Budget } from "../../admission/mod.ts";
+import type { Budget } from "../../transport/admission/mod.ts";
 import { KEELSON_VERSION } from "../../base/version.ts";
 import type { Member } from "../../member/mod.ts";
 import { counter, gauge, histogram, type Metric } from "../prometheus/mod.ts";

@@ -1,4 +1,4 @@
-import { Scheduler, TimeAccount } from "../../admission/mod.ts";
+import { Scheduler, TimeAccount } from "../../transport/admission/mod.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Metric, metricsPieces } from "../prometheus/mod.ts";

@@ -1,7 +1,7 @@
 /** etcd's figures of the way between members. What never happened has no sample, as in etcd. */
 
-import { type ClusterMember, idText } from "../../membership/mod.ts";
-import type { PeerFigures, PeerStatistics } from "../../peer/mod.ts";
+import { type ClusterMember, idText } from "../../cluster/membership/mod.ts";
+import type { PeerFigures, PeerStatistics } from "../../cluster/peer/mod.ts";
 import {
   counter,
   gauge,

@@ -1,7 +1,7 @@
 /** etcd's figures of the data: keys, leases, watchers, compactions, and the space that they take. */
 
 import type { Member } from "../../member/mod.ts";
-import { idText } from "../../membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import { counter, gauge, histogram, type Metric } from "../prometheus/mod.ts";
 
 export function storeMetrics(member: Member): Metric[] {

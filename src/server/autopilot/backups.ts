@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import type { BackupState, Plan } from "../../autopilot/mod.ts";
+import type { BackupState, Plan } from "../../cluster/autopilot/mod.ts";
 import type { BackupSettings, Config } from "../../config/mod.ts";
 import { ownCommand, systemDisk as disk } from "../../io/system/mod.ts";
 import { parseObject } from "../../member/mod.ts";

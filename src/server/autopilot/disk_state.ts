@@ -11,7 +11,7 @@ import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
-import { idText } from "../../membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import { cleanPath, LOST_AND_FOUND, syncParent } from "../../storage/path.ts";
 import { Wal } from "../../storage/wal/mod.ts";
 import { type DiskRecord, parseRecord } from "./formats.ts";

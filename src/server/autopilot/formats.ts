@@ -1,8 +1,8 @@
 /** Validation of what the autopilot reads: the reports of peers, and its own record on disk (both frozen). */
 
 import * as v from "valibot";
-import type { Report } from "../../autopilot/mod.ts";
-import { isMemberId, parseUrls } from "../../membership/mod.ts";
+import type { Report } from "../../cluster/autopilot/mod.ts";
+import { isMemberId, parseUrls } from "../../cluster/membership/mod.ts";
 
 const Id = v.pipe(
   v.string(),

@@ -1,10 +1,10 @@
 /** The running member as the autopilot sees and steers it. */
 
-import type { ClusterReport, Contact, Decision, Report, View } from "../../autopilot/mod.ts";
+import type { ClusterReport, Contact, Decision, Report, View } from "../../cluster/autopilot/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Member } from "../../member/mod.ts";
-import { idFromText, idText } from "../../membership/mod.ts";
-import type { Transport } from "../../peer/mod.ts";
+import { idFromText, idText } from "../../cluster/membership/mod.ts";
+import type { Transport } from "../../cluster/peer/mod.ts";
 
 /** After a disk stall a member is not made the leader for this long, or leadership would move back and forth with a slow disk. */
 const DISK_DISTRUST_MS = 30_000;

@@ -1,5 +1,5 @@
 /**
- * `--cluster-peers`: the process side of `src/autopilot`. It collects reports on the peer port, asks the pure module
+ * `--cluster-peers`: the process side of `src/cluster/autopilot`. It collects reports on the peer port, asks the pure module
  * what to do, and does it. Only a member with the flag loads its code.
  *
  * Invariants

@@ -1,6 +1,6 @@
 /** Writes actions and refusals to the server log and the journal, without repeating itself. */
 
-import { type Decision, Journal, type JournalEntry } from "../../autopilot/mod.ts";
+import { type Decision, Journal, type JournalEntry } from "../../cluster/autopilot/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ProcessFigures } from "../../member/mod.ts";

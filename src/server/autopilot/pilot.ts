@@ -1,14 +1,14 @@
 /** The autopilot's loop: survey, decide, act. `prepare` runs it for an empty disk, `steer` for a member. */
 
 import { randomUUID } from "node:crypto";
-import { decideEmpty, decideMember, type Decision, type Report, type View } from "../../autopilot/mod.ts";
+import { decideEmpty, decideMember, type Decision, type Report, type View } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TlsClient } from "../../io/net.ts";
 import { systemClock as clock, systemDisk, systemEntropy, systemNetwork } from "../../io/system/mod.ts";
 import { type ClusterOrigin, type Member, MemberRemovedError } from "../../member/mod.ts";
-import { idFromText, idText } from "../../membership/mod.ts";
-import type { PeerTransport } from "../../peer/mod.ts";
+import { idFromText, idText } from "../../cluster/membership/mod.ts";
+import type { PeerTransport } from "../../cluster/peer/mod.ts";
 import { BackupLookout, restoreBackup } from "./backups.ts";
 import { ClusterSize } from "./cluster_size.ts";
 import { DiskState } from "./disk_state.ts";

@@ -1,10 +1,10 @@
 /** One round of requests: resolves `--cluster-peers`, and asks every address for its report. */
 
-import { isParked, type Report, type Silence, type View } from "../../autopilot/mod.ts";
+import { isParked, type Report, type Silence, type View } from "../../cluster/autopilot/mod.ts";
 import { addressText, type AutopilotSettings } from "../../config/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Network, TlsClient } from "../../io/net.ts";
-import { ReportClient } from "../../peer/mod.ts";
+import { ReportClient } from "../../cluster/peer/mod.ts";
 import { parseReport } from "./formats.ts";
 
 /** A peer or a DNS server that takes longer counts as silent for this round. */

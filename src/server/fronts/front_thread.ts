@@ -2,12 +2,12 @@
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";
-import { Budget } from "../../admission/mod.ts";
+import { Budget } from "../../transport/admission/mod.ts";
 import { ClientServer, type ClientUrls, frontOptions, ListenError } from "../../http/mod.ts";
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import { systemClock, systemNetwork, systemWaker } from "../../io/system/mod.ts";
-import { FrontRelay } from "../../rpc/relay/mod.ts";
-import { Security } from "../../tls/mod.ts";
+import { FrontRelay } from "../../transport/rpc/relay/mod.ts";
+import { Security } from "../../transport/tls/mod.ts";
 import { tellConnectionRefused } from "../../config/mod.ts";
 import { consoleFiles } from "../console_page.ts";
 import type { FrontSetup, Order, Report } from "./messages.ts";

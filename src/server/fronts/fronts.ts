@@ -1,12 +1,12 @@
 import { Worker } from "node:worker_threads";
 import { assert } from "../../base/assert.ts";
-import { Budget } from "../../admission/mod.ts";
+import { Budget } from "../../transport/admission/mod.ts";
 import { newTally } from "../../base/tally.ts";
 import { type ClientAddress, type ClientServerOptions, divide } from "../../http/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemEntropy, systemWaker, threadUrl } from "../../io/system/mod.ts";
-import { CoreRelay, type LinkEnd, linkEnds } from "../../rpc/relay/mod.ts";
-import type { RefusedHandshake, Security } from "../../tls/mod.ts";
+import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
+import type { RefusedHandshake, Security } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { FrontFigures, FrontSetup, FrontUrls, Order, PortSharing, Report } from "./messages.ts";

@@ -2,8 +2,8 @@
 import type { Tally } from "../../base/tally.ts";
 import type { ClientAddress, ClientUrls, FrontPlan } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
-import type { LinkEnd } from "../../rpc/relay/mod.ts";
-import type { RefusedHandshake, SecurityOptions } from "../../tls/mod.ts";
+import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
+import type { RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
 /** What a front starts with. */

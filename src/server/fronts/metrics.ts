@@ -1,4 +1,4 @@
-import type { CoreRelay } from "../../rpc/relay/mod.ts";
+import type { CoreRelay } from "../../transport/rpc/relay/mod.ts";
 import { counter, gauge, type Metric } from "../../observability/prometheus/mod.ts";
 import type { FrontFigures } from "./messages.ts";
 

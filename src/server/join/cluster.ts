@@ -1,8 +1,8 @@
 import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Member } from "../../client/messages/mod.ts";
-import type { ClusterMember } from "../../membership/mod.ts";
-import { systemAuthorities } from "../../tls/mod.ts";
-import { type ClientSettings, explain, openCaller, secretTls, speaksTls, tlsOf } from "../../session/mod.ts";
+import type { ClusterMember } from "../../cluster/membership/mod.ts";
+import { systemAuthorities } from "../../transport/tls/mod.ts";
+import { type ClientSettings, explain, openCaller, secretTls, speaksTls, tlsOf } from "../../connection/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
 /** Milliseconds in which a member that joins a cluster has to reach it, and in which a call to it must be answered. */

@@ -11,7 +11,7 @@ import { EtcdError } from "../../client/mod.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { JoiningError } from "../../member/mod.ts";
-import { type ClusterMember, idText } from "../../membership/mod.ts";
+import { type ClusterMember, idText } from "../../cluster/membership/mod.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
 import type { RunningCluster } from "./cluster.ts";
 

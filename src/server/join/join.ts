@@ -3,7 +3,7 @@ import { JOIN_PATIENCE_MS, JOIN_RETRY_MS } from "./limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import { askForVersion, type AskingParts, type ClusterOrigin, JoiningError } from "../../member/mod.ts";
-import { type ClusterMember, idText, type MemberUrl } from "../../membership/mod.ts";
+import { type ClusterMember, idText, type MemberUrl } from "../../cluster/membership/mod.ts";
 import type { RunningCluster } from "./cluster.ts";
 
 export interface JoinParts extends AskingParts {

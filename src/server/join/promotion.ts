@@ -2,7 +2,7 @@ import { JOIN_RETRY_MS } from "./limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { ClusterMember } from "../../membership/mod.ts";
+import type { ClusterMember } from "../../cluster/membership/mod.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
 import type { RunningCluster } from "./cluster.ts";
 

@@ -8,7 +8,7 @@
 
 import { WireError } from "../../base/varint.ts";
 import type { Disk, File } from "../../io/disk.ts";
-import type { Entry } from "../../raft/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
 import { damage } from "./error.ts";
 import { RecordError, RecordReader, RecordType } from "./record.ts";
 import { RecordScanner } from "./scanner.ts";

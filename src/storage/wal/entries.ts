@@ -1,6 +1,6 @@
 /** Entries as records of a log, one after the other, without the head of a segment: what a backup keeps of a log. */
 
-import type { Entry } from "../../raft/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
 import { damage } from "./error.ts";
 import { RecordReader, RecordType, RecordWriter } from "./record.ts";
 import { RecordScanner } from "./scanner.ts";

@@ -13,7 +13,7 @@
 import { assert } from "../../base/assert.ts";
 import { WireError } from "../../base/varint.ts";
 import { type Disk, DiskError, type File } from "../../io/disk.ts";
-import type { Entry } from "../../raft/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
 import { damage, WalError } from "./error.ts";
 import type { WalPosition } from "./reader.ts";
 import { RecordError, RecordReader, RecordType, type WalMetadata } from "./record.ts";

@@ -1,6 +1,6 @@
 import type { Disk } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";
-import type { Entry } from "../../raft/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
 import { listSegments, selectSegments } from "./directory.ts";
 import { LogReader, type WalPosition, type WalVisitor } from "./reader.ts";
 

@@ -8,7 +8,7 @@
 
 import { WireError } from "../../base/varint.ts";
 import type { File } from "../../io/disk.ts";
-import type { Entry, HardState } from "../../raft/mod.ts";
+import type { Entry, HardState } from "../../cluster/raft/mod.ts";
 import { damage, WalError } from "./error.ts";
 import { RecordError, RecordReader, RecordType, type WalMetadata, type WalSnapshot } from "./record.ts";
 import { RecordScanner } from "./scanner.ts";

@@ -35,7 +35,7 @@ import {
   writeVarint,
   writeVarint64,
 } from "../../base/varint.ts";
-import type { ConfState, Entry, HardState } from "../../raft/mod.ts";
+import type { ConfState, Entry, HardState } from "../../cluster/raft/mod.ts";
 
 /** Frozen: on disk. */
 export const RecordType = { METADATA: 1, ENTRY: 2, STATE: 3, CRC: 4, SNAPSHOT: 5 } as const;

@@ -28,7 +28,7 @@ import { WAL_WRITE_SIZE_MAX } from "./limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError, type File } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Entry, HardState } from "../../raft/mod.ts";
+import type { Entry, HardState } from "../../cluster/raft/mod.ts";
 import { LOST_AND_FOUND, parentOf, syncParent } from "../path.ts";
 import { listSegments, selectSegments } from "./directory.ts";
 import { WalError } from "./error.ts";

@@ -3,7 +3,7 @@
 import { hexRows } from "../../base/hex_dump.ts";
 import { indentedJson } from "../../base/json_text.ts";
 import { formatSize } from "../../base/size.ts";
-import { kubernetesText } from "../../kubernetes/mod.ts";
+import { kubernetesText } from "../../client/kubernetes/mod.ts";
 
 /** Bytes of a value that is no text of which a terminal shows a dump. */
 const VALUE_SHOWN_SIZE_MAX = 512;

@@ -11,10 +11,10 @@ export interface Hole {
   readonly without: string;
 }
 
-const APPLY = "src/apply/access.ts";
+const APPLY = "src/state/apply/access.ts";
 const LEASES = "src/member/facade/state_leases.ts";
 const READS = "src/member/facade/state_reads.ts";
-const STORE = "src/auth/store.ts";
+const STORE = "src/state/auth/store.ts";
 const COVERS = "rights[kind].covers(key, rangeEnd)";
 const WATCH_RIGHTS = "src/member/facade/watch_rights.ts";
 const WATCH = "auth.checkRead(user, key.length === 0 ? SMALLEST_KEY : key, rangeEnd)";
@@ -80,18 +80,18 @@ export const HOLES: readonly Hole[] = [
   // Users and roles.
   hole(
     "administration",
-    "src/apply/auth.ts",
+    "src/state/apply/auth.ts",
     "auth.checkAdmin(requester) ?? perform(auth, request)",
     "perform(auth, request)",
   ),
   hole(
     "UserGet of others",
-    "src/apply/auth.ts",
+    "src/state/apply/auth.ts",
     "name === requester.username ? undefined : auth.checkAdmin(requester)",
   ),
   hole(
     "RoleGet of others",
-    "src/apply/auth.ts",
+    "src/state/apply/auth.ts",
     "auth.hasRole(requester.username, role) ? undefined : auth.checkAdmin(requester)",
   ),
   hole("end of a range", STORE, COVERS, "rights[kind].covers(key, new Uint8Array(0))"),
@@ -105,8 +105,11 @@ export const HOLES: readonly Hole[] = [
     ...hole("tokens from before a new password", STORE, "this.#tokens.forgetUser(name)"),
     preceding: "this.#putUser({ ...user, password: hash });\n    ",
   },
-  { ...hole("range without an end", "src/auth/key_ranges.ts", "!isFromKey(rangeEnd)", "true"), preceding: "return " },
-  hole("gap between two ranges", "src/auth/key_ranges.ts", "compareBytes(lastEnd, start) < 0", "false"),
+  {
+    ...hole("range without an end", "src/state/auth/key_ranges.ts", "!isFromKey(rangeEnd)", "true"),
+    preceding: "return ",
+  },
+  hole("gap between two ranges", "src/state/auth/key_ranges.ts", "compareBytes(lastEnd, start) < 0", "false"),
 ];
 
 function hole(name: string, file: string, check: string, without = "undefined"): Hole {

@@ -3,7 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { latin1, utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Inspect, type ListFolderResponse } from "../../../src/gen/keelson/v1/inspect_pb.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
 

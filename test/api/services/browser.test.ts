@@ -3,7 +3,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Watch as BrowserWatch, type WatchResponse } from "../../../src/gen/keelson/v1/watch_pb.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { TestMember, type TestStream } from "../../harness/member.ts";
 
 const WATCH = BrowserWatch.method.watch;

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { LOCAL_CLIENT_COST } from "../../../src/api/services/local_client.ts";
-import { WATCHER_COST } from "../../../src/watch/watcher.ts";
+import { WATCHER_COST } from "../../../src/state/watch/watcher.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { type CampaignResponse, Election, type LeaderKey } from "../../../src/gen/v3electionpb/election_pb.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { type StartedCall, TestMember } from "../../harness/member.ts";
 
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");

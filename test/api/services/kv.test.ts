@@ -6,8 +6,8 @@ import {
   RangeRequest_SortTarget as Target,
   type RangeResponse,
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
-import { startUnary } from "../../../src/rpc/call/local.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
+import { startUnary } from "../../../src/transport/rpc/call/local.ts";
 import { TestMember } from "../../harness/member.ts";
 
 const INT64_MAX = 2n ** 63n - 1n;

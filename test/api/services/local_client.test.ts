@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { Budget } from "../../../src/admission/mod.ts";
+import { Budget } from "../../../src/transport/admission/mod.ts";
 import type { ServiceMethod } from "../../../src/api/service.ts";
 import { LocalClient, LocalServices } from "../../../src/api/services/local_client.ts";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
 import { ANYBODY } from "../../../src/member/mod.ts";
-import { LocalUnaryCall } from "../../../src/rpc/call/local.ts";
-import { ManualClock } from "../../rpc/clock.ts";
+import { LocalUnaryCall } from "../../../src/transport/rpc/call/local.ts";
+import { ManualClock } from "../../transport/rpc/clock.ts";
 
 const KEY = utf8("lock/1");
 

@@ -4,7 +4,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { AlarmRequest_AlarmAction, AlarmType, Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Lock, type LockResponse } from "../../../src/gen/v3lockpb/lock_pb.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { type StartedCall, TestMember } from "../../harness/member.ts";
 
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");

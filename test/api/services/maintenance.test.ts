@@ -5,7 +5,7 @@ import {
   DowngradeRequest_DowngradeAction as Action,
   Maintenance,
 } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { TestMember } from "../../harness/member.ts";
 
 const { status, moveLeader, downgrade, defragment } = Maintenance.method;

@@ -4,7 +4,7 @@ import { bytesFromLatin1 as bytes, latin1 } from "../../../src/base/bytes.ts";
 import { KV, type RequestOpSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
-import { retryAfterMs } from "../../../src/rpc/call/mod.ts";
+import { retryAfterMs } from "../../../src/transport/rpc/call/mod.ts";
 import { type Shown, TestMember, type TestMemberOptions } from "../../harness/member.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
 

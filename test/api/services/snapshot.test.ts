@@ -6,8 +6,13 @@ import { SNAPSHOT_BLOCK_SIZE } from "../../../src/base/limits.ts";
 import { type SnapshotResponse, SnapshotResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { Clock } from "../../../src/io/clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import { Code, RpcError, type StreamCall } from "../../../src/rpc/call/call.ts";
-import { type LocalStreamCall, startStream, type StreamMethod, wholeMessage } from "../../../src/rpc/call/local.ts";
+import { Code, RpcError, type StreamCall } from "../../../src/transport/rpc/call/call.ts";
+import {
+  type LocalStreamCall,
+  startStream,
+  type StreamMethod,
+  wholeMessage,
+} from "../../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto } from "../../../src/io/system/mod.ts";
 import { ANYBODY } from "../../../src/member/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { checkTxn } from "../../../src/api/services/validation.ts";
 import { runThrough } from "../../../src/base/steps.ts";
 import { TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { decodeTxnRequest } from "../../../src/wire/mod.ts";
+import { decodeTxnRequest } from "../../../src/transport/wire/mod.ts";
 import { REFUSALS } from "../refusals.ts";
 
 const OPERATIONS_MAX = 128;

@@ -1,9 +1,9 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
-import { estimateApplyMs } from "../../../src/apply/mod.ts";
+import { estimateApplyMs } from "../../../src/state/apply/mod.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { PutRequestSchema, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { callUnary, type UnaryMethod } from "../../../src/rpc/call/mod.ts";
+import { callUnary, type UnaryMethod } from "../../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 
 const putOf = (key: string, lease = 0n) => ({ key: utf8(key), lease });

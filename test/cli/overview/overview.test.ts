@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { CERTIFICATE_WARNING_DAYS, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
-import { clockOffsetOf, DAMAGED_STATUS_TEXT, type Measurements } from "../../../src/membership/mod.ts";
+import { clockOffsetOf, DAMAGED_STATUS_TEXT, type Measurements } from "../../../src/cluster/membership/mod.ts";
 import { type Finding, findingsOf, summaryOf } from "../../../src/cli/overview/findings.ts";
 import { withAutopilots } from "../../../src/cli/health/autopilot.ts";
 import { reportJson } from "../../../src/cli/overview/report.ts";

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { silentLogger } from "../../../src/io/log.ts";
 import { exchangeNames, systemClock, systemDisk } from "../../../src/io/system/mod.ts";
-import { EntryType } from "../../../src/raft/mod.ts";
+import { EntryType } from "../../../src/cluster/raft/mod.ts";
 import { Wal } from "../../../src/storage/wal/mod.ts";
 import { addLearner, addVoter, promote } from "../../harness/membership_entries.ts";
 import { BackupWorld } from "../../backup/support.ts";

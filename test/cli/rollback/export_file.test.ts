@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { concatBytes, hex, utf8 } from "../../../src/base/bytes.ts";
 import { readExport, readExportHead, writeExport } from "../../../src/cli/rollback/export_file.ts";
 import type { File } from "../../../src/io/disk.ts";
-import type { Stored } from "../../../src/rollback/mod.ts";
+import type { Stored } from "../../../src/client/rollback/mod.ts";
 import { CommandError } from "../../../src/terminal/command_line/mod.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { Scheduler, TimeAccount } from "../../../src/admission/mod.ts";
+import { Scheduler, TimeAccount } from "../../../src/transport/admission/mod.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
 import { ask, RawConnection, startServer, type TestServer } from "../support.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { Duplex } from "node:stream";
-import { Budget } from "../../../src/admission/budget.ts";
-import { Reservation } from "../../../src/admission/reservation.ts";
+import { Budget } from "../../../src/transport/admission/budget.ts";
+import { Reservation } from "../../../src/transport/admission/reservation.ts";
 import { serveWebSocket } from "../../../src/http/gateway/mod.ts";
 import { WebSocketConnection } from "../../../src/http/websocket/mod.ts";
 import { CloseCode, FrameReader } from "../../../src/http/websocket/frames.ts";

@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createServer } from "node:tls";
 import { Authority } from "../../harness/certificates.ts";
-import { type ChainForm, chainForms } from "../../tls/chain_forms.ts";
+import { type ChainForm, chainForms } from "../../transport/tls/chain_forms.ts";
 import { until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectOutcomes, memberFlags, type Outcomes, Program } from "../forms.ts";

@@ -1,6 +1,6 @@
 import { connect } from "../../../src/client/mod.ts";
 import { Auth } from "../../../src/client/messages/mod.ts";
-import { startServer } from "../../../src/testing/mod.ts";
+import { startServer } from "../../../src/package/testing/mod.ts";
 import { until } from "../../harness/until.ts";
 import type { Case } from "../context.ts";
 import { execute } from "../process.ts";

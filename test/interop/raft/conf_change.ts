@@ -1,10 +1,10 @@
 /** Runs the scripts of confchange/testdata. */
 
-import { type ChangeResult, changeSimple, enterJoint, leaveJoint } from "../../../src/raft/conf_change/mod.ts";
-import { ProgressTracker } from "../../../src/raft/tracker/mod.ts";
-import { parseConfChanges } from "../../raft/conf_change/notation.ts";
+import { type ChangeResult, changeSimple, enterJoint, leaveJoint } from "../../../src/cluster/raft/conf_change/mod.ts";
+import { ProgressTracker } from "../../../src/cluster/raft/tracker/mod.ts";
+import { parseConfChanges } from "../../cluster/raft/conf_change/notation.ts";
 import { type Directive, unknown } from "./script.ts";
-import { configurationText, trackerText } from "../../raft/text/tracker.ts";
+import { configurationText, trackerText } from "../../cluster/raft/text/tracker.ts";
 
 /** A runner for the directives of one script. */
 export function confChangeRunner(): (directive: Directive) => string {

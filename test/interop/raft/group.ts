@@ -1,7 +1,7 @@
-import { APPEND_THREAD, type Message, MessageType, type StepOutcome } from "../../../src/raft/mod.ts";
+import { APPEND_THREAD, type Message, MessageType, type StepOutcome } from "../../../src/cluster/raft/mod.ts";
 import { ELECTION_TICKS, GroupMember, type GroupMemberOptions } from "./group_member.ts";
 import { Output } from "./output.ts";
-import { entriesText, messageText, readyText, type StorageMessage } from "../../raft/text/messages.ts";
+import { entriesText, messageText, readyText, type StorageMessage } from "../../cluster/raft/text/messages.ts";
 
 export interface Delivery {
   readonly to: bigint;

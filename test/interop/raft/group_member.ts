@@ -13,8 +13,8 @@ import {
   type RaftOptions,
   type Ready,
   type Snapshot,
-} from "../../../src/raft/mod.ts";
-import { type StorageMessage } from "../../raft/text/messages.ts";
+} from "../../../src/cluster/raft/mod.ts";
+import { type StorageMessage } from "../../cluster/raft/text/messages.ts";
 
 export interface GroupMemberOptions {
   readonly raft: Omit<RaftOptions, "log" | "hardState" | "applied" | "random" | "electionTicks">;

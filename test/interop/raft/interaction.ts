@@ -3,13 +3,19 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
 import { ConfChangeSchema, ConfChangeV2Schema } from "../../../src/gen/raftpb/raft_pb.ts";
-import { ConfChangeTransition, EMPTY_CONF_STATE, EntryType, MessageType, newMessage } from "../../../src/raft/mod.ts";
-import { parseConfChanges } from "../../raft/conf_change/notation.ts";
+import {
+  ConfChangeTransition,
+  EMPTY_CONF_STATE,
+  EntryType,
+  MessageType,
+  newMessage,
+} from "../../../src/cluster/raft/mod.ts";
+import { parseConfChanges } from "../../cluster/raft/conf_change/notation.ts";
 import { type Delivery, Group, outcomeText } from "./group.ts";
 import type { GroupMember } from "./group_member.ts";
 import { type Directive, unknown } from "./script.ts";
-import { messageText, messageTypeText } from "../../raft/text/messages.ts";
-import { trackerText } from "../../raft/text/tracker.ts";
+import { messageText, messageTypeText } from "../../cluster/raft/text/messages.ts";
+import { trackerText } from "../../cluster/raft/text/tracker.ts";
 import { ROLE_NAMES } from "../../../src/member/stats/raft_details.ts";
 
 type Command = (group: Group, directive: Directive) => void;

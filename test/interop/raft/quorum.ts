@@ -7,9 +7,9 @@ import {
   majorityCommittedIndex,
   majorityVoteResult,
   Vote,
-} from "../../../src/raft/quorum/mod.ts";
+} from "../../../src/cluster/raft/quorum/mod.ts";
 import { type Directive, unknown } from "./script.ts";
-import { acknowledgementsText, indexText, voteResultText } from "../../raft/text/quorum.ts";
+import { acknowledgementsText, indexText, voteResultText } from "../../cluster/raft/text/quorum.ts";
 
 interface Case {
   /** All voters in the order in which they are named, without repetition: the position is the slot. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { LogHolds, SNAPSHOT_RELEASE_DELAY_MS } from "../../../src/member/cluster/log_holds.ts";
 import { SnapshotSender } from "../../../src/member/cluster/snapshot_sender.ts";
-import { MessageType, newMessage } from "../../../src/raft/mod.ts";
+import { MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 async function afterTransfer(transferMs = 0) {

@@ -9,9 +9,9 @@ import {
   PutRequestSchema,
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../../src/gen/leasepb/lease_pb.ts";
-import { membersFromJson } from "../../../src/membership/mod.ts";
-import type { Answer, Question } from "../../../src/peer/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { membersFromJson } from "../../../src/cluster/membership/mod.ts";
+import type { Answer, Question } from "../../../src/cluster/peer/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import recorded from "./peer_answers.json" with { type: "json" };
 

@@ -3,7 +3,7 @@ import type { PromotionAnswer } from "../../../src/member/cluster/peer_questions
 import { Promotions } from "../../../src/member/cluster/promotions.ts";
 import type { ReconfigurationSettle } from "../../../src/member/cluster/reconfiguration.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
-import { NO_MEMBER } from "../../../src/raft/mod.ts";
+import { NO_MEMBER } from "../../../src/cluster/raft/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 /** Member 1, which does not lead unless it is told to, and a leader that answers as it is told. */

@@ -4,9 +4,9 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { LONG_PROPOSALS_SIZE_MAX, ProposalChecks } from "../../../src/member/cluster/proposal_checks.ts";
 import { TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { Job } from "../../../src/base/steps.ts";
-import { Membership } from "../../../src/membership/mod.ts";
-import { EntryType, type Message, MessageType } from "../../../src/raft/mod.ts";
-import { encodeRaftRequest, RaftOperation } from "../../../src/wire/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
+import { EntryType, type Message, MessageType } from "../../../src/cluster/raft/mod.ts";
+import { encodeRaftRequest, RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 

@@ -1,7 +1,7 @@
 /** Several changes of the membership at once: whoever is asked for them, what is left has a quorum. */
 import { expect, test } from "bun:test";
 import type { Member } from "../../../src/member/mod.ts";
-import { EntryType, MessageType } from "../../../src/raft/mod.ts";
+import { EntryType, MessageType } from "../../../src/cluster/raft/mod.ts";
 import { Cluster, type ClusterMember, peerUrl } from "../../harness/cluster.ts";
 import { put } from "../cluster_support.ts";
 

@@ -4,10 +4,10 @@ import {
   ClusterVersionSetRequestSchema,
   DowngradeInfoSetRequestSchema,
 } from "../../../src/gen/membershippb/membership_pb.ts";
-import { succeeded } from "../../../src/apply/mod.ts";
-import { Membership } from "../../../src/membership/mod.ts";
+import { succeeded } from "../../../src/state/apply/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { Versions } from "../../../src/member/cluster/versions.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 

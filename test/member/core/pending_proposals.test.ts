@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { type MemberError, Proposals, PROPOSALS_SIZE_MAX } from "../../../src/member/core/pending_proposals.ts";
 import { RequestIds } from "../../../src/member/core/request_ids.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 
 const TIMEOUT_MS = 7000;
 const LARGE = new Uint8Array(PROPOSALS_SIZE_MAX / 4);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { RAFT_READS_MAX } from "../../../src/raft/read_queue.ts";
+import { RAFT_READS_MAX } from "../../../src/cluster/raft/read_queue.ts";
 import { PendingReads } from "../../../src/member/core/pending_reads.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";

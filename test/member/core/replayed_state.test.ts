@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { InternalRaftRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import { Keyspace } from "../../../src/keyspace/mod.ts";
+import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { ReplayedState } from "../../../src/member/core/replayed_state.ts";
-import { Membership } from "../../../src/membership/mod.ts";
-import type { CompactionJob } from "../../../src/mvcc/mod.ts";
-import { EntryType } from "../../../src/raft/mod.ts";
-import { put } from "../../mvcc/support.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
+import type { CompactionJob } from "../../../src/state/mvcc/mod.ts";
+import { EntryType } from "../../../src/cluster/raft/mod.ts";
+import { put } from "../../state/mvcc/support.ts";
 
 test("a replay leaves the database's compaction and the WAL's first for later, but not a second", () => {
   const keyspace = new Keyspace({

@@ -4,15 +4,15 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { type Logger, silentLogger } from "../../../src/io/log.ts";
-import { Keyspace } from "../../../src/keyspace/mod.ts";
+import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { readMeta, restoreState } from "../../../src/member/database/restore.ts";
-import { Membership } from "../../../src/membership/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import { TestMember, type TestMemberOptions } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { type Fault, type Operation, SimulatedDisk } from "../../harness/simulated_disk.ts";
-import { recordsOf } from "../../lease/support.ts";
+import { recordsOf } from "../../state/lease/support.ts";
 
 const DB = "data/member/snap/db";
 /** One byte of so many is damaged, each in its turn. */

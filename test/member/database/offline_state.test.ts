@@ -5,7 +5,7 @@ import { InternalRaftRequestSchema } from "../../../src/gen/etcdserverpb/raft_in
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { OfflineState } from "../../../src/member/mod.ts";
-import { EntryType } from "../../../src/raft/mod.ts";
+import { EntryType } from "../../../src/cluster/raft/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";

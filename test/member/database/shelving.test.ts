@@ -5,11 +5,11 @@ import { KV, RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../sr
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { RECORD_FULL } from "../../../src/mvcc/mod.ts";
-import { Places } from "../../../src/mvcc/places.ts";
-import { type ShelfFile, Shelves } from "../../../src/mvcc/shelves.ts";
+import { RECORD_FULL } from "../../../src/state/mvcc/mod.ts";
+import { Places } from "../../../src/state/mvcc/places.ts";
+import { type ShelfFile, Shelves } from "../../../src/state/mvcc/shelves.ts";
 import { TestMember } from "../../harness/member.ts";
-import { open } from "../../mvcc/support.ts";
+import { open } from "../../state/mvcc/support.ts";
 
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
 const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };

@@ -4,8 +4,8 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../../src/base/limits.ts";
 import { Compare_CompareResult, Compare_CompareTarget, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { MessageType } from "../../../src/raft/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { put, read, untilEqual } from "../cluster_support.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import { encodeV2Store } from "../../../src/member/database/v2_store.ts";
-import { Membership } from "../../../src/membership/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
 
 const TIME = `"ExpireTime":"0001-01-01T00:00:00Z"`;
 

@@ -1,7 +1,7 @@
 /** Folders against a naive model, within rights that are as random, and what a page costs. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { KeySpan } from "../../../src/auth/mod.ts";
+import type { KeySpan } from "../../../src/state/auth/mod.ts";
 import { bytesFromLatin1, latin1 } from "../../../src/base/bytes.ts";
 import {
   type FolderItem,
@@ -10,9 +10,9 @@ import {
   listFolder,
 } from "../../../src/member/facade/inspection/folder.ts";
 import { Reader } from "../../../src/member/facade/inspection/reader.ts";
-import { Keyspace } from "../../../src/keyspace/mod.ts";
+import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { ANYBODY, type Caller } from "../../../src/member/mod.ts";
-import { Membership } from "../../../src/membership/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { Replica } from "../../../src/member/core/replica.ts";
 
 class SpanReader extends Reader {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ANYBODY } from "../../../src/member/mod.ts";
-import { MessageType } from "../../../src/raft/mod.ts";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 import { untilEqual } from "../cluster_support.ts";

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { Budget } from "../../../src/admission/budget.ts";
+import { Budget } from "../../../src/transport/admission/budget.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANYBODY, type Caller } from "../../../src/member/mod.ts";
-import { decodeRangeRequest, decodeTxnRequest, RaftOperation } from "../../../src/wire/mod.ts";
+import { decodeRangeRequest, decodeTxnRequest, RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 
 test("a facade does for a caller what this one may do, and nothing for nobody once access control is on", async () => {

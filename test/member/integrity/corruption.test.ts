@@ -9,11 +9,11 @@ import {
   type RepairAnswer,
 } from "../../../src/member/integrity/corruption.ts";
 import { AlarmRequestSchema, AlarmType } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import type { Keyspace } from "../../../src/keyspace/mod.ts";
+import type { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import type { CorruptionOptions } from "../../../src/member/core/options.ts";
 import type { KvHashSettle } from "../../../src/member/integrity/kv_hash.ts";
-import { Membership } from "../../../src/membership/mod.ts";
-import type { KeyValueHash } from "../../../src/mvcc/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
+import type { KeyValueHash } from "../../../src/state/mvcc/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { Position } from "../../../src/member/integrity/position.ts";

@@ -6,8 +6,8 @@ import {
   AlarmType,
 } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { ANYBODY, CorruptionError, type CorruptionOptions, MemberRemovedError } from "../../../src/member/mod.ts";
-import type { Transport } from "../../../src/peer/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import type { Transport } from "../../../src/cluster/peer/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { damage, put, startWithKeys } from "../cluster_support.ts";
 

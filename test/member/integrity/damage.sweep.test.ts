@@ -1,7 +1,7 @@
 /** Damaged values: restarts, power failures and long waits. An index file lets a member start without reading the value. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { RecordView } from "../../../src/mvcc/mod.ts";
+import { RecordView } from "../../../src/state/mvcc/mod.ts";
 import type { Fault } from "../../harness/simulated_disk.ts";
 import { put, untilEqual, valueAt } from "../cluster_support.ts";
 import {

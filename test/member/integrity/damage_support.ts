@@ -9,7 +9,7 @@ import {
   TxnRequestSchema,
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANYBODY, type MemberOptions } from "../../../src/member/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { put, untilEqual, valueAt } from "../cluster_support.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Majority, STATE_COMPARISON_PAUSE_MS, STATE_COMPARISONS_MAX } from "../../../src/member/integrity/majority.ts";
 import type { KvHash, PeerHashError } from "../../../src/member/integrity/corruption.ts";
-import { Membership } from "../../../src/membership/mod.ts";
-import type { Store } from "../../../src/mvcc/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
+import type { Store } from "../../../src/state/mvcc/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { Position } from "../../../src/member/integrity/position.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ElectionLog } from "../../../src/member/leadership/election_log.ts";
-import { NO_MEMBER, type Role } from "../../../src/raft/mod.ts";
+import { NO_MEMBER, type Role } from "../../../src/cluster/raft/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 
 test("elections are logged in etcd's words, for those who search for them", () => {

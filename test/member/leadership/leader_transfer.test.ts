@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Membership } from "../../../src/membership/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { LeaderTransfer } from "../../../src/member/leadership/leader_transfer.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";

@@ -3,7 +3,7 @@ import { silentLogger } from "../../../src/io/log.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { Leadership, type LeadershipParts } from "../../../src/member/leadership/leadership.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
-import { type Entry, EntryType } from "../../../src/raft/mod.ts";
+import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
 
 test("an only voter reads alone, but not behind what a learner may have executed already", () => {
   const raft = { id: 1n, canReadAlone: true, role: "leader", term: 2, commitIndex: 9, progress: { members: [{}] } };

@@ -4,8 +4,8 @@ import { systemClock } from "../../../src/io/system/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "../../../src/member/loop/apply_queue.ts";
 import type { Replica } from "../../../src/member/core/replica.ts";
 import { Timeline } from "../../../src/member/core/timeline.ts";
-import { type Entry, EntryType } from "../../../src/raft/mod.ts";
-import { encodeRaftRequest, RaftOperation } from "../../../src/wire/mod.ts";
+import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
+import { encodeRaftRequest, RaftOperation } from "../../../src/transport/wire/mod.ts";
 
 const PAGE_LENGTH = 32;
 

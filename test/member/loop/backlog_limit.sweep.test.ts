@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { DeleteRangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANYBODY } from "../../../src/member/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, untilEqual } from "../cluster_support.ts";

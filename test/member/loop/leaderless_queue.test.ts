@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX } from "../../../src/member/core/limits.ts";
 import { HeldProposals } from "../../../src/member/loop/leaderless_queue.ts";
-import { EntryType, type Message, MessageType, newMessage } from "../../../src/raft/mod.ts";
+import { EntryType, type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 
 function proposal(...bytes: number[]): Message {
   const entries = bytes.map((byte) => ({ term: 0, index: 0, type: EntryType.NORMAL, data: Uint8Array.of(byte) }));

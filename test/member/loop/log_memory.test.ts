@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { LogHold } from "../../../src/member/cluster/mod.ts";
 import { LogMemory, type LogMemoryParts } from "../../../src/member/loop/log_memory.ts";
-import { EMPTY_CONF_STATE, EntryType, Raft, RaftLog } from "../../../src/raft/mod.ts";
+import { EMPTY_CONF_STATE, EntryType, Raft, RaftLog } from "../../../src/cluster/raft/mod.ts";
 
 const CATCH_UP = 1000;
 const ENTRIES = 5000;

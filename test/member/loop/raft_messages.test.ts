@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { RaftMessages, type RaftMessagesParts } from "../../../src/member/loop/raft_messages.ts";
-import { type Message, MessageType, newMessage } from "../../../src/raft/mod.ts";
+import { type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 
 /** Which of these responses wait for the WAL, by their positions. */
 function sentOf(...steps: (Partial<Message> | "tick")[]): number[] {

@@ -13,7 +13,7 @@ import {
   newMessage,
   Raft,
   RaftLog,
-} from "../../../src/raft/mod.ts";
+} from "../../../src/cluster/raft/mod.ts";
 import { purgeSegments, Wal } from "../../../src/storage/wal/mod.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { stoppedClock } from "../../storage/wal/lifetimes.ts";

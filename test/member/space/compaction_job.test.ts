@@ -3,7 +3,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { COMPACTION_PAUSE_MS } from "../../../src/config/config.ts";
 import { PacedCompaction } from "../../../src/member/space/compaction_job.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
-import { Store } from "../../../src/mvcc/mod.ts";
+import { Store } from "../../../src/state/mvcc/mod.ts";
 
 /** Writes 20 MB, half of it history, compacts it, and returns how many steps and milliseconds of pauses that takes. */
 async function compact(valueSize: number, batchLimit: number, sleepMs: number) {

@@ -9,7 +9,7 @@ import {
   Maintenance,
 } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
-import { Store } from "../../../src/mvcc/mod.ts";
+import { Store } from "../../../src/state/mvcc/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import { Applier } from "../../../src/apply/mod.ts";
-import { Keyspace } from "../../../src/keyspace/mod.ts";
+import { Applier } from "../../../src/state/apply/mod.ts";
+import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { bootstrap, type Bootstrapped } from "../../../src/member/startup/bootstrap.ts";
 import type { ClusterOrigin, MemberOptions } from "../../../src/member/mod.ts";
-import { Membership } from "../../../src/membership/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { MEMBER_DEFAULTS, seededEntropy } from "../../harness/member.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";

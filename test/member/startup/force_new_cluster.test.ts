@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { entriesOfLoneMember } from "../../../src/member/startup/force_new_cluster.ts";
-import { type ClusterMember as MemberRecord, Membership, readChange } from "../../../src/membership/mod.ts";
+import { type ClusterMember as MemberRecord, Membership, readChange } from "../../../src/cluster/membership/mod.ts";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ConfChangeSchema } from "../../../src/gen/raftpb/raft_pb.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";

@@ -7,8 +7,8 @@ import {
   joinExistingCluster,
   type JoiningParts,
 } from "../../../src/member/mod.ts";
-import { bootstrapMemberId, type ClusterMember } from "../../../src/membership/mod.ts";
-import type { Answer, AskUrl } from "../../../src/peer/mod.ts";
+import { bootstrapMemberId, type ClusterMember } from "../../../src/cluster/membership/mod.ts";
+import type { Answer, AskUrl } from "../../../src/cluster/peer/mod.ts";
 import { askThese, type RunningMember } from "../../harness/answers.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 

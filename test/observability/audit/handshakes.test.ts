@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { HandshakeAudit } from "../../../src/observability/audit/mod.ts";
-import type { RefusedHandshake } from "../../../src/tls/mod.ts";
+import type { RefusedHandshake } from "../../../src/transport/tls/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 const REFUSED: RefusedHandshake = {

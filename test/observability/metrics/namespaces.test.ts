@@ -3,7 +3,7 @@ import { bytesFromLatin1 as bytes } from "../../../src/base/bytes.ts";
 import { namespacesOf } from "../../../src/cli/health/measure.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
-import { findingsOf } from "../../../src/membership/mod.ts";
+import { findingsOf } from "../../../src/cluster/membership/mod.ts";
 import { namespaceMetrics } from "../../../src/observability/metrics/mod.ts";
 import { metricsText } from "../../../src/observability/prometheus/mod.ts";
 import { TestMember } from "../../harness/member.ts";

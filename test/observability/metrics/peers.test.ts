@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { metricsText } from "../../../src/observability/prometheus/mod.ts";
 import { peerMetrics } from "../../../src/observability/metrics/peers.ts";
-import { Membership } from "../../../src/membership/mod.ts";
-import { PeerStatistics } from "../../../src/peer/mod.ts";
+import { Membership } from "../../../src/cluster/membership/mod.ts";
+import { PeerStatistics } from "../../../src/cluster/peer/mod.ts";
 
 test("what happened between members is told under etcd's names, and what never did is left out", () => {
   const membership = new Membership();

@@ -9,8 +9,8 @@ import { bytesOf, chunk, flood, Intruder, learn, snapshotHead } from "../cluster
 import { LocalNetwork } from "../cluster/local_network.ts";
 import process from "node:process";
 import { delay } from "../server.ts";
-import { writeMessage } from "../../../src/peer/codec/mod.ts";
-import { EntryType, MessageType, type Snapshot } from "../../../src/raft/mod.ts";
+import { writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
+import { EntryType, MessageType, type Snapshot } from "../../../src/cluster/raft/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 
 const MEMORY_GROWTH_MAX = 400 << 20;

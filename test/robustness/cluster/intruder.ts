@@ -2,8 +2,8 @@
 import { createConnection, type Socket } from "node:net";
 import { WireWriter } from "../../../src/base/varint.ts";
 import { ETCD_VERSION } from "../../../src/base/version.ts";
-import { writeFramedMessage, writeMessage } from "../../../src/peer/codec/mod.ts";
-import { type Draft, type MessageType, newMessage } from "../../../src/raft/mod.ts";
+import { writeFramedMessage, writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
+import { type Draft, type MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { check } from "../context.ts";
 import { within } from "../server.ts";
 import { type Cluster, statusOf } from "./cluster.ts";

@@ -1,7 +1,7 @@
 /** The measurements as a table, on the terminal and in docs/hostile-clients.md. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { RPC_BUFFERED_BYTES_MAX } from "../../../src/admission/budget.ts";
+import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/budget.ts";
 import { check } from "../context.ts";
 import { PROJECT_DIRECTORY } from "../server.ts";
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { RunningCluster } from "../../../src/server/join/cluster.ts";
 import { ClusterCheck } from "../../../src/server/join/cluster_check.ts";
-import type { ClusterMember } from "../../../src/membership/mod.ts";
+import type { ClusterMember } from "../../../src/cluster/membership/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 

@@ -7,7 +7,7 @@ import { leaderEndpoints } from "../../../src/server/join/cluster.ts";
 import { readJoin } from "../../../src/config/join_settings.ts";
 import { parseArguments, Settings as FlagSettings } from "../../../src/config/flags/mod.ts";
 import type { ClusterOrigin } from "../../../src/member/mod.ts";
-import { type ClusterMember, parseUrls } from "../../../src/membership/mod.ts";
+import { type ClusterMember, parseUrls } from "../../../src/cluster/membership/mod.ts";
 import { askThese, type RunningMember } from "../../harness/answers.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";

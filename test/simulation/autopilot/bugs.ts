@@ -1,4 +1,4 @@
-/** The seeded bugs: exact replacements in src/autopilot. The checker of the named rule must find each. */
+/** The seeded bugs: exact replacements in src/cluster/autopilot. The checker of the named rule must find each. */
 
 import type { Replacement } from "../mutations/table.ts";
 import type { Rule } from "./checkers.ts";
@@ -10,7 +10,11 @@ export interface Bug {
 }
 
 function bug(name: string, rule: Rule, ...changes: [file: string, before: string, after: string][]): Bug {
-  const replacements = changes.map(([file, before, after]) => ({ file: `src/autopilot/${file}.ts`, before, after }));
+  const replacements = changes.map(([file, before, after]) => ({
+    file: `src/cluster/autopilot/${file}.ts`,
+    before,
+    after,
+  }));
   return { name, rule, replacements };
 }
 

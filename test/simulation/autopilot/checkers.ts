@@ -8,7 +8,7 @@
  * 5. resizing: a member that is to stay is removed while one that is to go still votes.
  */
 
-import type { Decision, ListedMember, Plan } from "../../../src/autopilot/mod.ts";
+import type { Decision, ListedMember, Plan } from "../../../src/cluster/autopilot/mod.ts";
 import { type Change, ELECTION_TIMEOUT_MS, idOf } from "./consensus.ts";
 import { type Group, isQuorum } from "./group.ts";
 import type { Disk, Machine } from "./machine.ts";

@@ -1,6 +1,6 @@
 /** Elections, replication and membership changes of every group, one tick at a time. */
 
-import type { Action } from "../../../src/autopilot/mod.ts";
+import type { Action } from "../../../src/cluster/autopilot/mod.ts";
 import { type Configuration, type Group, isQuorum } from "./group.ts";
 import type { Machine } from "./machine.ts";
 import type { World } from "./world.ts";

@@ -3,7 +3,7 @@
  * reaches, if those are a quorum. Raft itself is the subject of the main simulation.
  */
 
-import type { ListedMember } from "../../../src/autopilot/mod.ts";
+import type { ListedMember } from "../../../src/cluster/autopilot/mod.ts";
 
 export interface Configuration {
   readonly members: readonly ListedMember[];

@@ -12,7 +12,7 @@ import {
   type Report,
   type Silence,
   type View,
-} from "../../../src/autopilot/mod.ts";
+} from "../../../src/cluster/autopilot/mod.ts";
 import type { Group } from "./group.ts";
 import type { World } from "./world.ts";
 

@@ -1,5 +1,5 @@
 /**
- * The autopilot's decisions under random faults. Raft, disks and the network are models; the decisions are src/autopilot.
+ * The autopilot's decisions under random faults. Raft, disks and the network are models; the decisions are src/cluster/autopilot.
  *
  * npm run sim:autopilot -- --seeds N [--seed-start S]   that many seeds, with about 25 faults each
  * npm run sim:autopilot -- --seed N [--bug NAME]        the story of one seed

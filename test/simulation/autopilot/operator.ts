@@ -1,6 +1,6 @@
 /** Breaks and resizes the world in episodes. After each, the cluster must recover without help, or say why it cannot. */
 
-import { type Decision, UNSTARTED_REMOVAL_MS } from "../../../src/autopilot/mod.ts";
+import { type Decision, UNSTARTED_REMOVAL_MS } from "../../../src/cluster/autopilot/mod.ts";
 import { Violation } from "./checkers.ts";
 import { idOf } from "./consensus.ts";
 import { type Group, isQuorum } from "./group.ts";

@@ -1,6 +1,6 @@
 /** Five machines, their DNS and their backup, from one seed. */
 
-import type { Plan } from "../../../src/autopilot/mod.ts";
+import type { Plan } from "../../../src/cluster/autopilot/mod.ts";
 import { Random } from "../world/random.ts";
 import { Checkers } from "./checkers.ts";
 import { Consensus } from "./consensus.ts";

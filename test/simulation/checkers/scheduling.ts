@@ -1,6 +1,6 @@
 /** Starvation and fairness, judged on the steps that a member's scheduler gave to greedy clients (world/contest.ts). */
 
-import { CREDIT_MS_MAX, DEBT_MS_MAX, QUANTUM_MS } from "../../../src/admission/time_account.ts";
+import { CREDIT_MS_MAX, DEBT_MS_MAX, QUANTUM_MS } from "../../../src/transport/admission/time_account.ts";
 import { Findings, type Report } from "./report.ts";
 
 /** A job that always has more to do. */

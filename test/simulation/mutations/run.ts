@@ -51,7 +51,7 @@ async function isFound(mutation: Mutation): Promise<boolean> {
 }
 
 function copySources(directory: string): void {
-  for (const name of ["src", "test/simulation", "test/harness", "test/lease"]) {
+  for (const name of ["src", "test/simulation", "test/harness", "test/state/lease"]) {
     cpSync(join(ROOT, name), join(directory, name), { recursive: true });
   }
   for (const name of ["package.json", "tsconfig.json"]) cpSync(join(ROOT, name), join(directory, name));

@@ -46,7 +46,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "charge-steps-not-time",
     replacements: [{
-      file: "src/admission/scheduler.ts",
+      file: "src/transport/admission/scheduler.ts",
       before: "    this.#current!.charge(nowMs - this.#enteredMs);\n",
       after: "    this.#current!.charge(QUANTUM_MS);\n",
     }],
@@ -54,7 +54,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "starve-background-work",
     replacements: [{
-      file: "src/admission/scheduler.ts",
+      file: "src/transport/admission/scheduler.ts",
       before: "    const hasBackground = this.#background.size > 0;\n",
       after: "    const hasBackground = this.#background.size > 0 && !this.#root.isBacklogged;\n",
     }],
@@ -62,7 +62,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "lose-wake-up-of-full-ring",
     replacements: [{
-      file: "src/rpc/relay/link.ts",
+      file: "src/transport/rpc/relay/link.ts",
       before: "    if (size > 0 && this.#input.takeRoomWish()) this.#wakeOther();\n",
       after: "",
     }],
@@ -104,7 +104,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "reuse-slab-early",
     replacements: [{
-      file: "src/mvcc/slab.ts",
+      file: "src/state/mvcc/slab.ts",
       before: "    if (this.#dead[number] !== this.#used[number]) return;\n",
       after: "    if (this.#dead[number] * 2 < this.#used[number]) return;\n",
     }],
@@ -112,7 +112,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "drop-event-at-catch-up",
     replacements: [{
-      file: "src/watch/sweep.ts",
+      file: "src/state/watch/sweep.ts",
       before: "main >= swept.minRevision) this.#gather",
       after: "main > swept.minRevision) this.#gather",
     }],
@@ -120,7 +120,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "extend-lease-twice",
     replacements: [{
-      file: "src/lease/schedule.ts",
+      file: "src/state/lease/schedule.ts",
       before: "    this.set(lease, now + lease.refreshTtl * 1000);\n",
       after: "    this.set(lease, now + 2 * lease.refreshTtl * 1000);\n",
     }],
@@ -146,17 +146,17 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "send-proposal-again",
     replacements: [
       {
-        file: "src/peer/peer.ts",
+        file: "src/cluster/peer/peer.ts",
         before: "  #isDropping = false;\n\n  constructor(",
         after: "  #isDropping = false;\n  #last: Message | undefined;\n\n  constructor(",
       },
       {
-        file: "src/peer/peer.ts",
+        file: "src/cluster/peer/peer.ts",
         before: "    let isSent: boolean;\n",
         after: "    if (message.type === MessageType.PROPOSAL) this.#last = message;\n    let isSent: boolean;\n",
       },
       {
-        file: "src/peer/peer.ts",
+        file: "src/cluster/peer/peer.ts",
         before: ".attach(exchange, version);\n",
         after: ".attach(exchange, version);\n    if (this.#last !== undefined) this.send(this.#last);\n",
       },
@@ -165,7 +165,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "believe-any-sender",
     replacements: [{
-      file: "src/peer/admission.ts",
+      file: "src/cluster/peer/admission.ts",
       before: "  return from === sender || ",
       after: "  return from !== 0n || ",
     }],
@@ -173,7 +173,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "serve-any-cluster",
     replacements: [{
-      file: "src/peer/identity.ts",
+      file: "src/cluster/peer/identity.ts",
       before: "  return fieldValue(fields, CLUSTER_ID_FIELD) === idText(identity.clusterId) ? ",
       after: "  return fieldValue(fields, CLUSTER_ID_FIELD) !== undefined ? ",
     }],
@@ -206,7 +206,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "skip-permission-at-apply",
     replacements: [{
-      file: "src/apply/access.ts",
+      file: "src/state/apply/access.ts",
       before: "      return auth.checkWrite(requester, key, EMPTY_BYTES) ??\n",
       after: "      return undefined ??\n",
     }],
@@ -239,7 +239,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "send-events-before-their-values",
     replacements: [{
-      file: "src/watch/outbox.ts",
+      file: "src/state/watch/outbox.ts",
       before:
         "      if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);\n",
       after: "",
@@ -248,7 +248,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "compare-without-waiting",
     replacements: [{
-      file: "src/apply/values.ts",
+      file: "src/state/apply/values.ts",
       before: "    if (window.wait !== undefined) yield window.wait;\n",
       after: "",
     }],

@@ -7,7 +7,7 @@ import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufb
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
-import { RpcError } from "../../../src/rpc/call/call.ts";
+import { RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { AS_ROOT, startCall } from "./connection.ts";
 import { Login } from "./login.ts";
 import type { Random } from "./random.ts";

@@ -1,6 +1,6 @@
 /** A client: one operation after the other, mostly at the same member, until it is told to stop. */
 
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import type { Operation, Request } from "../observations.ts";
 import { operationText, requestText } from "../checkers/text.ts";
 import { AS_ROOT, type CallError, ROOT, startCall } from "./connection.ts";

@@ -1,14 +1,14 @@
 /** A client's way to one member: calls that are answered, fail, or are never heard of again. */
 
 import { utf8 } from "../../../src/base/bytes.ts";
-import { Code, RpcError } from "../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import {
   gatherMessage,
   type LocalCallOptions,
   type LocalMessage,
   startStream,
   startUnary,
-} from "../../../src/rpc/call/local.ts";
+} from "../../../src/transport/rpc/call/local.ts";
 import type { Asker } from "../observations.ts";
 import type { Process } from "./machine.ts";
 import type { World } from "./world.ts";

@@ -3,8 +3,8 @@
  * and cost simulated time, so every other checker also judges a member under that load.
  */
 
-import { Scheduler } from "../../../src/admission/scheduler.ts";
-import { TimeAccount } from "../../../src/admission/time_account.ts";
+import { Scheduler } from "../../../src/transport/admission/scheduler.ts";
+import { TimeAccount } from "../../../src/transport/admission/time_account.ts";
 import { checkFairness, checkStarvation, type Contestant } from "../checkers/scheduling.ts";
 import type { Process } from "./machine.ts";
 import type { Random } from "./random.ts";

@@ -11,7 +11,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { PutRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANYBODY, type Member } from "../../../src/member/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { restoredKeyCount, writeRestoredState } from "../../harness/restored_state.ts";
 import type { Machine } from "./machine.ts";
 import { Random } from "./random.ts";

@@ -1,7 +1,7 @@
 /** A front thread before a simulated member: the real relay on tiny rings, whose wake-ups come late and overtake each other. */
 
-import type { Budget, BudgetShare } from "../../../src/admission/budget.ts";
-import type { Method } from "../../../src/rpc/call/call.ts";
+import type { Budget, BudgetShare } from "../../../src/transport/admission/budget.ts";
+import type { Method } from "../../../src/transport/rpc/call/call.ts";
 import { relayTo, wakerBy } from "../../harness/relay.ts";
 import type { ProcessTime } from "./clock.ts";
 import type { Coverage } from "./coverage.ts";

@@ -2,7 +2,7 @@
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { AuthenticateRequestSchema, AuthenticateResponseSchema } from "../../../src/gen/etcdserverpb/auth_pb.ts";
-import { RpcError } from "../../../src/rpc/call/call.ts";
+import { RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { withToken } from "../../harness/users.ts";
 import type { Asker } from "../observations.ts";
 import type { Administrator } from "./administrator.ts";

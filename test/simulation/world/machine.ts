@@ -2,11 +2,11 @@
 
 import { plainPasswords } from "../../harness/passwords.ts";
 import { services } from "../../../src/api/mod.ts";
-import { Budget, type BudgetShare } from "../../../src/admission/budget.ts";
+import { Budget, type BudgetShare } from "../../../src/transport/admission/budget.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { DiskError } from "../../../src/io/disk.ts";
 import type { ByteStream } from "../../../src/io/net.ts";
-import type { Method } from "../../../src/rpc/call/call.ts";
+import type { Method } from "../../../src/transport/rpc/call/call.ts";
 import { systemCrypto } from "../../../src/io/system/mod.ts";
 import { ETCD_VERSION } from "../../../src/base/version.ts";
 import {
@@ -19,7 +19,7 @@ import {
   type MemberOptions,
   MemberRemovedError,
 } from "../../../src/member/mod.ts";
-import { PeerTransport, urlAsker } from "../../../src/peer/mod.ts";
+import { PeerTransport, urlAsker } from "../../../src/cluster/peer/mod.ts";
 import { type Fault, type Operation, SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 import type { SimulatedHost } from "../../harness/simulated_network.ts";
 import { simulatedZstd } from "../../harness/simulated_zstd.ts";

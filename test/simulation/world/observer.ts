@@ -5,8 +5,8 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { runThrough, type Steps } from "../../../src/base/steps.ts";
-import { Applier, type Outcome } from "../../../src/apply/mod.ts";
-import { AuthStore } from "../../../src/auth/mod.ts";
+import { Applier, type Outcome } from "../../../src/state/apply/mod.ts";
+import { AuthStore } from "../../../src/state/auth/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
@@ -15,12 +15,12 @@ import { SnapshotInstall } from "../../../src/member/database/snapshot_install.t
 import { Replica } from "../../../src/member/core/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
 import type { Member } from "../../../src/member/mod.ts";
-import { type CompactionJob, RecordView, type Store } from "../../../src/mvcc/mod.ts";
-import { Loads } from "../../../src/mvcc/loads.ts";
-import { PeerTransport, type SnapshotView } from "../../../src/peer/mod.ts";
-import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/raft/mod.ts";
-import { WatchHub } from "../../../src/watch/mod.ts";
-import { RaftOperation } from "../../../src/wire/mod.ts";
+import { type CompactionJob, RecordView, type Store } from "../../../src/state/mvcc/mod.ts";
+import { Loads } from "../../../src/state/mvcc/loads.ts";
+import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
+import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
+import { WatchHub } from "../../../src/state/watch/mod.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import type { Event, LogEntry, RaftRole } from "../observations.ts";
 import { eventText } from "../checkers/text.ts";
 import type { Process } from "./machine.ts";

@@ -11,8 +11,8 @@ import {
   MemberUpdateRequestSchema,
 } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { DefragmentRequestSchema, MoveLeaderRequestSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { RpcError } from "../../../src/rpc/call/call.ts";
-import type { ClusterMember } from "../../../src/membership/mod.ts";
+import { RpcError } from "../../../src/transport/rpc/call/call.ts";
+import type { ClusterMember } from "../../../src/cluster/membership/mod.ts";
 import { AS_ROOT, startCall } from "./connection.ts";
 import { Machine, PEER_PORTS, peerUrlOf, type Process } from "./machine.ts";
 import type { Random } from "./random.ts";

@@ -1,5 +1,5 @@
-import type { AuthStore } from "../../../src/auth/mod.ts";
-import { PermissionType, ROOT } from "../../../src/auth/mod.ts";
+import type { AuthStore } from "../../../src/state/auth/mod.ts";
+import { PermissionType, ROOT } from "../../../src/state/auth/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { passwordOf } from "../../harness/passwords.ts";
 import type { UserRights } from "../observations.ts";

@@ -8,8 +8,8 @@
 
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { successorOf } from "../../../src/member/leadership/successor.ts";
-import { RecordView } from "../../../src/mvcc/mod.ts";
-import { urlAsker } from "../../../src/peer/mod.ts";
+import { RecordView } from "../../../src/state/mvcc/mod.ts";
+import { urlAsker } from "../../../src/cluster/peer/mod.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
 import { type Machine, peerUrlOf, type Process } from "./machine.ts";
 import { isNowhere } from "./operator.ts";

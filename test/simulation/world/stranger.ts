@@ -3,11 +3,11 @@
 import { WireWriter } from "../../../src/base/varint.ts";
 import { ETCD_VERSION } from "../../../src/base/version.ts";
 import type { ByteStream, HttpField } from "../../../src/io/net.ts";
-import { type Draft, EMPTY_CONF_STATE, MessageType, newMessage } from "../../../src/raft/mod.ts";
-import { writeMessage, writeSnapshotHead } from "../../../src/peer/codec/mod.ts";
-import { type HttpBody, HttpClient, HttpError, parsePeerUrl } from "../../../src/peer/http/mod.ts";
-import { idText } from "../../../src/membership/mod.ts";
-import { identityFields } from "../../../src/peer/identity.ts";
+import { type Draft, EMPTY_CONF_STATE, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
+import { writeMessage, writeSnapshotHead } from "../../../src/cluster/peer/codec/mod.ts";
+import { type HttpBody, HttpClient, HttpError, parsePeerUrl } from "../../../src/cluster/peer/http/mod.ts";
+import { idText } from "../../../src/cluster/membership/mod.ts";
+import { identityFields } from "../../../src/cluster/peer/identity.ts";
 import type { SimulatedHost } from "../../harness/simulated_network.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
 import { type Machine, PEER_PORTS, peerUrlOf, type Process } from "./machine.ts";

@@ -1,6 +1,6 @@
 /** The votes that members have sent: what no member may go back on, whatever happens to it meanwhile. */
 
-import type { Message } from "../../../src/raft/mod.ts";
+import type { Message } from "../../../src/cluster/raft/mod.ts";
 
 interface Vote {
   readonly term: number;

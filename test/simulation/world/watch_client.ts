@@ -9,8 +9,13 @@ import {
   type WatchResponse as WatchResponseMessage,
   WatchResponseSchema,
 } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { gatherMessage, type LocalMessage, type LocalStreamCall, startStream } from "../../../src/rpc/call/local.ts";
-import { CompactedError } from "../../../src/mvcc/mod.ts";
+import {
+  gatherMessage,
+  type LocalMessage,
+  type LocalStreamCall,
+  startStream,
+} from "../../../src/transport/rpc/call/local.ts";
+import { CompactedError } from "../../../src/state/mvcc/mod.ts";
 import { plainReason } from "../../harness/users.ts";
 import { eventText } from "../checkers/text.ts";
 import type { WatchEvent, WatchRecord, WatchResponse } from "../observations.ts";

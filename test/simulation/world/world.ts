@@ -4,13 +4,13 @@
  * in which leases run out and nothing may go wrong any more.
  */
 
-import type { AuthStore } from "../../../src/auth/mod.ts";
+import type { AuthStore } from "../../../src/state/auth/mod.ts";
 import { CHECKPOINT_INTERVAL_MS } from "../../../src/member/database/limits.ts";
 import type { Logger } from "../../../src/io/log.ts";
 import type { InitialMember, Member } from "../../../src/member/mod.ts";
-import type { ClusterMember } from "../../../src/membership/mod.ts";
+import type { ClusterMember } from "../../../src/cluster/membership/mod.ts";
 import { SimulatedNetwork } from "../../harness/simulated_network.ts";
-import { listOf } from "../../lease/support.ts";
+import { listOf } from "../../state/lease/support.ts";
 import { type Moment, newObservations, type Observations } from "../observations.ts";
 import { Administrator } from "./administrator.ts";
 import { BusyLoops } from "./busy_loops.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../../src/io/log.ts";
-import type { Entry } from "../../../src/raft/mod.ts";
+import type { Entry } from "../../../src/cluster/raft/mod.ts";
 import { LogFollower, LogGoneError, Wal, WalError } from "../../../src/storage/wal/mod.ts";
 import { seeds } from "../../harness/seeds.ts";
 import { SimulatedDisk, SimulatedRandom } from "../../harness/simulated_disk.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { equalBytes } from "../../../src/base/bytes.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import type { Entry } from "../../../src/raft/mod.ts";
+import type { Entry } from "../../../src/cluster/raft/mod.ts";
 import { Wal, WalError } from "../../../src/storage/wal/mod.ts";
 import { SimulatedDisk, SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { stoppedClock } from "./lifetimes.ts";

@@ -6,7 +6,7 @@
 import { EMPTY_BYTES, equalBytes, hex } from "../../../src/base/bytes.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { Clock } from "../../../src/io/clock.ts";
-import type { Entry, HardState } from "../../../src/raft/mod.ts";
+import type { Entry, HardState } from "../../../src/cluster/raft/mod.ts";
 import { DataDirectory } from "../../../src/storage/data_directory.ts";
 import { type OpenedWal, Wal } from "../../../src/storage/wal/mod.ts";
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../../src/io/log.ts";
-import { EMPTY_CONF_STATE, type Entry } from "../../../src/raft/mod.ts";
+import { EMPTY_CONF_STATE, type Entry } from "../../../src/cluster/raft/mod.ts";
 import { findSnapshot, Wal, type WalPosition } from "../../../src/storage/wal/mod.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { stoppedClock } from "./lifetimes.ts";

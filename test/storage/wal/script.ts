@@ -2,7 +2,7 @@
 
 import type { Logger } from "../../../src/io/log.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import type { Entry, HardState } from "../../../src/raft/mod.ts";
+import type { Entry, HardState } from "../../../src/cluster/raft/mod.ts";
 import { DataDirectory } from "../../../src/storage/data_directory.ts";
 import { Wal } from "../../../src/storage/wal/mod.ts";
 import type { Command } from "../../harness/datadriven.ts";

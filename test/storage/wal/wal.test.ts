@@ -3,7 +3,7 @@ import { AssertionError } from "../../../src/base/assert.ts";
 import { concatBytes, equalBytes } from "../../../src/base/bytes.ts";
 import { WAL_WRITE_SIZE_MAX } from "../../../src/storage/wal/limits.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import type { Entry } from "../../../src/raft/mod.ts";
+import type { Entry } from "../../../src/cluster/raft/mod.ts";
 import { Wal, WalError, type WalVisitor } from "../../../src/storage/wal/mod.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { stoppedClock } from "./lifetimes.ts";

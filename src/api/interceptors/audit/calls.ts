@@ -8,9 +8,9 @@ import {
   type StreamCall,
   tryLater,
   type UnaryCall,
-} from "../../../rpc/call/mod.ts";
+} from "../../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../../member/mod.ts";
-import { Parts } from "../../../wire/mod.ts";
+import { Parts } from "../../../transport/wire/mod.ts";
 import { hasOwnLane } from "../client_limits.ts";
 import type { ServiceMethod } from "../../service.ts";
 import { type AuditOptions, AuditRecord, isRefusal, revisionOf } from "./record.ts";

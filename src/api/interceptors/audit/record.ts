@@ -1,7 +1,7 @@
 import { WIRE_BYTES, WIRE_VARINT, WireReader, wireTag } from "../../../base/varint.ts";
 import type { AuditLog } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
-import { type Call, Code } from "../../../rpc/call/mod.ts";
+import { type Call, Code } from "../../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../../member/mod.ts";
 import { nameText } from "./ranges.ts";
 

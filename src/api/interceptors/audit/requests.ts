@@ -4,7 +4,7 @@
  */
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { decodeMessage, isReadOnly, TXN_STEP_OPERATIONS } from "../../../apply/mod.ts";
+import { decodeMessage, isReadOnly, TXN_STEP_OPERATIONS } from "../../../state/apply/mod.ts";
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/key_text.ts";
 import { Permission_Type } from "../../../gen/authpb/auth_pb.ts";
@@ -62,7 +62,7 @@ import {
   ResignRequestSchema,
 } from "../../../gen/v3electionpb/election_pb.ts";
 import { LockRequestSchema, UnlockRequestSchema } from "../../../gen/v3lockpb/lock_pb.ts";
-import { idText } from "../../../membership/mod.ts";
+import { idText } from "../../../cluster/membership/mod.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -73,7 +73,7 @@ import {
   TxnDecoder,
   type TxnRequest,
   watchCreatesIn,
-} from "../../../wire/mod.ts";
+} from "../../../transport/wire/mod.ts";
 import { nameText, oneRange, RangeList } from "./ranges.ts";
 
 /** JSON fields without braces: `"keys":[...]`, `"about":{...}`; empty where there is nothing to say. */

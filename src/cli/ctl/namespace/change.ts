@@ -3,7 +3,7 @@
 import { equalBytes, prefixEnd } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/key_text.ts";
 import { KV, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
-import { openSession, type Session } from "../../../session/mod.ts";
+import { openSession, type Session } from "../../../connection/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { readLines } from "../input.ts";
 import { badArguments } from "../numbers.ts";

@@ -2,7 +2,7 @@
 
 import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
 import { Auth } from "../../../client/messages/mod.ts";
-import type { Session } from "../../../session/mod.ts";
+import type { Session } from "../../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
 import { badArguments } from "../numbers.ts";
 

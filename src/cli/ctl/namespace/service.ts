@@ -1,7 +1,7 @@
 /** Calls of `keelson.v1.Namespaces`, which only some members of a mixed cluster serve. */
 
 import type { Init, Method } from "../../../client/messages/mod.ts";
-import type { Session } from "../../../session/mod.ts";
+import type { Session } from "../../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
 
 /** How a session reports, in etcdctl's words, an error that is not etcd's own. */

@@ -2,7 +2,7 @@
 
 import { keyText } from "../../../base/key_text.ts";
 import { Namespaces } from "../../../client/messages/mod.ts";
-import { openSession } from "../../../session/mod.ts";
+import { openSession } from "../../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { expectArguments } from "../numbers.ts";
 import { isJson } from "../../overview/mod.ts";

@@ -1,6 +1,6 @@
-import type { TimeAccount } from "../../../admission/mod.ts";
+import type { TimeAccount } from "../../../transport/admission/mod.ts";
 import type { ReportingSteps } from "../../../base/steps.ts";
-import type { ApplyError } from "../../../apply/mod.ts";
+import type { ApplyError } from "../../../state/apply/mod.ts";
 import type { Caller } from "../callers.ts";
 import { beginJob, type Job, jobOf, type Steps } from "../../../base/steps.ts";
 import type { Replica } from "../../core/mod.ts";

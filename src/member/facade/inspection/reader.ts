@@ -1,9 +1,9 @@
 import type { Steps } from "../../../base/steps.ts";
-import type { ApplyError } from "../../../apply/mod.ts";
-import type { KeySpan } from "../../../auth/mod.ts";
+import type { ApplyError } from "../../../state/apply/mod.ts";
+import type { KeySpan } from "../../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
-import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../../mvcc/mod.ts";
+import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../../state/mvcc/mod.ts";
 import type { Caller } from "../callers.ts";
 import type { Replica } from "../../core/mod.ts";
 import { unite } from "./spans.ts";

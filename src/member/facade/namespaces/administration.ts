@@ -1,5 +1,5 @@
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import type { ApplyError } from "../../../apply/mod.ts";
+import type { ApplyError } from "../../../state/apply/mod.ts";
 import { latin1 } from "../../../base/bytes.ts";
 import {
   Compare_CompareResult as CompareResult,
@@ -7,7 +7,7 @@ import {
   type RequestOpSchema,
   TxnRequestSchema,
 } from "../../../gen/etcdserverpb/kv_pb.ts";
-import { RaftOperation } from "../../../wire/mod.ts";
+import { RaftOperation } from "../../../transport/wire/mod.ts";
 import type { MemberError, Settle } from "../../core/mod.ts";
 import type { Requests } from "../../loop/mod.ts";
 import type { Caller } from "../callers.ts";

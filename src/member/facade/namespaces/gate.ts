@@ -1,10 +1,10 @@
-import { BudgetShare } from "../../../admission/mod.ts";
-import type { Requester } from "../../../auth/mod.ts";
+import { BudgetShare } from "../../../transport/admission/mod.ts";
+import type { Requester } from "../../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../io/clock.ts";
-import type { Keyspace } from "../../../keyspace/mod.ts";
-import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../../wire/mod.ts";
+import type { Keyspace } from "../../../state/keyspace/mod.ts";
+import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../../transport/wire/mod.ts";
 import type { Replica } from "../../core/mod.ts";
 import type { Caller } from "../callers.ts";
 import type { WaitingCall } from "../state_reads.ts";

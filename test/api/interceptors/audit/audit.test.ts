@@ -14,7 +14,7 @@ import { Health } from "../../../../src/gen/grpc/health/v1/health_pb.ts";
 import { Election } from "../../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../../src/gen/v3lockpb/lock_pb.ts";
 import type { AuditLog } from "../../../../src/io/audit.ts";
-import { Code, RpcError } from "../../../../src/rpc/call/call.ts";
+import { Code, RpcError } from "../../../../src/transport/rpc/call/call.ts";
 import { type Shown, TestMember } from "../../../harness/member.ts";
 import { enableAccess, logIn } from "../../../harness/users.ts";
 import { WATCH_SUSPENSION_MS } from "../../../../src/member/facade/watch_rights.ts";

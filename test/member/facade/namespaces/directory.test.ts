@@ -5,7 +5,7 @@ import { definitionKey, encodeDefinition } from "../../../../src/member/facade/n
 import { Directory } from "../../../../src/member/facade/namespaces/directory.ts";
 import { CHILDREN_MAX } from "../../../../src/member/facade/namespaces/namespace.ts";
 import { PrefixTable } from "../../../../src/member/facade/namespaces/prefix_table.ts";
-import { type CompactionJob, Store } from "../../../../src/mvcc/mod.ts";
+import { type CompactionJob, Store } from "../../../../src/state/mvcc/mod.ts";
 import { seededEntropy } from "../../../harness/member.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedRandom } from "../../../harness/simulated_disk.ts";

@@ -1,0 +1,100 @@
+/** The difference of two sorted streams of keys. */
+
+import { compareBytes, equalBytes, startsWith, utf8 } from "../../base/bytes.ts";
+import { sizeOf, type Stored, type Versioned } from "./source.ts";
+
+/** Where Keelson keeps its own keys, such as the definitions of namespaces. */
+export const RESERVED_PREFIX: Uint8Array = utf8("__keelson/");
+
+/** At least one of `before` and `after` is set. */
+export interface Change {
+  readonly key: Uint8Array;
+  /** At the plan's base revision. */
+  readonly before: Versioned | undefined;
+  readonly after: Stored | undefined;
+}
+
+export type Kind = "create" | "update" | "delete";
+
+export function kindOf({ before, after }: Change): Kind {
+  if (before === undefined) return "create";
+  return after === undefined ? "delete" : "update";
+}
+
+export function growthOf({ before, after }: Change): number {
+  return sizeOf(after) - sizeOf(before);
+}
+
+export function isSame(a: Stored | undefined, b: Stored | undefined): boolean {
+  return a === undefined || b === undefined ? a === b : a.lease === b.lease && equalBytes(a.value, b.value);
+}
+
+/** Keelson's own keys belong to no wider prefix: rolling back all keys must not undo a quota. */
+export function isManaged(prefix: Uint8Array, key: Uint8Array): boolean {
+  return !startsWith(key, RESERVED_PREFIX) || startsWith(prefix, RESERVED_PREFIX);
+}
+
+/** Yields every key of either stream with both of its states, equal ones too. */
+export async function* pairs(
+  current: AsyncIterable<readonly Versioned[]>,
+  wanted: AsyncIterable<readonly Stored[]>,
+): AsyncGenerator<Change[], void, undefined> {
+  const [left, right] = [new Cursor(current), new Cursor(wanted)];
+  try {
+    for (;;) {
+      await Promise.all([left.fill(), right.fill()]);
+      const page: Change[] = [];
+      while (!left.needsPage && !right.needsPage) {
+        const [before, after] = [left.item, right.item];
+        if (before === undefined && after === undefined) break;
+        const order = before === undefined ? 1 : after === undefined ? -1 : compareBytes(before.key, after.key);
+        page.push({
+          key: order <= 0 ? before!.key : after!.key,
+          before: order <= 0 ? left.take() : undefined,
+          after: order >= 0 ? right.take() : undefined,
+        });
+      }
+      if (page.length === 0) return;
+      yield page;
+    }
+  } finally {
+    await Promise.all([left.close(), right.close()]);
+  }
+}
+
+class Cursor<Item> {
+  readonly #pages: AsyncIterator<readonly Item[]>;
+  #page: readonly Item[] = [];
+  #index = 0;
+  #isDone = false;
+
+  constructor(pages: AsyncIterable<readonly Item[]>) {
+    this.#pages = pages[Symbol.asyncIterator]();
+  }
+
+  get needsPage(): boolean {
+    return !this.#isDone && this.#index === this.#page.length;
+  }
+
+  /** Undefined at the end. */
+  get item(): Item | undefined {
+    return this.#page[this.#index];
+  }
+
+  take(): Item {
+    return this.#page[this.#index++];
+  }
+
+  async fill(): Promise<void> {
+    while (this.needsPage) {
+      const { done, value } = await this.#pages.next();
+      this.#isDone = done === true;
+      this.#page = done ? [] : value;
+      this.#index = 0;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#pages.return?.();
+  }
+}

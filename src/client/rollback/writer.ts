@@ -1,0 +1,198 @@
+/** Writes batches of changes as transactions that compare each key's mod revision. */
+
+import { type Compare, type Init, KV, type RequestOp } from "../messages/mod.ts";
+import { type Change, isSame, kindOf } from "./difference.ts";
+import { RollbackError } from "./error.ts";
+import { type ExpiredLeases, Leases } from "./leases.ts";
+import { callOnce, callPatiently, type Cluster, hasCode, isOverQuota, isTooLarge, withRetries } from "./requests.ts";
+import { sizeOf, type Versioned } from "./source.ts";
+
+/** etcd's default --max-txn-ops, and a third of its --max-request-bytes. A server with lower limits lowers them. */
+const BATCH_KEYS_MAX = 128;
+const BATCH_SIZE_MAX = 512 * 1024;
+/** Upper estimate of the encoding around one key's comparison and operation. */
+const OPERATION_OVERHEAD = 64;
+
+/** Compare.target (frozen: on the wire). */
+const MOD_REVISION = 2;
+
+/** Numbers of keys. */
+export interface Outcome {
+  create: number;
+  update: number;
+  delete: number;
+  /** Found in the wanted state: written by an interrupted run, or by a request whose response was lost. */
+  alreadyDone: number;
+  conflicts: number;
+  /** Their lease expired after planning: left alone, or written without one. */
+  leaseSkipped: number;
+  leaseDetached: number;
+}
+
+/** A key that another client changed after the plan's base revision. */
+export interface Conflict {
+  readonly key: Uint8Array;
+  /** Of that change; 0: it was a deletion. */
+  readonly revision: number;
+  /** False: the key was left alone. True only for a value that fits into no transaction. */
+  readonly isOverwritten: boolean;
+}
+
+export interface WriterOptions {
+  readonly expiredLeases: ExpiredLeases;
+  readonly signal: AbortSignal;
+  readonly onConflict: (conflict: Conflict) => void;
+}
+
+export function requestSizeOf({ key, after }: Change): number {
+  return 2 * key.length + (after?.value.length ?? 0) + OPERATION_OVERHEAD;
+}
+
+export class Writer {
+  readonly outcome: Outcome = {
+    create: 0,
+    update: 0,
+    delete: 0,
+    alreadyDone: 0,
+    conflicts: 0,
+    leaseSkipped: 0,
+    leaseDetached: 0,
+  };
+  readonly #cluster: Cluster;
+  readonly #options: WriterOptions;
+  #keysMax = BATCH_KEYS_MAX;
+  #sizeMax = BATCH_SIZE_MAX;
+
+  constructor(cluster: Cluster, options: WriterOptions) {
+    this.#cluster = cluster;
+    this.#options = options;
+  }
+
+  fits(keyCount: number, size: number): boolean {
+    return keyCount <= this.#keysMax && size <= this.#sizeMax;
+  }
+
+  /** Every change ends up in `outcome`, unless it rejects: with RollbackError or EtcdError. */
+  async write(batch: readonly Change[]): Promise<void> {
+    while (batch.length > 0) {
+      try {
+        batch = await this.#attempt(batch);
+      } catch (error) {
+        if (!hasCode(error, "etcdserver: requested lease not found")) throw writeError(error);
+        batch = await this.#withoutExpiredLeases(batch, error);
+      }
+    }
+  }
+
+  /** Returns what remains to be written. */
+  async #attempt(batch: readonly Change[]): Promise<readonly Change[]> {
+    try {
+      const request = { compare: batch.map(guardOf), success: batch.map(operationOf) };
+      // A repeated transaction fails its own comparisons, so it may be sent again.
+      if ((await callPatiently(this.#cluster, KV.txn, request, this.#options.signal)).succeeded) {
+        for (const change of batch) this.outcome[kindOf(change)]++;
+        return [];
+      }
+    } catch (error) {
+      const half = Math.ceil(batch.length / 2);
+      if (batch.length > 1 && hasCode(error, "etcdserver: too many operations in txn request")) {
+        this.#keysMax = Math.min(this.#keysMax, half);
+      } else if (!isTooLarge(error)) throw error;
+      else if (batch.length === 1) return await this.#writeUnguarded(batch[0]).then(() => []);
+      else this.#sizeMax = Math.min(this.#sizeMax, batch.reduce((sum, change) => sum + requestSizeOf(change), 0) / 2);
+      await this.write(batch.slice(0, half));
+      return batch.slice(half);
+    }
+    const states = await this.#read(batch);
+    const remaining = batch.filter((change, index) => this.#isPending(change, states[index]));
+    if (remaining.length < batch.length) return remaining;
+    // A key was created and deleted again before it could be read. Halving finds it.
+    if (batch.length === 1) this.#conflict(batch[0].key, undefined, false);
+    else await this.write(batch.slice(0, batch.length >> 1));
+    return batch.slice(Math.max(1, batch.length >> 1));
+  }
+
+  /** Whether the key is as the plan saw it. Otherwise it is counted. */
+  #isPending(change: Change, now: Versioned | undefined): boolean {
+    if (now?.mod_revision === change.before?.mod_revision) return true;
+    if (isSame(now, change.after)) this.outcome.alreadyDone++;
+    else this.#conflict(change.key, now, false);
+    return false;
+  }
+
+  #conflict(key: Uint8Array, found: Versioned | undefined, isOverwritten: boolean): void {
+    this.outcome.conflicts++;
+    this.#options.onConflict({ key, revision: Number(found?.mod_revision ?? 0n), isOverwritten });
+  }
+
+  async #read(batch: readonly Change[]): Promise<(Versioned | undefined)[]> {
+    try {
+      const success = batch.map(({ key }) => ({ request_range: { key } }));
+      const { responses } = await callPatiently(this.#cluster, KV.txn, { success }, this.#options.signal);
+      return responses.map(({ response_range }) => response_range!.kvs[0]);
+    } catch (error) {
+      if (batch.length === 1 || !isTooLarge(error)) throw error;
+      const half = batch.length >> 1;
+      return [...await this.#read(batch.slice(0, half)), ...await this.#read(batch.slice(half))];
+    }
+  }
+
+  /**
+   * A value within a few bytes of the request limit fits into a Put but into no transaction. The key is checked before the
+   * Put, and the history afterwards shows whether a write came between the two.
+   */
+  async #writeUnguarded(change: Change): Promise<void> {
+    const { key, before, after } = change;
+    const cluster = this.#cluster;
+    let isSent = false;
+    const revision = await withRetries(async () => {
+      const [now] = (await callOnce(cluster, KV.range, { key })).kvs;
+      if (isSent && now !== undefined && isSame(now, after)) return now.mod_revision;
+      if (!this.#isPending(change, now)) return undefined;
+      isSent = true;
+      const { header } = after === undefined
+        ? await callOnce(cluster, KV.deleteRange, { key })
+        : await callOnce(cluster, KV.put, { key, value: after.value, lease: after.lease });
+      return header!.revision;
+    }, this.#options.signal).catch((error) => {
+      if (!isTooLarge(error)) throw error;
+      throw new RollbackError(
+        "too_large",
+        `a key and its value (${sizeOf(after)} bytes) exceed the request limit`,
+        key,
+      );
+    });
+    if (revision === undefined) return;
+    this.outcome[kindOf(change)]++;
+    const [replaced] = (await callPatiently(cluster, KV.range, { key, revision: revision - 1n, keys_only: true })).kvs;
+    if (replaced?.mod_revision !== before?.mod_revision) this.#conflict(key, replaced, true);
+  }
+
+  async #withoutExpiredLeases(batch: readonly Change[], error: unknown): Promise<readonly Change[]> {
+    const { expiredLeases, signal } = this.#options;
+    const { changes, skipped, detachedCount } = await new Leases(this.#cluster, expiredLeases).resolve(batch, signal);
+    if (changes.length === batch.length && detachedCount === 0) throw error;
+    this.outcome.leaseSkipped += skipped.length;
+    this.outcome.leaseDetached += detachedCount;
+    this.outcome.alreadyDone += batch.length - changes.length - skipped.length;
+    return changes;
+  }
+}
+
+function guardOf({ key, before }: Change): Init<Compare> {
+  return { key, target: MOD_REVISION, mod_revision: before?.mod_revision ?? 0n };
+}
+
+function operationOf({ key, after }: Change): Init<RequestOp> {
+  if (after === undefined) return { request_delete_range: { key } };
+  return { request_put: { key, value: after.value, lease: after.lease } };
+}
+
+function writeError(error: unknown): unknown {
+  if (isOverQuota(error)) return new RollbackError("quota", error.message);
+  if (!hasCode(error, "etcdserver: permission denied")) return error;
+  return new RollbackError(
+    "permission",
+    "permission denied: the user cannot write the whole prefix, or another key on one of its leases",
+  );
+}

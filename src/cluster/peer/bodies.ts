@@ -1,0 +1,50 @@
+import { concatBytes } from "../../base/bytes.ts";
+import type { HttpExchange } from "../../io/net.ts";
+
+/** Bytes of posted messages and questions that are not complete yet, of all requests together; one more is answered 503. */
+const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
+
+/** Why a body is not taken. */
+export type BodyError = "too large" | "no room";
+
+/** Gathers bodies of requests, as many at a time as there is room for. */
+export class Bodies {
+  /** Bytes of the bodies that are not complete yet. */
+  #size = 0;
+
+  /**
+   * Calls `whole` once, with the body, or with the reason why it is not taken. If the request breaks off, `whole` is
+   * not called.
+   */
+  gather(exchange: HttpExchange, sizeMax: number, whole: (body: Uint8Array | BodyError) => void): void {
+    let chunks: Uint8Array[] = [];
+    let size = 0;
+    let isDone = false;
+    const release = (): void => {
+      isDone = true;
+      this.#size -= size;
+      chunks = [];
+    };
+    const refuse = (why: BodyError): void => {
+      release();
+      whole(why);
+    };
+    exchange.onData((chunk) => {
+      if (isDone) return;
+      if (size + chunk.length > sizeMax) return refuse("too large");
+      if (this.#size + chunk.length > PEER_BODIES_SIZE_MAX) return refuse("no room");
+      chunks.push(chunk.slice());
+      size += chunk.length;
+      this.#size += chunk.length;
+    });
+    exchange.onEnd(() => {
+      if (isDone) return;
+      const body = concatBytes(chunks);
+      release();
+      whole(body);
+    });
+    exchange.onAbort(() => {
+      if (!isDone) release();
+    });
+  }
+}

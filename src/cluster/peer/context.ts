@@ -1,0 +1,40 @@
+import type { WireWriter } from "../../base/varint.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { BackgroundCompression } from "../../io/compression.ts";
+import type { HttpField } from "../../io/net.ts";
+import type { Logger } from "../../io/log.ts";
+import type { Complaints } from "./complaints.ts";
+import type { HandlerGate } from "./handler_gate.ts";
+import type { HttpClient } from "./http/mod.ts";
+import type { Identity } from "./identity.ts";
+import type { PeerStatistics } from "./peer_statistics.ts";
+
+/** Bytes of the buffer in which messages are encoded that are kept; after a larger message it is let go. */
+const PEER_WRITER_SIZE_MAX = 4 * 1024 * 1024;
+
+/** Everything that the parts of the transport share while it runs. */
+export interface PeerContext {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly complaints: Complaints;
+  readonly client: HttpClient;
+  /** Undefined: snapshots are neither sent nor accepted compressed. */
+  readonly compression: BackgroundCompression | undefined;
+  readonly handler: HandlerGate;
+  readonly identity: Identity;
+  /** The identity as header fields, which go with every request. */
+  readonly fields: readonly HttpField[];
+  readonly statistics: PeerStatistics;
+  /** The one buffer in which messages are encoded: see `emptyWriter`. */
+  readonly writer: WireWriter;
+  readonly connectTimeoutMs: number;
+  readonly readTimeoutMs: number;
+  readonly writeTimeoutMs: number;
+}
+
+/** Empties the shared writer for the next message. */
+export function emptyWriter({ writer }: PeerContext): WireWriter {
+  if (writer.bytes.length > PEER_WRITER_SIZE_MAX) writer.dropBuffer();
+  writer.reset();
+  return writer;
+}

@@ -1,0 +1,59 @@
+/** What was sent and received, in plain numbers, for the metrics page. */
+
+import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+
+/** Peers that have metrics of their own; all others are counted together, without a name. */
+const PEER_FIGURES_MAX = 1024;
+
+/** Counters of one peer since this process started. */
+export class PeerFigures {
+  /** Bytes of raft messages and of snapshots that arrived. */
+  sentBytes = 0;
+  receivedBytes = 0;
+  /** Messages and snapshots that were dropped or lost on their way, as far as this member knows. */
+  sentFailures = 0;
+  /** Requests and messages that made no sense, or came in the name of somebody else. */
+  receivedFailures = 0;
+  isActive = false;
+  /** Why the peer could not be reached the last time; undefined while it is active or has not been tried. */
+  lastFailure: string | undefined = undefined;
+  disconnectCount = 0;
+  /** Bytes of snapshots on the wire, after compression, as they are transferred; also of transfers that fail. */
+  snapshotWireBytesSent = 0;
+  snapshotWireBytesReceived = 0;
+  snapshotsSent = 0;
+  snapshotsFailed = 0;
+  snapshotsSending = 0;
+  snapshotsReceived = 0;
+  snapshotReceiveFailures = 0;
+  snapshotsReceiving = 0;
+  /** Durations of snapshots that arrived. */
+  readonly snapshotSendSeconds = new Histogram(SNAPSHOT_SECONDS);
+  readonly snapshotReceiveSeconds = new Histogram(SNAPSHOT_SECONDS);
+  /** The smoothed round trip, observed at each answered probe. */
+  readonly roundTripSeconds = new Histogram(ROUND_TRIP_SECONDS);
+}
+
+/** etcd's buckets. */
+const SNAPSHOT_SECONDS = exponentialBounds(0.1, 2, 10);
+const ROUND_TRIP_SECONDS = exponentialBounds(0.0001, 2, 16);
+
+export class PeerStatistics {
+  readonly #figures = new Map<bigint, PeerFigures>();
+  /** Counters of all peers beyond the bound together. */
+  readonly #others = new PeerFigures();
+
+  /** Returns the counters of a peer, and creates them if they are new. */
+  of(id: bigint): PeerFigures {
+    let figures = this.#figures.get(id);
+    if (figures !== undefined) return figures;
+    if (this.#figures.size >= PEER_FIGURES_MAX) return this.#others;
+    this.#figures.set(id, figures = new PeerFigures());
+    return figures;
+  }
+
+  /** All peers in the order in which they became known. Removed peers stay, because a counter must not go backwards. */
+  entries(): IterableIterator<[id: bigint, figures: PeerFigures]> {
+    return this.#figures.entries();
+  }
+}

@@ -1,0 +1,83 @@
+/** A question as an HTTP request, and the answer to it. */
+
+import type { Clock } from "../../io/clock.ts";
+import type { HttpField } from "../../io/net.ts";
+import { idFromText } from "../membership/mod.ts";
+import {
+  fieldValue,
+  type HttpAnswer,
+  HttpClient,
+  type HttpClientOptions,
+  HttpError,
+  parsePeerUrl,
+  type PeerUrl,
+} from "./http/mod.ts";
+import type { Answer, AskUrl, Question } from "./transport.ts";
+
+/** Body of an answer to one; a larger one counts as none. */
+const PEER_ANSWER_SIZE_MAX = 64 * 1024 * 1024;
+
+export interface QuestionCall {
+  readonly client: HttpClient;
+  readonly clock: Clock;
+  /** URLs to ask. The next one is tried only if the one before cannot have received the question. */
+  readonly urls: readonly PeerUrl[];
+  readonly question: Question;
+  /** Header fields besides the content type. */
+  readonly fields: readonly HttpField[];
+  readonly timeoutMs: number;
+}
+
+/** Returns undefined if no answer came in time. Never rejects. */
+export function callQuestion(call: QuestionCall): Promise<Answer | undefined> {
+  const { clock, timeoutMs } = call;
+  return new Promise((resolve) => {
+    const timer = clock.after(timeoutMs, () => resolve(undefined));
+    void callInTurn(call, clock.monotonicMs() + timeoutMs).then((answer) => {
+      timer.cancel();
+      resolve(answer);
+    });
+  });
+}
+
+async function callInTurn(call: QuestionCall, deadlineMs: number): Promise<Answer | undefined> {
+  const { client, clock, urls, question: { method, path, contentType, body, authorization }, fields } = call;
+  const headers = [...fields];
+  if (contentType !== "") headers.push(["Content-Type", contentType]);
+  if (authorization !== undefined) headers.push(["Authorization", authorization]);
+  for (const url of urls) {
+    const leftMs = deadlineMs - clock.monotonicMs();
+    if (leftMs <= 0) return undefined;
+    const patience = { connectMs: leftMs, answerMs: leftMs, idleMs: leftMs, stallMs: leftMs };
+    // etcd reads the question to /members/hashkv from the body of a GET.
+    const request = { method, path, headers, patience, body: method === "POST" || body.length > 0 ? body : undefined };
+    try {
+      return answerOf(await client.collect(url, request, PEER_ANSWER_SIZE_MAX));
+    } catch (error) {
+      if (!(error instanceof HttpError)) throw error;
+      // The peer may have carried the request out; a second one could do it twice.
+      if (method === "POST" && !error.isUnsent) return undefined;
+    }
+  }
+  return undefined;
+}
+
+function answerOf({ status, headers, body }: HttpAnswer): Answer {
+  const contentType = fieldValue(headers, "content-type") ?? "";
+  const clusterId = idFromText(fieldValue(headers, "x-etcd-cluster-id") ?? "");
+  return { status, contentType, body, clusterId };
+}
+
+/** Asks peers by URL, before this member belongs to a cluster. */
+export function urlAsker(options: HttpClientOptions): AskUrl {
+  return async (peerUrl, question, timeoutMs) => {
+    const url = parsePeerUrl(peerUrl);
+    if (url === undefined) return undefined;
+    const client = new HttpClient(options);
+    try {
+      return await callQuestion({ client, clock: options.clock, urls: [url], question, fields: [], timeoutMs });
+    } finally {
+      client.close();
+    }
+  };
+}

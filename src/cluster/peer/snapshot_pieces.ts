@@ -1,0 +1,68 @@
+import type { HttpExchange } from "../../io/net.ts";
+
+/** Bytes of a snapshot that were received and wait for the disk, above which no more is read, and at which it goes on. */
+export const PEER_SNAPSHOT_HELD_HIGH = 4 * 1024 * 1024;
+const PEER_SNAPSHOT_HELD_LOW = 1024 * 1024;
+
+/** The database in a request's body as an iterable of pieces. It reads no faster than they are taken. Iterate once. */
+export class SnapshotPieces implements AsyncIterable<Uint8Array> {
+  readonly #exchange: HttpExchange;
+  readonly #pieces: Uint8Array[] = [];
+  #heldSize = 0;
+  #isPaused = false;
+  #isEnded = false;
+  #failure: Error | undefined;
+  #wake: (() => void) | undefined;
+  /** Bytes that came. */
+  size = 0;
+
+  constructor(exchange: HttpExchange) {
+    this.#exchange = exchange;
+  }
+
+  /** Takes a piece, as a copy. */
+  push(piece: Uint8Array): void {
+    if (piece.length === 0 || this.#isEnded) return;
+    this.#pieces.push(piece.slice());
+    this.size += piece.length;
+    this.#heldSize += piece.length;
+    if (this.#heldSize >= PEER_SNAPSHOT_HELD_HIGH && !this.#isPaused) {
+      this.#isPaused = true;
+      this.#exchange.pause();
+    }
+    this.#wake?.();
+  }
+
+  end(): void {
+    this.#isEnded = true;
+    this.#wake?.();
+  }
+
+  fail(error: Error): void {
+    this.#isEnded = true;
+    this.#failure ??= error;
+    this.#pieces.length = 0;
+    this.#wake?.();
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array, void> {
+    for (;;) {
+      const piece = this.#pieces.shift();
+      if (piece !== undefined) {
+        this.#took(piece.length);
+        yield piece;
+        continue;
+      }
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#isEnded) return;
+      await new Promise<void>((resolve) => this.#wake = resolve);
+    }
+  }
+
+  #took(size: number): void {
+    this.#heldSize -= size;
+    if (!this.#isPaused || this.#heldSize > PEER_SNAPSHOT_HELD_LOW) return;
+    this.#isPaused = false;
+    this.#exchange.resume();
+  }
+}

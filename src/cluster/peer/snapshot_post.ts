@@ -1,0 +1,143 @@
+import { WireWriter } from "../../base/varint.ts";
+import type { BackgroundCompression } from "../../io/compression.ts";
+import type { Message } from "../raft/mod.ts";
+import { writeSnapshotHead } from "./codec/mod.ts";
+import type { PeerContext } from "./context.ts";
+import { fieldValue, type HttpBodySource, HttpError } from "./http/mod.ts";
+import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
+import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerStatus } from "./peer_status.ts";
+import { post } from "./post.ts";
+import { PROBING_PATH } from "./prober.ts";
+import {
+  COMPRESSED_SNAPSHOT_PATH,
+  compressedFrames,
+  SNAPSHOT_ENCODING,
+  SNAPSHOT_ENCODING_FIELD,
+  SNAPSHOT_PATH,
+} from "./snapshot_encoding.ts";
+import type { SnapshotView } from "./transport.ts";
+import type { UrlPicker } from "./url_picker.ts";
+
+/** Milliseconds in which a peer takes nothing of a snapshot; then it has failed. */
+const PEER_SNAPSHOT_STALL_MS = 30_000;
+/** Milliseconds for a peer to bring the last of a snapshot to its disk and answer; then it has failed. */
+const PEER_SNAPSHOT_ANSWER_MS = 2 * 60_000;
+
+export interface SnapshotPost {
+  readonly peerId: bigint;
+  readonly picker: UrlPicker;
+  readonly status: PeerStatus;
+  readonly figures: PeerFigures;
+  readonly message: Message;
+  readonly view: SnapshotView;
+}
+
+/** Returns whether the peer has stored the snapshot safely. Never rejects. */
+export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost): Promise<boolean> {
+  const { peerId, picker, status, figures, message, view } = snapshot;
+  const { clock, connectTimeoutMs, readTimeoutMs } = context;
+  const startMs = clock.monotonicMs();
+  figures.snapshotsSending++;
+  const compression = context.compression !== undefined && await decompresses(context, picker)
+    ? context.compression
+    : undefined;
+  const source = compression === undefined ? plainBody(message, view) : compressedBody(message, view, compression);
+  let wireSize = 0;
+  const body: HttpBodySource = {
+    size: source.size,
+    async read(target, position) {
+      const count = await source.read(target, position);
+      wireSize += count;
+      figures.snapshotWireBytesSent += count;
+      return count;
+    },
+  };
+  const hasArrived = await post(context, {
+    peerId,
+    picker,
+    status,
+    path: compression === undefined ? SNAPSHOT_PATH : COMPRESSED_SNAPSHOT_PATH,
+    from: message.from,
+    contentType: "application/octet-stream",
+    body,
+    patience: {
+      connectMs: connectTimeoutMs,
+      answerMs: PEER_SNAPSHOT_ANSWER_MS,
+      idleMs: readTimeoutMs,
+      stallMs: PEER_SNAPSHOT_STALL_MS,
+    },
+    action: "post",
+    source: "sendMsgSnap",
+  });
+  figures.snapshotsSending--;
+  if (hasArrived) {
+    figures.snapshotsSent++;
+    figures.sentBytes += wireSize;
+    figures.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+  } else {
+    figures.snapshotsFailed++;
+    figures.sentFailures++;
+  }
+  return hasArrived;
+}
+
+/** Asks the peer before every snapshot: another program may have taken its place since the last one. */
+async function decompresses(context: PeerContext, { picked }: UrlPicker): Promise<boolean> {
+  if (picked === undefined) return false;
+  const { client, connectTimeoutMs: connectMs, readTimeoutMs: waitMs } = context;
+  const patience = { connectMs, answerMs: waitMs, idleMs: waitMs, stallMs: waitMs };
+  const headers = [[SNAPSHOT_ENCODING_FIELD, SNAPSHOT_ENCODING]] as const;
+  try {
+    const answer = await client.collect(
+      picked,
+      { method: "GET", path: PROBING_PATH, headers, patience },
+      PEER_REPLY_SIZE_MAX,
+    );
+    return fieldValue(answer.headers, SNAPSHOT_ENCODING_FIELD) === SNAPSHOT_ENCODING;
+  } catch (error) {
+    if (!(error instanceof HttpError)) throw error;
+    // If the peer is unreachable, the post reports it.
+    return false;
+  }
+}
+
+function headOf(message: Message): Uint8Array {
+  const writer = new WireWriter();
+  writeSnapshotHead(writer, message);
+  return writer.finish();
+}
+
+/** The message, and the frames of the database as they are compressed. */
+function compressedBody(message: Message, view: SnapshotView, compression: BackgroundCompression): HttpBodySource {
+  const pieces = compressedFrames(view, compression);
+  let rest = headOf(message);
+  return {
+    size: undefined,
+    async read(target) {
+      if (rest.length === 0) {
+        const { done, value } = await pieces.next();
+        if (done) return 0;
+        rest = value;
+      }
+      const part = rest.subarray(0, target.length);
+      target.set(part);
+      rest = rest.subarray(part.length);
+      return part.length;
+    },
+  };
+}
+
+/** The message, and the database as it is read. */
+function plainBody(message: Message, view: SnapshotView): HttpBodySource {
+  const head = headOf(message);
+  return {
+    size: head.length + view.size,
+    async read(target, position) {
+      if (position >= head.length) return await view.read(target, position - head.length);
+      const part = head.subarray(position, position + target.length);
+      target.set(part);
+      return part.length;
+    },
+  };
+}

@@ -1,0 +1,50 @@
+/** The two streams that lead from a member to a peer. */
+
+import type { WireWriter } from "../../base/varint.ts";
+import type { Message } from "../raft/mod.ts";
+import {
+  AppendStreamDecoder,
+  AppendStreamEncoder,
+  MessageStreamDecoder,
+  writeFramedMessage,
+  writeLinkHeartbeat,
+} from "./codec/mod.ts";
+
+export interface StreamEncoder {
+  write(writer: WireWriter, message: Message): void;
+  writeLinkHeartbeat(writer: WireWriter): void;
+}
+
+export interface StreamDecoder {
+  readonly isAtBoundary: boolean;
+  /** Throws CodecError. */
+  push(chunk: Uint8Array): void;
+}
+
+export interface StreamKind {
+  /** The name in etcd's logs. */
+  readonly name: string;
+  /** The path, to which the asking member's id is added. */
+  readonly path: string;
+  /** Makes the encoder of a new stream. */
+  encoder(): StreamEncoder;
+  decoder(memberId: bigint, peerId: bigint, receive: (message: Message) => void): StreamDecoder;
+}
+
+const messageEncoder: StreamEncoder = { write: writeFramedMessage, writeLinkHeartbeat };
+
+export const MESSAGE_STREAM: StreamKind = {
+  name: "stream Message",
+  path: "/raft/stream/message/",
+  encoder: () => messageEncoder,
+  decoder: (_memberId, _peerId, receive) => new MessageStreamDecoder(receive),
+};
+
+export const APPEND_STREAM: StreamKind = {
+  name: "stream MsgApp v2",
+  path: "/raft/stream/msgapp/",
+  encoder: () => new AppendStreamEncoder(),
+  decoder: (memberId, peerId, receive) => new AppendStreamDecoder(memberId, peerId, receive),
+};
+
+export const STREAM_KINDS: readonly StreamKind[] = [MESSAGE_STREAM, APPEND_STREAM];

@@ -1,0 +1,113 @@
+import type { Timer } from "../../io/clock.ts";
+import type { HttpExchange } from "../../io/net.ts";
+import { idText } from "../membership/mod.ts";
+import type { Message } from "../raft/mod.ts";
+import { emptyWriter, type PeerContext } from "./context.ts";
+import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerStatus } from "./peer_status.ts";
+import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
+
+/** Bytes of messages that wait for a peer that is slow to read a stream; more messages are dropped and reported. */
+export const PEER_STREAM_PENDING_SIZE_MAX = 64 * 1024 * 1024;
+
+/** Link heartbeats per read timeout, after which the peer would drop the stream (etcd's figure). */
+const HEARTBEATS_PER_TIMEOUT = 3;
+
+/**
+ * Sends a peer messages, as long as the peer holds a stream open: it asks for one, and the messages are the answer's body.
+ *
+ * Messages are encoded and handed to the connection one by one, which sends what has come together in a turn at once.
+ */
+export class StreamWriter {
+  readonly #context: PeerContext;
+  readonly #kind: StreamKind;
+  readonly #peerId: bigint;
+  readonly #status: PeerStatus;
+  readonly #figures: PeerFigures;
+  #exchange: HttpExchange | undefined;
+  #encoder: StreamEncoder;
+  #heartbeat: Timer | undefined;
+
+  constructor(context: PeerContext, kind: StreamKind, peerId: bigint, status: PeerStatus, figures: PeerFigures) {
+    this.#context = context;
+    this.#kind = kind;
+    this.#peerId = peerId;
+    this.#status = status;
+    this.#figures = figures;
+    this.#encoder = kind.encoder();
+  }
+
+  get isAttached(): boolean {
+    return this.#exchange !== undefined;
+  }
+
+  /** Uses a stream that the peer has asked for, after the response's head was sent. Ends the previous one. */
+  attach(exchange: HttpExchange, version: string | undefined): void {
+    const { log, clock, readTimeoutMs } = this.#context;
+    if (this.#release()) log.warn("closed TCP streaming connection with remote peer", this.#logFields());
+    this.#exchange = exchange;
+    this.#encoder = this.#kind.encoder();
+    exchange.onAbort(() => this.#lose(exchange));
+    this.#heartbeat = clock.every(readTimeoutMs / HEARTBEATS_PER_TIMEOUT, () => this.#sendHeartbeat());
+    this.#status.streamOpened(version);
+    log.info("established TCP streaming connection with remote peer", this.#logFields());
+  }
+
+  /**
+   * Sends a message while a stream is attached. Returns false, and drops the message, if too much already waits for the
+   * peer.
+   */
+  send(message: Message): boolean {
+    if (this.#exchange!.pendingSize >= PEER_STREAM_PENDING_SIZE_MAX) return false;
+    const writer = emptyWriter(this.#context);
+    this.#encoder.write(writer, message);
+    this.#write(writer.view());
+    return true;
+  }
+
+  stop(): void {
+    this.#release();
+  }
+
+  #write(bytes: Uint8Array): void {
+    this.#figures.sentBytes += bytes.length;
+    this.#exchange!.write(bytes);
+  }
+
+  #sendHeartbeat(): void {
+    // Bytes that already wait will keep the stream alive.
+    if (this.#exchange!.pendingSize > 0) return;
+    const writer = emptyWriter(this.#context);
+    this.#encoder.writeLinkHeartbeat(writer);
+    this.#write(writer.view());
+  }
+
+  #lose(exchange: HttpExchange): void {
+    if (exchange !== this.#exchange) return;
+    this.#release();
+    this.#status.streamFailed("write", this.#kind.name, "the connection was lost");
+    this.#context.log.warn("lost TCP streaming connection with remote peer", this.#logFields());
+    this.#figures.sentFailures++;
+    this.#context.handler.reportUnreachable(this.#peerId);
+  }
+
+  /** Ends the stream behind what was sent. Returns false if there is none. */
+  #release(): boolean {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    this.#heartbeat?.cancel();
+    this.#heartbeat = undefined;
+    if (exchange === undefined) return false;
+    this.#status.streamClosed();
+    exchange.end();
+    return true;
+  }
+
+  #logFields(): Record<string, string> {
+    return {
+      "stream-writer-type": this.#kind.name,
+      "local-member-id": idText(this.#context.identity.id),
+      "remote-peer-id": idText(this.#peerId),
+    };
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * Another etcd as the place where the members of a new cluster meet (etcd's "v3 discovery"). Somebody has written the size of
+ * the cluster there, under a token; each member adds itself and waits until there are so many.
+ */
+
+import { formatDuration } from "../../base/duration.ts";
+import { type Client, prefixRange } from "../../client/mod.ts";
+import { type KeyValue, KV } from "../../client/messages/mod.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/log.ts";
+import { readInitialMembers } from "../mod.ts";
+
+/** The pause between two attempts doubles so often, from 2 s on (etcd's figure). */
+const DISCOVERY_RETRY_EXPONENT_MAX = 8;
+
+export interface RegistryMember {
+  /** As `idText` writes it. */
+  readonly id: string;
+  /** "name=http://10.0.0.1:2380": one for each peer URL. */
+  readonly listing: string;
+}
+
+export interface RegistryParts {
+  readonly client: Client;
+  readonly token: string;
+  readonly requestTimeoutMs: number;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Keys of a cluster (frozen: members of etcd meet there, too). */
+function keysOf(token: string) {
+  const prefix = `/_etcd/registry/${token}`;
+  return { size: `${prefix}/_config/size`, members: `${prefix}/members` };
+}
+
+interface Registration {
+  readonly key: string;
+  readonly listing: string;
+  readonly createRevision: bigint;
+}
+
+interface Registered {
+  readonly size: number;
+  /** Those that came first first. */
+  readonly members: readonly Registration[];
+  readonly revision: bigint;
+}
+
+/** What trying again does not mend. */
+class RegistryError extends Error {}
+
+/** Adds this member, waits for the others, and returns all of them as `--initial-cluster` lists them. */
+export async function joinRegistry(parts: RegistryParts, own: RegistryMember): Promise<string> {
+  const { token, log } = parts;
+  const ownKey = `${keysOf(token).members}/${own.id}`;
+  const check = async () => {
+    const registered = await trying(parts, "cluster status check", () => read(parts));
+    const { size, members } = registered;
+    if (members.length >= size && !members.slice(0, size).some(({ key }) => key === ownKey)) {
+      throw new RegistryError(
+        "discovery: cluster is full; do not reuse discovery token; generate a new one to bootstrap a cluster",
+      );
+    }
+    return registered;
+  };
+  try {
+    await check();
+    await trying(parts, "register member itself", () => {
+      const deadline = { signal: AbortSignal.timeout(parts.requestTimeoutMs) };
+      return parts.client.put(ownKey, own.listing, deadline);
+    });
+    log.info("register member itself successfully", { memberKey: ownKey, memberInfo: own.listing });
+    const cluster = listingOf(await waitForAll(parts, await check()));
+    log.info("discovery joined cluster successfully", { cluster });
+    return cluster;
+  } catch (error) {
+    log.error("discovery failed to join cluster", { error });
+    throw new Error(`failed to join discovery cluster (${(error as Error).message})`);
+  }
+}
+
+async function read({ client, token, requestTimeoutMs, log }: RegistryParts): Promise<Registered> {
+  const keys = keysOf(token);
+  const deadline = () => ({ signal: AbortSignal.timeout(requestTimeoutMs) });
+  const entry = await client.get(keys.size, deadline());
+  if (entry === undefined) throw new RegistryError(`discovery: size key not found: write it to ${keys.size}`);
+  const size = Number(entry.text());
+  if (!Number.isSafeInteger(size) || size <= 0) {
+    throw new RegistryError(`discovery: size key is bad: ${keys.size} holds ${JSON.stringify(entry.text())}`);
+  }
+  const { kvs, header } = await client.call(KV.range, prefixRange(utf8(keys.members)), deadline());
+  const members = kvs.flatMap((kv) => registrationOf(kv, log) ?? []);
+  return { size, members: members.sort(byAge), revision: header!.revision };
+}
+
+/** Undefined for what is none. */
+function registrationOf({ key, value, create_revision }: KeyValue, log: Logger): Registration | undefined {
+  const found = { key: utf8Text(key).trim(), listing: utf8Text(value).trim(), createRevision: create_revision };
+  const fields = { memberKey: found.key, memberInfo: found.listing };
+  if (!found.listing.includes("=")) {
+    log.warn("invalid peer info returned from discovery service", fields);
+    return undefined;
+  }
+  log.info("found peer from discovery service", fields);
+  return found;
+}
+
+function byAge(a: Registration, b: Registration): number {
+  return a.createRevision < b.createRevision ? -1 : 1;
+}
+
+async function waitForAll(parts: RegistryParts, registered: Registered): Promise<Registered> {
+  const { client, token, log } = parts;
+  const { size, revision } = registered;
+  const members = new Map(registered.members.map((member) => [member.key, member]));
+  log.info("waiting for peers from discovery service", { clusterSize: size, "found-peers": members.size });
+  if (members.size < size) {
+    const watch = client.watch(keysOf(token).members, { fromRevision: Number(revision) + 1 });
+    for await (const event of watch) {
+      const entries = event.type === "put" ? [event.entry] : event.type === "reset" ? event.entries : [];
+      for (const { keyBytes: key, bytes: value, createRevision } of entries) {
+        const kv = { key, value, create_revision: BigInt(createRevision) } as KeyValue;
+        const found = registrationOf(kv, log);
+        if (found !== undefined && !members.has(found.key)) members.set(found.key, found);
+      }
+      if (members.size >= size) break;
+    }
+  }
+  log.info("found all needed peers from discovery service", { clusterSize: size, "found-peers": members.size });
+  return { ...registered, members: [...members.values()].sort(byAge) };
+}
+
+/** Of members that came at the same time there may be too many: the first ones count. */
+function listingOf({ size, members }: Registered): string {
+  const listing = members.slice(0, size).map((member) => member.listing).join(",");
+  try {
+    readInitialMembers(listing);
+  } catch (error) {
+    throw new RegistryError(`discovery: invalid peer URL: ${(error as Error).message}`);
+  }
+  return listing;
+}
+
+/** Until it succeeds: the registry may be restarting. */
+async function trying<Result>(parts: RegistryParts, reason: string, action: () => Promise<Result>): Promise<Result> {
+  for (let retries = 1;; retries++) {
+    try {
+      return await action();
+    } catch (error) {
+      if (error instanceof RegistryError) throw error;
+      const pauseMs = 1000 * 2 ** Math.min(retries, DISCOVERY_RETRY_EXPONENT_MAX);
+      parts.log.warn("retry connecting to discovery service", { reason, backoff: formatDuration(pauseMs), error });
+      await new Promise<void>((resolve) => parts.clock.after(pauseMs, resolve));
+    }
+  }
+}

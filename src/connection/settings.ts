@@ -1,0 +1,159 @@
+import { formatDuration } from "../base/duration.ts";
+import { CommandError, type Console, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
+import { readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
+import { CLIENT_FLAGS } from "./client_flags.ts";
+import { speaksTls } from "./endpoint.ts";
+import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
+
+/** How to reach a member, as the flags and the environment say. */
+export interface ClientSettings {
+  readonly endpoints: readonly string[];
+  /**
+   * For how long a login, or a request without a deadline, retries unreachable endpoints; 0: one attempt. As in etcdctl, any other
+   * request retries them until `commandTimeoutMs` is over.
+   */
+  readonly dialTimeoutMs: number;
+  readonly commandTimeoutMs: number;
+  /** The command line or the environment says how long a command may take. */
+  readonly isCommandTimeoutSet: boolean;
+  readonly keepaliveMs: number;
+  readonly keepaliveTimeoutMs: number;
+  /** 0: the library's default. */
+  readonly requestSizeMax: number;
+  readonly responseSizeMax: number;
+  /** Undefined: without TLS where the endpoint does not ask for it. */
+  readonly tls: TlsSettings | undefined;
+  readonly skipsVerification: boolean;
+  readonly login: Login | undefined;
+}
+
+export type Login =
+  | { readonly kind: "token"; readonly token: string }
+  | { readonly kind: "password"; readonly name: string; readonly password: string };
+
+/** grpc-go asks no more often than this, whatever it is told: servers take more for a flood. */
+const KEEPALIVE_MS_MIN = 10_000;
+
+/** Throws a CommandError with etcdctl's exit code. */
+export async function readSettings(flags: FlagValues, console: Console): Promise<ClientSettings> {
+  const secretFile = await readSecretFile(flags, console);
+  const isRoot = flags.isSet("secret-file");
+  if (isRoot && flags.isSet("cert")) {
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      "--secret-file and --cert cannot be used together: each says who the client is",
+    );
+  }
+  // A flag or its variable: both count as set, for etcdctl does not tell them apart either.
+  await readEnvironment(flags, console);
+  if (flags.boolean("debug")) printSettings(flags, secretFile, console);
+  const discovered = await discoverEndpoints(flags, console);
+  const endpoints = discovered.length > 0
+    ? discovered
+    : flags.strings("endpoints").map((endpoint) => endpoint.trim()).filter(Boolean);
+  const given = readTls(flags);
+  // The flag --secret-file overrides a certificate from the environment; a certificate overrides the variable.
+  const tls = secretFile === ""
+    ? given
+    : await secretTls(secretFile, isRoot ? { ca: given?.ca, serverName: given?.serverName } : given, (text, fields) => {
+      void console.log().then((log) => log.warn(text, fields));
+    });
+  const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
+  if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
+  return {
+    endpoints,
+    dialTimeoutMs: flags.duration(flags.isSet("dial-timeout") ? "dial-timeout" : "command-timeout"),
+    commandTimeoutMs: flags.duration("command-timeout"),
+    isCommandTimeoutSet: flags.isSet("command-timeout"),
+    keepaliveMs: Math.max(KEEPALIVE_MS_MIN, flags.duration("keepalive-time")),
+    keepaliveTimeoutMs: flags.duration("keepalive-timeout"),
+    requestSizeMax: Number(flags.integer("max-request-bytes")),
+    responseSizeMax: Number(flags.integer("max-recv-bytes")),
+    tls,
+    skipsVerification: flags.boolean("insecure-skip-tls-verify"),
+    login: await readLogin(flags.string("user"), flags.string("password"), flags.string("auth-jwt-token"), () => {
+      return console.askSecret("Password: ");
+    }),
+  };
+}
+
+/** The path in --secret-file or its variable; empty: none. Warns if other users can read the file. */
+export async function readSecretFile(flags: FlagValues, console: Console): Promise<string> {
+  const file = flags.isSet("secret-file") ? flags.string("secret-file") : console.environment[SECRET_VARIABLE] ?? "";
+  if (file === "" && flags.isSet("secret-file")) {
+    throw new CommandError(ExitCode.BAD_ARGUMENTS, "empty string is passed to --secret-file option");
+  }
+  const exposure = file === "" ? undefined : (await import("../transport/tls/mod.ts")).exposureOf(file);
+  if (exposure !== undefined) console.error(`Warning: ${exposure}\n`);
+  return file;
+}
+
+/** Empty without `--discovery-srv`, or if it finds nobody who may be called. */
+async function discoverEndpoints(flags: FlagValues, console: Console): Promise<string[]> {
+  const domain = flags.string("discovery-srv");
+  if (domain === "") return [];
+  const { discover, locationUrl } = await import("../config/discovery/mod.ts");
+  let urls: string[];
+  try {
+    const found = await discover({ service: "etcd-client", domain, suffix: flags.string("discovery-srv-name") });
+    urls = found.map(locationUrl);
+  } catch (error) {
+    throw new CommandError(ExitCode.ERROR, (error as Error).message);
+  }
+  if (flags.boolean("insecure-discovery")) return urls;
+  return urls.filter((url) => {
+    if (url.startsWith("https:")) return true;
+    console.error(`ignoring discovered insecure endpoint ${JSON.stringify(url)}\n`);
+    return false;
+  });
+}
+
+/** A runtime trusts the authorities that it was built with, until it is told of the machine's. */
+async function trustThisMachine(): Promise<void> {
+  const { setDefaultCACertificates } = await import("node:tls");
+  const { systemAuthorities } = await import("../transport/tls/mod.ts");
+  setDefaultCACertificates(systemAuthorities());
+}
+
+function printSettings(flags: FlagValues, secretFile: string, console: Console): void {
+  const secrets = new Set(["password", "auth-jwt-token", "user"]);
+  for (const flag of CLIENT_FLAGS) {
+    const value = flag.name === "secret-file" ? secretFile : flags.value(flag.name);
+    const text = flag.kind === "duration"
+      ? formatDuration(value as number)
+      : flag.kind === "strings"
+      ? `[${(value as string[]).join(",")}]`
+      : secrets.has(flag.name) && value !== ""
+      ? "(hidden)"
+      : String(value);
+    console.error(`${variableName(flag)}=${text}\n`);
+  }
+}
+
+function readTls(flags: FlagValues): TlsSettings | undefined {
+  const path = (name: "cert" | "key" | "cacert") => {
+    const value = flags.string(name);
+    if (value === "" && flags.isSet(name)) {
+      throw new CommandError(ExitCode.BAD_ARGUMENTS, `empty string is passed to --${name} option`);
+    }
+    return value;
+  };
+  // Whoever owns the domain's DNS could name any host: its certificate must be for the domain itself.
+  const serverName = flags.boolean("insecure-discovery") ? "" : flags.string("discovery-srv");
+  return tlsOf(path("cert"), path("key"), path("cacert"), serverName, flags.boolean("insecure-transport"));
+}
+
+/** `ask` is for a user whose password is not given. */
+export async function readLogin(
+  user: string,
+  password: string,
+  token: string,
+  ask: () => Promise<string>,
+): Promise<Login | undefined> {
+  if (token !== "") return { kind: "token", token };
+  if (user === "") return undefined;
+  if (password !== "") return { kind: "password", name: user, password };
+  const colon = user.indexOf(":");
+  if (colon >= 0) return { kind: "password", name: user.slice(0, colon), password: user.slice(colon + 1) };
+  return { kind: "password", name: user, password: (await ask()).trim() };
+}

@@ -1,0 +1,88 @@
+/** The TLS of a client: from PEM files, or from the cluster secret. */
+
+import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
+
+export interface TlsSettings {
+  /** Where `ca` comes from a cluster secret. `isRoot`: `cert` does, too. */
+  readonly secret?: { readonly file: string; readonly isRoot: boolean };
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  /** The name that servers' certificates must hold, if not the host that is called. */
+  readonly serverName?: string;
+  /** Applies Go's rules, as etcdctl does, to a chain that the runtime has refused. */
+  verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;
+}
+
+/** Paths, empty for none. Undefined: nothing asks for TLS. Throws a CommandError. */
+export function tlsOf(
+  cert: string,
+  key: string,
+  cacert: string,
+  serverName: string,
+  isInsecure: boolean,
+): TlsSettings | undefined {
+  if ((cert === "") !== (key === "")) {
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
+    );
+  }
+  if (cert === "" && cacert === "" && serverName === "" && isInsecure) return undefined;
+  const ca = cacert === "" ? undefined : readPem(cacert);
+  return {
+    ca,
+    async verify(certificates, host) {
+      const { systemAuthorities, verifyServer } = await import("../transport/tls/mod.ts");
+      verifyServer(ca ?? systemAuthorities().join("\n"), certificates, host);
+    },
+    cert: cert === "" ? undefined : readPem(cert),
+    key: key === "" ? undefined : readPem(key),
+    ...serverName === "" ? {} : { serverName },
+  };
+}
+
+function readPem(path: string): string {
+  try {
+    return process.getBuiltinModule("node:fs").readFileSync(path, "utf8");
+  } catch (error) {
+    const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      isMissing ? `open ${path}: no such file or directory` : (error as Error).message,
+    );
+  }
+}
+
+/**
+ * For a client that holds the cluster secret: it trusts the derived CAs, and is `root` by certificate.
+ *
+ * `ca`, `cert` and `key` of the result follow renewals and changes of the file, so read them for each connection. The CAs of
+ * `given` are trusted as well, and its certificate replaces root's. Throws a CommandError if the file cannot be used.
+ */
+export async function secretTls(
+  file: string,
+  given?: TlsSettings,
+  warn: (text: string, fields?: Record<string, unknown>) => void = () => {},
+): Promise<TlsSettings> {
+  const { SecretCredentials, verifyServer } = await import("../transport/tls/mod.ts");
+  const identity = { file, commonName: "root", hosts: [] };
+  const credentials = await SecretCredentials.open(identity, "caller", { info() {}, warn }).catch((error: Error) => {
+    throw new CommandError(ExitCode.BAD_ARGUMENTS, error.message);
+  });
+  const bundle = (): string => credentials.current.bundle + (given?.ca ?? "");
+  return {
+    secret: { file, isRoot: given?.cert === undefined },
+    serverName: given?.serverName,
+    get ca() {
+      return bundle();
+    },
+    get cert() {
+      return given?.cert ?? credentials.current.pair.certificate;
+    },
+    get key() {
+      return given?.key ?? credentials.current.pair.key;
+    },
+    verify: async (certificates, host) => verifyServer(bundle(), certificates, host),
+  };
+}

@@ -1,0 +1,230 @@
+/** One `Method` as an implementation for the Connect router. */
+
+import { type DescMethod, fromBinary, type Message, toBinary } from "@bufbuild/protobuf";
+import { Code as ConnectCode, ConnectError, type HandlerContext } from "@connectrpc/connect";
+import type { MemoryBudget, Reservation } from "../../transport/admission/mod.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { JSON_AT_ONCE_SIZE, PIECED_ANSWER_COST } from "./limits.ts";
+import { StatusSchema } from "../../gen/google/rpc/status_pb.ts";
+import {
+  Code,
+  gatherMessage,
+  type LocalCallOptions,
+  type LocalMessage,
+  type LocalStreamCall,
+  type MessageBody,
+  type Metadata,
+  type Method,
+  retryAfterHeader,
+  retryAfterMs,
+  RpcError,
+  startStream,
+  startUnary,
+  statusOf,
+  tryLater,
+} from "../../transport/rpc/call/mod.ts";
+import { binaryAnswer, type CallInput, jsonAnswer } from "./raw_messages.ts";
+
+/** Times a message counts against the buffered bytes on its way through Connect or the gateway: read, converted, encoded and framed. */
+export const CONNECT_COPIES = 4;
+/** Bytes that the library's chain of generators takes for each direction of an open stream. */
+const CONNECT_STREAM_COST = 56 * 1024;
+/** Answers of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
+export const WHOLE_ANSWER_SIZE_MAX = 256 * 1024;
+
+/** Facts about a call that Connect does not pass on to the handler. */
+export interface CallInfo {
+  readonly peer: string;
+  /** The share of the client's connection; the call's own part of it is `reservation`. */
+  readonly budget: MemoryBudget;
+  readonly reservation: Reservation;
+  /** Ends open streams when the server stops. Unary calls are still answered. */
+  readonly stopSignal: AbortSignal;
+  readonly input: CallInput;
+  /** A large answer that bypasses the library. The library then sends an empty message in its place. */
+  largeAnswer: MessageBody | undefined;
+}
+
+const TOO_MANY_BYTES = tryLater("keelson: too many bytes are buffered for responses; retry, or request less data");
+
+/** Wraps a method in the function that Connect expects for its kind. */
+export function implementationOf(
+  method: Method,
+  descriptor: DescMethod,
+  infoOf: (context: HandlerContext) => CallInfo,
+): unknown {
+  const { input, output } = descriptor;
+
+  if (method.kind === "unary") {
+    return async (request: Message, context: HandlerContext): Promise<Message> => {
+      const info = infoOf(context);
+      const call = startUnary(method, requestOf(input, request, info), optionsOf(context, info));
+      const unlink = cancelWith(context.signal, call);
+      try {
+        const message = await call.response;
+        if (!(message instanceof Uint8Array) && goesInPieces(message, context)) {
+          if (!info.reservation.tryHold(PIECED_ANSWER_COST)) {
+            message.close();
+            throw TOO_MANY_BYTES;
+          }
+          info.largeAnswer = message;
+          return await answerOf(output, EMPTY_BYTES, info);
+        }
+        hold(info.reservation, message);
+        return await answerOf(output, message, info);
+      } catch (reason) {
+        throw connectErrorOf(reason);
+      } finally {
+        unlink();
+      }
+    };
+  }
+
+  if (method.kind === "server_streaming") {
+    return async function* (request: Message, context: HandlerContext): AsyncGenerator<Message> {
+      const info = infoOf(context);
+      const call = startStream(method, requestOf(input, request, info), optionsOf(context, info));
+      yield* responses(call, context, info, output);
+    };
+  }
+
+  if (method.kind === "bidi_streaming") {
+    return async function* (requests: AsyncIterable<Message>, context: HandlerContext): AsyncGenerator<Message> {
+      const info = infoOf(context);
+      const call = startStream(method, undefined, optionsOf(context, info));
+      void forward(requests, call, input, info);
+      yield* responses(call, context, info, output);
+    };
+  }
+
+  return async (requests: AsyncIterable<Message>, context: HandlerContext): Promise<Message> => {
+    const info = infoOf(context);
+    const call = startStream(method, undefined, optionsOf(context, info));
+    void forward(requests, call, input, info);
+    for await (const message of responses(call, context, info, output)) return message;
+    throw new ConnectError("the method ended without a response", ConnectCode.Internal);
+  };
+}
+
+function requestOf(input: DescMethod["input"], parsed: Message, info: CallInfo): Uint8Array {
+  return info.input.messages.shift() ?? toBinary(input, parsed);
+}
+
+async function answerOf(output: DescMethod["output"], message: LocalMessage, info: CallInfo): Promise<Message> {
+  const bytes = await gatherMessage(message);
+  return info.input.isJson ? await jsonAnswer(output, bytes, info.input.pacing) : binaryAnswer(bytes);
+}
+
+/** gRPC-Web sends the size of a message before its JSON, so that JSON has to be complete first. */
+function goesInPieces(message: MessageBody, context: HandlerContext): boolean {
+  const type = context.requestHeader.get("content-type") ?? "";
+  return message.size > WHOLE_ANSWER_SIZE_MAX && !type.startsWith("application/grpc-web+json");
+}
+
+async function forward(
+  requests: AsyncIterable<Message>,
+  call: LocalStreamCall,
+  input: DescMethod["input"],
+  info: CallInfo,
+): Promise<void> {
+  try {
+    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
+    for await (const request of requests) {
+      if (!call.write(requestOf(input, request, info))) await call.writable();
+      if (call.isClosed) return;
+    }
+    call.halfClose();
+  } catch (reason) {
+    call.cancel(rpcErrorOf(reason));
+  }
+}
+
+async function* responses(
+  call: LocalStreamCall,
+  context: HandlerContext,
+  info: CallInfo,
+  output: DescMethod["output"],
+): AsyncGenerator<Message> {
+  const unlinkClient = cancelWith(context.signal, call);
+  const unlinkStop = cancelWith(info.stopSignal, call);
+  try {
+    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
+    for (;;) {
+      const message = await call.receive();
+      if (message === undefined) return;
+      const held = hold(info.reservation, message);
+      try {
+        // The promises of many streams interleave, so all could pass `pace` before any of them has been charged.
+        await (held / CONNECT_COPIES > JSON_AT_ONCE_SIZE ? info.input.pacing.wait() : info.input.pacing.pace());
+        yield await answerOf(output, message, info);
+      } finally {
+        info.reservation.give(held);
+      }
+    }
+  } catch (reason) {
+    throw connectErrorOf(reason);
+  } finally {
+    unlinkClient();
+    unlinkStop();
+    call.cancel(new RpcError(Code.CANCELED, "context canceled"));
+  }
+}
+
+/** Counts a message and the copies that are made while it is sent. */
+function hold(reservation: Reservation, message: LocalMessage): number {
+  const isWhole = message instanceof Uint8Array;
+  const size = CONNECT_COPIES * (isWhole ? message.length : message.size);
+  if (reservation.tryHold(size)) return size;
+  if (!isWhole) message.close();
+  throw TOO_MANY_BYTES;
+}
+
+function optionsOf(context: HandlerContext, info: CallInfo): LocalCallOptions {
+  const timeoutMs = context.timeoutMs();
+  return {
+    metadata: metadataOf(context.requestHeader),
+    peer: info.peer,
+    budget: info.budget,
+    deadlineMs: timeoutMs === undefined ? Infinity : performance.now() + timeoutMs,
+  };
+}
+
+function metadataOf(headers: Headers): Metadata {
+  return { get: (name) => headers.get(name) ?? undefined, entries: () => headers.entries() };
+}
+
+function cancelWith(signal: AbortSignal, call: { cancel(cause: RpcError): void }): () => void {
+  const onAbort = () => call.cancel(cancellationOf(signal.reason));
+  if (signal.aborted) onAbort();
+  else signal.addEventListener("abort", onAbort, { once: true });
+  return () => signal.removeEventListener("abort", onAbort);
+}
+
+/** The RpcError for an abort by Connect. A passed deadline comes as Connect's own error, a lost client as anything. */
+function cancellationOf(reason: unknown): RpcError {
+  if (reason instanceof RpcError) return reason;
+  if (reason instanceof ConnectError && reason.code === ConnectCode.DeadlineExceeded) {
+    return new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
+  }
+  return new RpcError(Code.CANCELED, "context canceled");
+}
+
+function rpcErrorOf(reason: unknown): RpcError {
+  if (reason instanceof ConnectError) return new RpcError(reason.code as unknown as Code, reason.rawMessage);
+  return statusOf(reason);
+}
+
+export function connectErrorOf(reason: unknown): ConnectError {
+  if (reason instanceof ConnectError) return reason;
+  const status = statusOf(reason);
+  const error = new ConnectError(status.message, status.code as unknown as ConnectCode);
+  if (status.details !== undefined) {
+    error.details = fromBinary(StatusSchema, status.details).details.map((detail) => ({
+      type: detail.typeUrl.slice(detail.typeUrl.lastIndexOf("/") + 1),
+      value: detail.value,
+    }));
+    const waitMs = retryAfterMs(status.details);
+    if (waitMs !== undefined) error.metadata.set("retry-after", retryAfterHeader(waitMs));
+  }
+  return error;
+}

@@ -1,0 +1,152 @@
+/**
+ * Keeps the library from turning protobuf into objects and back. Methods take and give bytes, and the detour takes 0.6 s of
+ * one turn for a message of two megabytes in tiny fields. The library still does the protocols: headers, envelopes,
+ * compression of answers, errors.
+ *
+ * - A request in protobuf is taken out of the body, and the library reads an empty message in its place.
+ * - A request in JSON is read by the library, within the bounds of json_bounds.
+ * - Every answer is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON it is empty,
+ *   and the encoder of texts returns the real bytes in its place.
+ */
+import { create, type DescMessage, type DescMethod, fromBinary, type Message, toJsonString } from "@bufbuild/protobuf";
+import { StringValueSchema } from "@bufbuild/protobuf/wkt";
+import { Code as ConnectCode, ConnectError, type ConnectRouterOptions } from "@connectrpc/connect";
+import {
+  compressedFlag,
+  encodeEnvelope,
+  pipe,
+  readAllBytes,
+  transformSplitEnvelope,
+} from "@connectrpc/connect/protocol";
+import type { Pacing } from "../../transport/admission/mod.ts";
+import { assert } from "../../base/assert.ts";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { JSON_AT_ONCE_SIZE } from "./limits.ts";
+import { WireReader } from "../../base/varint.ts";
+import { pacedJson } from "./answer_stream.ts";
+import { checkJsonBounds } from "./json_bounds.ts";
+import { GZIP } from "./gzip.ts";
+
+/** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */
+export const HTTP_READ_SIZE = 1024;
+
+/** Flags and length before a message. */
+export const ENVELOPE_SIZE = 5;
+
+/** The JSON of the answer whose value the library has just read. It calls the encoder right after that. */
+let jsonAtHand: Uint8Array | undefined;
+
+/** The library knows this option, though the router's type does not have it. */
+export const JSON_OPTIONS = {
+  textEncoder: {
+    encode(): Uint8Array {
+      const json = jsonAtHand;
+      assert(json !== undefined, "the library encodes the answer that it has just read");
+      jsonAtHand = undefined;
+      return json;
+    },
+  },
+} as ConnectRouterOptions["jsonOptions"];
+
+/** The method as the library is to see it. */
+export function withRawAnswers(descriptor: DescMethod): DescMethod {
+  return { ...descriptor, output: StringValueSchema };
+}
+
+/** Whether a request's messages, and so its answers, are JSON. The library refuses types that are neither. */
+export function isJson(headers: Headers): boolean {
+  return /^[^;]*json/i.test(headers.get("content-type") ?? "");
+}
+
+/** What the library sends as these very bytes. */
+export function binaryAnswer(bytes: Uint8Array): Message {
+  const answer = create(StringValueSchema);
+  if (bytes.length === 0) return answer;
+  const reader = new WireReader(bytes), tag = reader.nextTag();
+  answer.$unknown = [{ no: tag >>> 3, wireType: tag & 7, data: bytes.subarray(reader.position) }];
+  return answer;
+}
+
+/** What the library sends as the JSON of these bytes. Our own writer knows no maps, which only small messages have. */
+export async function jsonAnswer(output: DescMessage, bytes: Uint8Array, pacing: Pacing): Promise<Message> {
+  const isSmall = bytes.length <= JSON_AT_ONCE_SIZE;
+  const json = isSmall
+    ? utf8(toJsonString(output, fromBinary(output, bytes)))
+    : concatBytes(await Array.fromAsync(pacedJson(output, bytes, "json", pacing)));
+  return Object.defineProperty(create(StringValueSchema), "value", {
+    get() {
+      jsonAtHand = json;
+      return "";
+    },
+  });
+}
+
+/** What a client has sent, on its way through the library. */
+export interface CallInput {
+  readonly descriptor: DescMessage;
+  readonly isJson: boolean;
+  readonly pacing: Pacing;
+  /** The method takes a stream of requests. */
+  readonly isStream: boolean;
+  /** Requests in protobuf for which the library has not handed over its empty ones yet. */
+  readonly messages: Uint8Array[];
+  /** Counts bytes in the client's budget. Throws if there is no room. */
+  hold(size: number): void;
+  /** So many bytes were handed over, and count no longer. */
+  release(size: number): void;
+}
+
+/** The last message that waits to be unpacked. */
+let unpacking: Promise<unknown> = Promise.resolve();
+
+/** One message at a time: what comes out is counted only afterwards, and may be a thousand times what was sent. */
+function unpack(packed: Uint8Array, sizeMax: number, input: CallInput): Promise<Uint8Array> {
+  const unpacked = unpacking.then(async () => {
+    const bytes = await GZIP.decompress(packed, sizeMax);
+    input.hold(bytes.length);
+    return bytes;
+  });
+  unpacking = unpacked.then(() => {}, () => {});
+  return unpacked;
+}
+
+/** The body of a request as the library is to read it: unpacked, and in protobuf with empty messages. */
+export async function* libraryBody(
+  body: AsyncIterable<Uint8Array>,
+  headers: Headers,
+  sizeMax: number,
+  input: CallInput,
+): AsyncGenerator<Uint8Array> {
+  const standIn = (message: Uint8Array) => {
+    if (input.isJson) {
+      checkJsonBounds(input.descriptor, message);
+      return message;
+    }
+    // Handlers count on `slice` making a copy, which that of node's Buffer does not.
+    input.messages.push(new Uint8Array(message.buffer, message.byteOffset, message.length));
+    return EMPTY_BYTES;
+  };
+  const type = headers.get("content-type")!.toLowerCase();
+  if (/^application\/(proto|json)/.test(type)) {
+    const bytes = await readAllBytes(body, sizeMax);
+    return yield standIn(headers.get("content-encoding") === "gzip" ? await unpack(bytes, sizeMax, input) : bytes);
+  }
+  const isGzip = headers.get(type.includes("grpc-web") ? "grpc-encoding" : "connect-content-encoding") === "gzip";
+  for await (const { flags, data } of pipe(inSlices(body), transformSplitEnvelope(sizeMax))) {
+    if (flags !== 0 && !(flags === compressedFlag && isGzip)) {
+      throw new ConnectError(`protocol error: a message has the flags ${flags}`, ConnectCode.Internal);
+    }
+    const message = flags === 0 ? data : await unpack(data, sizeMax, input);
+    yield encodeEnvelope(0, standIn(message));
+    if (!input.isStream) continue;
+    input.release(ENVELOPE_SIZE + data.length + (flags === 0 ? 0 : message.length));
+    await input.pacing.pace();
+  }
+}
+
+/** The library makes an object of every envelope in a chunk at once, and an empty one takes five bytes. */
+async function* inSlices(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += HTTP_READ_SIZE) yield chunk.subarray(at, at + HTTP_READ_SIZE);
+  }
+}

@@ -1,0 +1,212 @@
+/** Requests to the Connect router and back, without a server of its own. */
+
+import type { DescMethod, DescService } from "@bufbuild/protobuf";
+import { createConnectRouter, createContextKey, createContextValues } from "@connectrpc/connect";
+import type { UniversalHandler, UniversalServerRequest, UniversalServerResponse } from "@connectrpc/connect/protocol";
+import { type MemoryBudget, type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Clock } from "../../io/clock.ts";
+import { type Method, tryLater } from "../../transport/rpc/call/mod.ts";
+import { type CallInfo, connectErrorOf, implementationOf } from "./adapter.ts";
+import { largeResponse } from "./large_answer.ts";
+import { type CallInput, isJson, JSON_OPTIONS, libraryBody, withRawAnswers } from "./raw_messages.ts";
+import { GZIP } from "./gzip.ts";
+
+/** Smaller pieces of a request to Connect are joined to blocks of this size: kept by itself, each takes far more than its bytes. */
+const CONNECT_REQUEST_BLOCK_SIZE = 4 * 1024;
+
+export interface ConnectDoorOptions {
+  readonly clock: Clock;
+  readonly methods: readonly Method[];
+  /** Descriptors of the services the methods belong to. */
+  readonly services: readonly DescService[];
+  /** Largest request message, decompressed; a larger one is answered RESOURCE_EXHAUSTED. */
+  readonly maxRequestSize: number;
+  /** Aborted (with an RpcError UNAVAILABLE) when the server stops: open streams end with that. */
+  readonly stopSignal: AbortSignal;
+}
+
+/** Facts about the connection of a request. */
+export interface DoorInfo {
+  /** As `Call.peer`. */
+  readonly peer: string;
+  /** "1.1" or "2". Bidirectional streams are refused on the first. */
+  readonly httpVersion: string;
+  /** The connection's share of the server's memory for clients. */
+  readonly budget: MemoryBudget;
+}
+
+/** The parts of a Request that count here. */
+export type DoorRequest = Pick<Request, "method" | "url" | "headers" | "body" | "signal">;
+
+export interface ConnectDoor {
+  /** True for the path of a method, "/etcdserverpb.KV/Put". */
+  has(path: string): boolean;
+  handle(path: string, request: DoorRequest, info: DoorInfo): Promise<Response>;
+}
+
+const TOO_MANY_BYTES = tryLater("keelson: too many bytes are buffered, try again");
+const CALL_INFO = createContextKey<CallInfo | undefined>(undefined, { description: "peer and budget of a call" });
+
+/** Throws if a method has no descriptor: its service was then built without its definition. */
+export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
+  const descriptors = new Map<string, DescMethod>();
+  for (const service of options.services) {
+    for (const method of service.methods) descriptors.set(`/${service.typeName}/${method.name}`, method);
+  }
+
+  const router = createConnectRouter({
+    grpc: false,
+    grpcWeb: true,
+    connect: true,
+    acceptCompression: [GZIP],
+    jsonOptions: JSON_OPTIONS,
+    readMaxBytes: options.maxRequestSize,
+  });
+  for (const method of options.methods) {
+    const descriptor = descriptors.get(method.path);
+    if (descriptor === undefined) throw new Error(`no descriptor for ${method.path}`);
+    const implementation = implementationOf(method, descriptor, (context) => context.values.get(CALL_INFO)!);
+    router.rpc(withRawAnswers(descriptor), implementation as never);
+  }
+  const scheduler = Scheduler.of(options.clock);
+  const handlers = new Map<string, UniversalHandler>();
+  for (const handler of router.handlers) handlers.set(handler.requestPath, handler);
+
+  return {
+    has: (path) => handlers.has(path),
+    async handle(path, request, info) {
+      const { peer, budget } = info;
+      const reservation = new Reservation(budget);
+      const handler = handlers.get(path)!;
+      const pacing = scheduler.pacingOf(budget.time);
+      const input = callInput(handler.method, request.headers, reservation, pacing);
+      const call: CallInfo = {
+        peer,
+        budget,
+        reservation,
+        stopSignal: options.stopSignal,
+        input,
+        largeAnswer: undefined,
+      };
+      const contextValues = createContextValues().set(CALL_INFO, call);
+      const chunks = countedChunks(chunksOf(request.body), input);
+      const body = input.isStream ? chunks : inBlocks(chunks);
+      // The library would allocate what the client announces, before any byte has come or is counted.
+      const header = new Headers(request.headers);
+      header.delete("content-length");
+      if (header.get("content-encoding") === "gzip") header.delete("content-encoding");
+      const universal: UniversalServerRequest = {
+        httpVersion: info.httpVersion,
+        method: request.method,
+        url: request.url,
+        header,
+        body: libraryBody(body, request.headers, options.maxRequestSize, input),
+        signal: request.signal,
+        contextValues,
+      };
+      try {
+        const answer = await handler(universal);
+        return call.largeAnswer === undefined
+          ? responseOf(answer, reservation)
+          : await largeResponse(descriptors.get(path)!.output, answer, call.largeAnswer, reservation, pacing);
+      } catch (reason) {
+        reservation.end();
+        throw reason;
+      }
+    },
+  };
+}
+
+function callInput(
+  { methodKind, input }: DescMethod,
+  headers: Headers,
+  reservation: Reservation,
+  pacing: Pacing,
+): CallInput {
+  return {
+    descriptor: input,
+    isJson: isJson(headers),
+    pacing,
+    isStream: methodKind === "client_streaming" || methodKind === "bidi_streaming",
+    messages: [],
+    hold(size) {
+      if (!reservation.tryHold(size)) throw connectErrorOf(TOO_MANY_BYTES);
+    },
+    release: (size) => reservation.give(size),
+  };
+}
+
+async function* chunksOf(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {
+  if (body === null) return;
+  const reader = body.getReader();
+  try {
+    for (;;) {
+      const { done, value } = await reader.read();
+      if (done) return;
+      yield value;
+    }
+  } finally {
+    reader.releaseLock();
+  }
+}
+
+/** Counts chunks while their message is put together. */
+async function* countedChunks(chunks: AsyncIterable<Uint8Array>, input: CallInput): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    input.hold(chunk.length);
+    yield chunk;
+  }
+}
+
+/** Joins chunks that are smaller than a block. */
+async function* inBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let block = EMPTY_BYTES;
+  let size = 0;
+  for await (const chunk of chunks) {
+    if (size > 0 && size + chunk.length > block.length) {
+      yield block.subarray(0, size);
+      block = EMPTY_BYTES;
+      size = 0;
+    }
+    if (chunk.length >= CONNECT_REQUEST_BLOCK_SIZE) {
+      yield chunk;
+      continue;
+    }
+    if (block.length === 0) block = new Uint8Array(CONNECT_REQUEST_BLOCK_SIZE);
+    block.set(chunk, size);
+    size += chunk.length;
+  }
+  if (size > 0) yield block.subarray(0, size);
+}
+
+function responseOf(universal: UniversalServerResponse, reservation: Reservation): Response {
+  const init = { status: universal.status, headers: universal.header ?? new Headers() };
+  if (universal.body === undefined) {
+    reservation.end();
+    return new Response(null, init);
+  }
+  const iterator = universal.body[Symbol.asyncIterator]();
+  const stream = new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      try {
+        const next = await iterator.next();
+        if (next.done !== true) {
+          controller.enqueue(next.value);
+          return;
+        }
+        reservation.end();
+        controller.close();
+      } catch (reason) {
+        reservation.end();
+        controller.error(reason);
+      }
+    },
+    async cancel(reason) {
+      reservation.end();
+      // A generator that was thrown into throws the same back.
+      await iterator.throw?.(reason).catch(() => {});
+    },
+  }, { highWaterMark: 0 });
+  return new Response(stream, init);
+}

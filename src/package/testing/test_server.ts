@@ -1,0 +1,82 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { localCluster, type LocalMember } from "../local/mod.ts";
+import { keelsonCommand } from "../runtime.js";
+import type { ServerOptions, TestMember, TestServer } from "./types.ts";
+
+const MEMBERS_MAX = 9;
+/** Another process can take a port between the moment it is found free and the moment the member listens on it. */
+const PORT_ATTEMPTS_MAX = 5;
+const PORT_TAKEN = /address already in use|EADDRINUSE/i;
+
+export async function startTestServer({ members = 1, flags = [] }: ServerOptions): Promise<TestServer> {
+  if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX) {
+    throw new RangeError(`members must be an integer from 1 to ${MEMBERS_MAX}, but is ${members}`);
+  }
+  if (!Array.isArray(flags) || flags.some((flag) => typeof flag !== "string")) {
+    throw new TypeError('flags must be an array of strings, such as ["--quota-backend-bytes", "1000000"]');
+  }
+  for (let attempt = 1;; attempt++) {
+    try {
+      return await startOnFreePorts(members, flags);
+    } catch (error) {
+      if (attempt === PORT_ATTEMPTS_MAX || !PORT_TAKEN.test((error as Error).message)) throw error;
+    }
+  }
+}
+
+async function startOnFreePorts(count: number, flags: readonly string[]): Promise<TestServer> {
+  const launch = keelsonCommand();
+  const free = (await freePorts(2 * count)).map((port) => `http://127.0.0.1:${port}`);
+  const urls = free.slice(0, count);
+  const addresses = urls.map((clientUrl, index) => ({
+    name: `m${index + 1}`,
+    clientUrl,
+    peerUrl: free[count + index],
+  }));
+  const directory = mkdtempSync(join(tmpdir(), "keelson-test-"));
+  const members = localCluster(addresses, {
+    ...launch,
+    directory,
+    // The token keeps clusters of parallel tests apart when one reuses the ports of another.
+    flags: ["--unsafe-no-fsync", "--initial-cluster-token", basename(directory), ...flags],
+  });
+  const stop = async () => {
+    await Promise.all(members.map((member) => member.stop("SIGKILL")));
+    rmSync(directory, { recursive: true, force: true });
+  };
+  const handles = members.map((member, index) => handleOf(member, addresses[index].name, urls[index]));
+  try {
+    await Promise.all(handles.map((member) => member.start()));
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return { url: urls[0], urls, directory, members: handles, stop, [Symbol.asyncDispose]: stop };
+}
+
+function handleOf(member: LocalMember, name: string, url: string): TestMember {
+  let started: Promise<void> | undefined;
+  return {
+    name,
+    url,
+    kill: () => member.stop("SIGKILL"),
+    start: () => member.isRunning ? started! : started = member.start().then(() => member.unref()),
+  };
+}
+
+/** All are held until the last one is found, so that they differ. */
+async function freePorts(count: number): Promise<number[]> {
+  const servers = Array.from({ length: count }, () => createServer());
+  try {
+    return await Promise.all(servers.map((server) =>
+      new Promise<number>((resolve, reject) => {
+        server.once("error", reject).listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
+      })
+    ));
+  } finally {
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  }
+}

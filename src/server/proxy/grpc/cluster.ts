@@ -1,0 +1,138 @@
+/**
+ * The member list that clients of a proxy see: the proxies that have registered themselves under a common prefix, or this one
+ * alone. Clients that follow the list thus stay with the proxies.
+ */
+
+import { PROXY_REGISTRATION_RETRY_MS } from "./limits.ts";
+import type { Client, Entry, Lease, WatchEvent } from "../../../client/mod.ts";
+import { Cluster } from "../../../client/messages/mod.ts";
+import type { Clock } from "../../../io/clock.ts";
+import type { Logger } from "../../../io/log.ts";
+import type { Method } from "../../../transport/rpc/call/mod.ts";
+
+export interface RegistrationOptions {
+  /** Shared by all proxies of the cluster, namespace included; empty: this proxy does not register itself. */
+  readonly prefix: string;
+  /** Where clients reach this proxy. */
+  readonly address: string;
+  /** Seconds after which a proxy that is gone leaves the list. */
+  readonly ttl: number;
+  /** The name of this machine. */
+  readonly hostName: string;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface ListedProxy {
+  readonly name: string;
+  readonly address: string;
+}
+
+export class ProxyList {
+  readonly #client: Client;
+  readonly #options: RegistrationOptions;
+  readonly #stopped = new AbortController();
+  /** By key. */
+  readonly #listed = new Map<string, ListedProxy>();
+  #lease: Lease | undefined;
+
+  /** Begins to register this proxy, and to follow the others. */
+  constructor(client: Client, options: RegistrationOptions) {
+    this.#client = client;
+    this.#options = options;
+    if (options.prefix === "") return;
+    void this.#forever("failed to create a session", () => this.#register());
+    void this.#forever("failed to establish endpoint watch", () => this.#follow());
+  }
+
+  /** What MemberList answers: names and addresses, as etcd's proxy has no ids either. */
+  get method(): Method {
+    return {
+      kind: "unary",
+      path: Cluster.memberList.path,
+      handle: (call) => {
+        const { hostName, address } = this.#options;
+        const listed = this.#listed.size > 0 ? [...this.#listed.values()] : [{ name: hostName, address }];
+        const members = listed.map(({ name, address }) => ({ name, clientURLs: [address] }));
+        call.reply(Cluster.memberList.response.encode({ members }));
+      },
+    };
+  }
+
+  /** Leaves the list. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await this.#lease?.revoke().catch(() => {});
+  }
+
+  async #forever(failure: string, action: () => Promise<void>): Promise<void> {
+    const { clock, log, prefix } = this.#options;
+    while (!this.#stopped.signal.aborted) {
+      try {
+        await action();
+      } catch (error) {
+        if (!this.#stopped.signal.aborted) log.warn(failure, { prefix, error });
+      }
+      await new Promise<void>((resolve) => clock.after(PROXY_REGISTRATION_RETRY_MS, resolve));
+    }
+  }
+
+  /** Returns when the lease is lost. */
+  async #register(): Promise<void> {
+    const { prefix, address, ttl, hostName, log } = this.#options;
+    const { signal } = this.#stopped;
+    const lease = this.#lease = await this.#client.lease(ttl, { signal });
+    try {
+      await this.#client.put(`${prefix}/${address}`, registrationText({ name: hostName, address }), { lease, signal });
+    } catch (error) {
+      // It renews itself until it is given back, and the next attempt makes another one.
+      await lease.revoke().catch(() => {});
+      throw error;
+    }
+    log.info("registered session with lease", { addr: address, "lease-ttl": ttl });
+    const { lost } = lease;
+    if (!lost.aborted) await new Promise((resolve) => lost.addEventListener("abort", resolve, { once: true }));
+    if (signal.aborted) return;
+    log.warn("session expired; possible network partition or server restart");
+    log.warn("creating a new session to rejoin");
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#stopped;
+    // From the beginning of history: where that is gone, the watch begins with what there is.
+    for await (const event of this.#client.watch(`${this.#options.prefix}/`, { fromRevision: 1, signal })) {
+      this.#apply(event);
+    }
+  }
+
+  #apply(event: WatchEvent): void {
+    if (event.type === "delete") this.#listed.delete(event.key);
+    else if (event.type === "put") this.#add(event.entry);
+    else {
+      this.#listed.clear();
+      for (const entry of event.entries) this.#add(entry);
+    }
+  }
+
+  #add(entry: Entry): void {
+    const found = readRegistration(entry.text());
+    if (found === undefined) this.#options.log.warn("unmarshal endpoint update failed", { key: entry.key });
+    else this.#listed.set(entry.key, found);
+  }
+}
+
+/** The form of Go's package naming/endpoints (frozen: etcd's proxies read it, and clients that find proxies by it). */
+function registrationText({ name, address }: ListedProxy): string {
+  return JSON.stringify({ Op: 0, Addr: address, Metadata: JSON.stringify({ name }) });
+}
+
+/** Undefined for what is none: anybody may write there. */
+function readRegistration(text: string): ListedProxy | undefined {
+  try {
+    const { Addr: address, Metadata: metadata } = JSON.parse(text);
+    const { name } = JSON.parse(metadata);
+    return typeof address === "string" && typeof name === "string" ? { name, address } : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,35 @@
+/** The header that every answer of etcd begins with. */
+
+import { WireReader, WireWriter } from "../../../base/varint.ts";
+
+/** Numbers of fields (frozen). */
+const HEADER = 1, REVISION = 3;
+
+/** The revision at which an answer was given; 0 without an answer. */
+export function revisionOf(answer: Uint8Array | undefined): number {
+  if (answer === undefined) return 0;
+  const reader = new WireReader(answer);
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag >>> 3 !== HEADER) reader.skip(tag);
+    else return readRevision(reader.view());
+  }
+  return 0;
+}
+
+/** The revision in a response header. */
+export function readRevision(header: Uint8Array): number {
+  const reader = new WireReader(header);
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag >>> 3 === REVISION) return reader.int64();
+    reader.skip(tag);
+  }
+  return 0;
+}
+
+/** An answer without a header, behind one in wire form; an empty one is left out. */
+export function withHeader(header: Uint8Array, answer: Uint8Array): Uint8Array {
+  const writer = new WireWriter(header.length + answer.length + 8);
+  writer.messageField(HEADER, header);
+  writer.raw(answer);
+  return writer.view();
+}

@@ -1,0 +1,77 @@
+/** Keep-alives through the proxy: those of one lease that are under way at the same time are one for the cluster. */
+
+import { decodeStreamed } from "../../../api/mod.ts";
+import { PROXY_RENEWAL_COST } from "./limits.ts";
+import { EtcdError } from "../../../client/mod.ts";
+import { Lease } from "../../../client/messages/mod.ts";
+import type { HttpField } from "../../../io/net.ts";
+import { Code, type Method, RpcError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
+import { headersKey, passedHeaders, refusalOf } from "./passed_on.ts";
+import type { Upstream } from "./upstream.ts";
+
+const NO_ROOM = new RpcError(
+  Code.RESOURCE_EXHAUSTED,
+  "keelson: too many keep-alives of this client wait for a response",
+);
+
+type Listener = (outcome: Uint8Array | EtcdError) => void;
+
+export class KeepAlives {
+  readonly #upstream: Upstream;
+  /** By lease and asker: who waits for the answer. */
+  readonly #underWay = new Map<string, Listener[]>();
+
+  constructor(upstream: Upstream) {
+    this.#upstream = upstream;
+  }
+
+  get method(): Method {
+    return { kind: "bidi_streaming", path: Lease.keepAlive.path, handle: (call) => this.#serve(call) };
+  }
+
+  #serve(call: StreamCall): void {
+    const headers = passedHeaders(call);
+    const asker = headersKey(headers);
+    const cost = PROXY_RENEWAL_COST + asker.length;
+    let waiting = 0, isLast = false;
+    call.onMessage((bytes) => {
+      const { ID: id } = decodeStreamed((message) => Lease.keepAlive.request.decode(message), bytes);
+      if (!call.budget.tryReserve(cost)) throw NO_ROOM;
+      waiting++;
+      this.#renew(id, asker, headers, (outcome) => {
+        waiting--;
+        call.budget.release(cost);
+        if (outcome instanceof EtcdError) {
+          const { code, message } = refusalOf(outcome);
+          return call.fail(code, message);
+        }
+        // Further renewals wait until the client has read the answers.
+        if (!call.send(outcome)) call.pause();
+        if (isLast && waiting === 0) call.end();
+      });
+    });
+    call.onDrain(() => call.resume());
+    call.onHalfClose(() => {
+      isLast = true;
+      if (waiting === 0) call.end();
+    });
+  }
+
+  /** Not given up with the client that has asked first: others wait for the same answer. */
+  #renew(id: bigint, asker: string, headers: readonly HttpField[], listener: Listener): void {
+    const key = `${id} ${asker}`;
+    const others = this.#underWay.get(key);
+    if (others !== undefined) return void others.push(listener);
+    const listeners = [listener];
+    this.#underWay.set(key, listeners);
+    this.#upstream.call({
+      path: Lease.keepAlive.path,
+      request: Lease.keepAlive.request.encode({ ID: id }),
+      headers,
+      onDone: (outcome) => {
+        this.#underWay.delete(key);
+        for (const each of listeners) each(outcome);
+      },
+    });
+  }
+}

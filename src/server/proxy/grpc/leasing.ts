@@ -1,0 +1,480 @@
+/**
+ * Linearizable reads out of this proxy's memory: the protocol of etcd's `client/v3/leasing`, so that its proxies can take part.
+ *
+ * Whoever answers reads of a key by itself owns it, and says so by a leasing key, the prefix in front of the key, which hangs
+ * on the owner's lease. Keys are written only while nobody else owns them, in one transaction with the look at that. If somebody
+ * does, the writer puts "REVOKE" into the leasing key, and waits until the owner has forgotten the value and deleted it.
+ *
+ * All clients have to use the proxies of a prefix. A write that bypasses them, or the enabling of authentication, is noticed
+ * only because an owned key is read from the cluster again every CACHE_TTL_MS.
+ */
+
+import {
+  bytesFromLatin1,
+  compareBytes,
+  concatBytes,
+  EMPTY_BYTES,
+  isFromKey,
+  latin1,
+  prefixEnd,
+  utf8,
+} from "../../../base/bytes.ts";
+import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
+import { PROXY_CACHE_SIZE_MAX, PROXY_CACHED_RANGE_SIZE_MAX, PROXY_REGISTRATION_RETRY_MS } from "./limits.ts";
+import { type Client, type Entry, EtcdError, type Lease } from "../../../client/mod.ts";
+import {
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  type Init,
+  KV,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  type RequestOp,
+  type ResponseHeader,
+  type ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from "../../../client/messages/mod.ts";
+import type { Clock } from "../../../io/clock.ts";
+import { Code, type RpcError, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
+import { answerBy, type Ask, forwardCall, type ForwardOptions, type Translation } from "./forward.ts";
+import { passedHeaders } from "./passed_on.ts";
+import { CACHE_TTL_MS } from "./range_cache.ts";
+import type { Upstream } from "./upstream.ts";
+
+/** Keys that a proxy with --experimental-leasing-prefix answers reads of by itself. */
+const PROXY_LEASED_KEYS_MAX = 16 * 1024;
+/** Seconds for which these stay its own after its end (etcd's figure). */
+const PROXY_LEASING_TTL = 60;
+/** Milliseconds for which it leaves a key to others after somebody has written it (etcd's figure). */
+const PROXY_LEASING_PAUSE_MS = 2000;
+/** Milliseconds after which a writer looks again whether a key is free, if it has not heard of it. */
+const PROXY_REVOKE_WAIT_MS = 500;
+/** Milliseconds in which the cluster must name its members (etcd's figure). */
+export const PROXY_SYNC_TIMEOUT_MS = 5000;
+
+/** What a writer puts into a leasing key (frozen: etcd's proxies look for it). */
+const REVOKE = "REVOKE";
+/** Numbers of etcd's protocol. */
+const CREATE_REVISION = 1, LEASE = 4;
+
+/** A key that this proxy owns. */
+interface Owned {
+  /** At which the leasing key was made. */
+  readonly revision: bigint;
+  /** What the cluster would answer to a plain read. */
+  answer: RangeResponse;
+  /** Writes that are under way: what they make of the value is not known yet. */
+  writeCount: number;
+  /** When the request was sent by which the cluster last allowed a read of it. */
+  verifiedMs: number;
+}
+
+/** Keys that a request changes; one without `range_end`. */
+interface Written {
+  readonly key: Uint8Array;
+  readonly range_end: Uint8Array;
+}
+
+/** What a transaction of ours has answered for the client's own operation. */
+interface Answered {
+  readonly header: ResponseHeader | undefined;
+  readonly response: ResponseOp;
+}
+
+export interface LeasingOptions {
+  readonly upstream: Upstream;
+  /** For the proxy's own lease. */
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly prefix: Uint8Array;
+  /** In front of all keys, as `client` sees them. */
+  readonly namespace: Uint8Array;
+  /** Of transactions into that namespace. */
+  readonly translation: Translation | undefined;
+}
+
+export class Leasing {
+  readonly #options: LeasingOptions;
+  /** Undefined: nothing can be owned at present. */
+  #lease: Lease | undefined;
+  readonly #owned = new Map<string, Owned>();
+  /** Bytes of their keys and values. */
+  #size = 0;
+  /** Keys that are being acquired, with the last revision at which somebody wanted them or their leasing keys went. */
+  readonly #acquiring = new Map<string, bigint>();
+  /** When a key was taken from us: others write it, so it is not worth owning for a while. */
+  readonly #left = new Map<string, number>();
+  /** Writers that wait until a leasing key is gone. */
+  readonly #waiting = new Map<string, Set<() => void>>();
+  readonly #stopped = new AbortController();
+  readonly #running: Promise<void>;
+
+  constructor(options: LeasingOptions) {
+    this.#options = options;
+    this.#running = this.#run();
+  }
+
+  /** As `forwardCall`, for the calls of KV. */
+  forward(call: UnaryCall, request: Uint8Array, options: ForwardOptions): void | Promise<void> {
+    const { upstream } = this.#options;
+    const answer = (by: (ask: Ask) => Promise<Uint8Array>) =>
+      answerBy(upstream, call, request.length, by).then(undefined, (error) => {
+        options.onOutcome?.(undefined);
+        throw error;
+      });
+    const told = (bytes: Uint8Array) => {
+      options.onOutcome?.(bytes);
+      return bytes;
+    };
+    switch (call.path) {
+      case KV.range.path: {
+        const range = RangeRequest.decode(request);
+        const isPlain = range.range_end.length === 0 && range.revision <= 0n && !range.serializable;
+        // Rights are the cluster's to judge, each time.
+        if (!isPlain || range.key.length === 0 || passedHeaders(call).some(([name]) => name !== "hasleader")) break;
+        const owned = this.#owned.get(latin1(range.key));
+        if (owned !== undefined && !this.#isVerified(owned)) {
+          return answer(async (ask) => told(await this.#verify(ask, owned, range, request, options)));
+        }
+        const found = this.#read(range);
+        if (found !== undefined) return call.reply(told(RangeResponse.encode(found)));
+        if (!this.#mayAcquire(range.key)) break;
+        return answer(async (ask) => told(await this.#acquire(ask, range, request, options)));
+      }
+      case KV.put.path: {
+        const put = PutRequest.decode(request);
+        if (put.key.length === 0) break;
+        return answer(async (ask) => {
+          const { header, response } = await this.#writeOne(ask, put.key, { request_put: put });
+          return told(PutResponse.encode({ ...response.response_put, header }));
+        });
+      }
+      case KV.deleteRange.path: {
+        const range = DeleteRangeRequest.decode(request);
+        if (range.key.length === 0) break;
+        const operation = { request_delete_range: range };
+        return answer(async (ask) => {
+          const { header, response } = range.range_end.length === 0
+            ? await this.#writeOne(ask, range.key, operation)
+            : await this.#writeMany(ask, [range], operation);
+          return told(DeleteRangeResponse.encode({ ...response.response_delete_range, header }));
+        });
+      }
+      case KV.txn.path: {
+        const txn = TxnRequest.decode(request);
+        const written = writtenBy(txn);
+        if (written.length === 0) break;
+        return answer(async (ask) => {
+          const { header, response } = await this.#writeMany(ask, written, { request_txn: txn });
+          return told(TxnResponse.encode({ ...response.response_txn, header }));
+        });
+      }
+    }
+    forwardCall(upstream, call, request, options);
+  }
+
+  async #txn(ask: Ask, request: Init<TxnRequest>): Promise<TxnResponse> {
+    return TxnResponse.decode(await ask(KV.txn.path, TxnRequest.encode(request), this.#options.translation));
+  }
+
+  #leasingKey(key: Uint8Array): Uint8Array {
+    return concatBytes([this.#options.prefix, key]);
+  }
+
+  // Reading
+
+  /** Undefined: the cluster has to be asked. */
+  #read({ key, keys_only, count_only, ...bounds }: RangeRequest): RangeResponse | undefined {
+    const owned = this.#owned.get(latin1(key));
+    if (owned === undefined || owned.writeCount > 0 || this.#lease?.isHeld !== true) return undefined;
+    const { answer } = owned;
+    const kvs = count_only
+      ? []
+      : answer.kvs.filter(({ mod_revision: mod, create_revision: create }) =>
+        mod >= bounds.min_mod_revision && (bounds.max_mod_revision <= 0n || mod <= bounds.max_mod_revision) &&
+        create >= bounds.min_create_revision &&
+        (bounds.max_create_revision <= 0n || create <= bounds.max_create_revision)
+      );
+    return { ...answer, kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: EMPTY_BYTES })) : kvs };
+  }
+
+  /** A member also breaks our watch when authentication is enabled, so an interruption ends the trust early. */
+  #isVerified({ verifiedMs }: Owned): boolean {
+    const { clock, upstream } = this.#options;
+    return clock.monotonicMs() < verifiedMs + CACHE_TTL_MS && verifiedMs > upstream.interruptedMs;
+  }
+
+  /** Reads an owned key from the cluster again, on behalf of the client. */
+  async #verify(
+    ask: Ask,
+    owned: Owned,
+    range: RangeRequest,
+    request: Uint8Array,
+    { translation }: ForwardOptions,
+  ): Promise<Uint8Array> {
+    const { key } = range;
+    const askedMs = this.#options.clock.monotonicMs();
+    this.#renew(key, owned, RangeResponse.decode(await ask(KV.range.path, RangeRequest.encode({ key }), translation)));
+    owned.verifiedMs = askedMs;
+    const found = this.#read(range);
+    return found === undefined ? await ask(KV.range.path, request, translation) : RangeResponse.encode(found);
+  }
+
+  #mayAcquire(key: Uint8Array): boolean {
+    const id = latin1(key);
+    const leftMs = this.#left.get(id) ?? -Infinity;
+    const isLeft = this.#options.clock.monotonicMs() - leftMs < PROXY_LEASING_PAUSE_MS;
+    if (!isLeft) this.#left.delete(id);
+    return !isLeft && this.#lease?.isHeld === true && !this.#acquiring.has(id) && !this.#owned.has(id) &&
+      this.#owned.size + this.#acquiring.size < PROXY_LEASED_KEYS_MAX;
+  }
+
+  /** Reads a key, and owns it from then on if nobody else does. */
+  async #acquire(ask: Ask, range: RangeRequest, request: Uint8Array, options: ForwardOptions): Promise<Uint8Array> {
+    const { key } = range;
+    const id = latin1(key), leasingKey = this.#leasingKey(key), lease = this.#lease!;
+    const verifiedMs = this.#options.clock.monotonicMs();
+    this.#acquiring.set(id, 0n);
+    try {
+      const { succeeded, responses, header } = await this.#txn(ask, {
+        // A key with a lease of its own may go without anybody who writes.
+        compare: [
+          { key: leasingKey, target: CREATE_REVISION, create_revision: 0n },
+          { key, target: LEASE, lease: 0n },
+        ],
+        success: [{ request_range: { key } }, { request_put: { key: leasingKey, lease: lease.id } }],
+        failure: [{ request_range: { key } }],
+      });
+      const answer = { ...responses[0].response_range!, header };
+      const isOurs = succeeded && lease === this.#lease && this.#acquiring.get(id)! <= header!.revision;
+      if (isOurs && this.#hasRoomFor(answer)) {
+        this.#owned.set(id, { revision: header!.revision, answer, writeCount: 0, verifiedMs });
+        this.#size += sizeOf(answer);
+        return RangeResponse.encode(this.#read(range) ?? answer);
+      }
+      if (succeeded) void this.#release(key, header!.revision);
+    } catch (error) {
+      // A read may be made again; what the transaction has left is given back when somebody asks for it.
+      if ((error as RpcError).code !== Code.UNAVAILABLE) throw error;
+    } finally {
+      this.#acquiring.delete(id);
+    }
+    return await ask(KV.range.path, request, options.translation);
+  }
+
+  // Writing
+
+  /** Changes one key, which stays ours if it is. */
+  async #writeOne(ask: Ask, key: Uint8Array, operation: Init<RequestOp>): Promise<Answered> {
+    const id = latin1(key), leasingKey = this.#leasingKey(key);
+    for (;;) {
+      const owned = this.#owned.get(id);
+      const gone = this.#whenGone(id);
+      if (owned !== undefined) owned.writeCount++;
+      try {
+        const { succeeded, responses, header } = await this.#txn(ask, {
+          compare: [{ key: leasingKey, target: CREATE_REVISION, create_revision: owned?.revision ?? 0n }],
+          success: [operation, { request_range: { key } }],
+          failure: [{ request_put: { key: leasingKey, value: utf8(REVOKE), ignore_lease: true } }],
+        });
+        if (succeeded) {
+          const answer = { ...responses[1].response_range!, header };
+          if (owned !== undefined) this.#renew(key, owned, answer);
+          return { header, response: responses[0] };
+        }
+        // It is not ours any more.
+        if (owned !== undefined) this.#forget(id, owned);
+        await gone.wait();
+      } catch (error) {
+        // Nobody knows whether the value has changed.
+        const wasOurs = owned !== undefined && this.#forget(id, owned);
+        if (wasOurs) await this.#release(key, owned.revision);
+        // The leasing key has gone a moment ago, or the request itself asks for what is not there: it shows without us.
+        if (!wasOurs || (error as Error).message !== "etcdserver: key not found") throw error;
+      } finally {
+        if (owned !== undefined) owned.writeCount--;
+        gone.end();
+      }
+    }
+  }
+
+  /** Changes whatever `operation` does, once nobody owns a key of `written`. */
+  async #writeMany(ask: Ask, written: readonly Written[], operation: Init<RequestOp>): Promise<Answered> {
+    const ranges = written.map(({ key, range_end: end }) => ({
+      key: this.#leasingKey(key),
+      range_end: end.length === 0 ? end : isFromKey(end) ? prefixEnd(this.#options.prefix) : this.#leasingKey(end),
+    }));
+    for (;;) {
+      for (const [id, owned] of this.#owned) {
+        const key = bytesFromLatin1(id);
+        if (written.some((range) => isIn(key, range)) && this.#forget(id, owned)) {
+          await this.#release(key, owned.revision);
+        }
+      }
+      const { succeeded, responses, header } = await this.#txn(ask, {
+        compare: ranges.map((range) => ({ ...range, target: CREATE_REVISION, create_revision: 0n })),
+        success: [operation],
+        failure: ranges.map((range) => ({ request_range: { ...range, keys_only: true } })),
+      });
+      if (succeeded) return { header, response: responses[0] };
+      for (const { key, create_revision } of responses.flatMap((each) => each.response_range?.kvs ?? [])) {
+        const gone = this.#whenGone(latin1(key.subarray(this.#options.prefix.length)));
+        const asked = await this.#txn(ask, {
+          compare: [{ key, target: CREATE_REVISION, create_revision }],
+          success: [{ request_put: { key, value: utf8(REVOKE), ignore_lease: true } }],
+        }).finally(() => gone.end());
+        if (asked.succeeded) await gone.wait();
+      }
+    }
+  }
+
+  /** After a write or a read of our own. */
+  #renew(key: Uint8Array, owned: Owned, answer: RangeResponse): void {
+    if (answer.header!.revision <= owned.answer.header!.revision) return;
+    if (!this.#forget(latin1(key), owned)) return;
+    // With a lease it may go without anybody who writes.
+    if (answer.kvs.some(({ lease }) => lease !== 0n) || !this.#hasRoomFor(answer)) {
+      return void this.#release(key, owned.revision);
+    }
+    owned.answer = answer;
+    this.#owned.set(latin1(key), owned);
+    this.#size += sizeOf(answer);
+  }
+
+  /** Resolves when the leasing key of `id` was deleted since this call, or may have been. */
+  #whenGone(id: string) {
+    const waiting = this.#waiting.get(id) ?? new Set();
+    this.#waiting.set(id, waiting);
+    let wake = () => {};
+    const gone = new Promise<void>((resolve) => wake = resolve);
+    waiting.add(wake);
+    return {
+      wait: async () => {
+        const timer = this.#options.clock.after(PROXY_REVOKE_WAIT_MS, wake);
+        await gone;
+        timer.cancel();
+      },
+      end: () => {
+        waiting.delete(wake);
+        if (waiting.size === 0 && this.#waiting.get(id) === waiting) this.#waiting.delete(id);
+      },
+    };
+  }
+
+  // Owning
+
+  #hasRoomFor(answer: RangeResponse): boolean {
+    const size = sizeOf(answer);
+    return size <= PROXY_CACHED_RANGE_SIZE_MAX && this.#size + size <= PROXY_CACHE_SIZE_MAX;
+  }
+
+  /** Whether it was still ours. */
+  #forget(id: string, owned: Owned): boolean {
+    if (this.#owned.get(id) !== owned) return false;
+    this.#size -= sizeOf(owned.answer);
+    return this.#owned.delete(id);
+  }
+
+  /** Deletes our leasing key, made at `revision`. Never rejects: with our lease it goes in any case. */
+  async #release(key: Uint8Array, revision: bigint): Promise<void> {
+    const { client, namespace } = this.#options;
+    const leasingKey = concatBytes([namespace, this.#leasingKey(key)]);
+    const signal = this.#lease?.lost ?? this.#stopped.signal;
+    const request = {
+      compare: [{ key: leasingKey, target: CREATE_REVISION, create_revision: revision }],
+      success: [{ request_delete_range: { key: leasingKey } }],
+    };
+    while (!signal.aborted) {
+      try {
+        await client.call(KV.txn, request, { signal });
+        return;
+      } catch {
+        await this.#pause(CLIENT_RETRY_MS);
+      }
+    }
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#options.clock.after(ms, resolve));
+  }
+
+  /** Keeps a lease, and hears of those who want our keys. */
+  async #run(): Promise<void> {
+    const { client, namespace, prefix } = this.#options;
+    const keys = concatBytes([namespace, prefix]);
+    while (!this.#stopped.signal.aborted) {
+      let lease: Lease | undefined;
+      try {
+        lease = await client.lease(PROXY_LEASING_TTL, { signal: this.#stopped.signal });
+        const { header } = await client.call(KV.range, { key: keys }, { signal: lease.lost });
+        const signal = AbortSignal.any([lease.lost, this.#stopped.signal]);
+        const events = client.watch(keys, { fromRevision: Number(header!.revision) + 1, signal });
+        this.#lease = lease;
+        for await (const event of events) {
+          // Something was missed: the lease takes all that is ours with it.
+          if (event.type === "reset") break;
+          if (event.type === "delete") this.#hearGone(event.keyBytes.subarray(keys.length), BigInt(event.revision));
+          else if (event.entry.text() === REVOKE) this.#hearWanted(event.entry, keys.length, lease);
+        }
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+      }
+      this.#lease = undefined;
+      this.#owned.clear();
+      this.#size = 0;
+      await lease?.revoke({ signal: AbortSignal.timeout(PROXY_SYNC_TIMEOUT_MS) }).catch(() => {});
+      if (!this.#stopped.signal.aborted) await this.#pause(PROXY_REGISTRATION_RETRY_MS);
+    }
+  }
+
+  #hearGone(key: Uint8Array, revision: bigint): void {
+    const id = latin1(key);
+    const owned = this.#owned.get(id);
+    if (owned !== undefined && owned.revision < revision) this.#forget(id, owned);
+    if (this.#acquiring.has(id)) this.#acquiring.set(id, revision);
+    for (const wake of this.#waiting.get(id) ?? []) wake();
+  }
+
+  #hearWanted(entry: Entry, prefixSize: number, lease: Lease): void {
+    if (entry.lease !== lease.id) return;
+    const key = entry.keyBytes.slice(prefixSize);
+    const id = latin1(key);
+    if (this.#acquiring.has(id)) this.#acquiring.set(id, BigInt(entry.modRevision));
+    const owned = this.#owned.get(id);
+    if (owned !== undefined) this.#forget(id, owned);
+    this.#left.set(id, this.#options.clock.monotonicMs());
+    if (this.#left.size > PROXY_LEASED_KEYS_MAX) this.#left.delete(this.#left.keys().next().value!);
+    void this.#release(key, BigInt(entry.createRevision));
+  }
+
+  /** Gives all keys back. */
+  async stop(): Promise<void> {
+    this.#stopped.abort(new EtcdError("CANCELED", "the proxy ends"));
+    await this.#running;
+  }
+}
+
+function sizeOf({ kvs }: RangeResponse): number {
+  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+}
+
+/** The keys that a transaction may change, whichever branch it takes. */
+function writtenBy({ success, failure }: TxnRequest): Written[] {
+  return [...success, ...failure].flatMap(({ request_put: put, request_delete_range: deleted, request_txn: txn }) =>
+    put !== undefined
+      ? [{ key: put.key, range_end: EMPTY_BYTES }]
+      : deleted !== undefined
+      ? [{ key: deleted.key, range_end: deleted.range_end }]
+      : txn !== undefined
+      ? writtenBy(txn)
+      : []
+  );
+}
+
+function isIn(key: Uint8Array, { key: first, range_end: end }: Written): boolean {
+  if (end.length === 0) return compareBytes(key, first) === 0;
+  return compareBytes(key, first) >= 0 && (isFromKey(end) || compareBytes(key, end) < 0);
+}

@@ -1,0 +1,118 @@
+import type { DescService } from "@bufbuild/protobuf";
+import { serviceDescriptors, withBuiltOnServices } from "../../../api/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { Client } from "../../../client/mod.ts";
+import type { Clock } from "../../../io/clock.ts";
+import type { Logger } from "../../../io/log.ts";
+import { Code, type Method, RpcError } from "../../../transport/rpc/call/mod.ts";
+import { ProxyList } from "./cluster.ts";
+import { streamingMethod, unaryMethod } from "./forward.ts";
+import { kvMethods } from "./kv.ts";
+import { Leasing } from "./leasing.ts";
+import { KeepAlives } from "./lease.ts";
+import { withMessageLog } from "./message_log.ts";
+import { Namespace } from "./namespace.ts";
+import { RangeCache } from "./range_cache.ts";
+import type { Upstream } from "./upstream.ts";
+import { WatchService } from "./watch.ts";
+
+export interface GrpcProxyOptions {
+  readonly upstream: Upstream;
+  /** For what the proxy itself writes and reads. */
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** In front of every key; empty: none. */
+  readonly namespace: Uint8Array;
+  /** In front of the keys by which proxies own others; empty: this one owns none. */
+  readonly leasingPrefix?: Uint8Array;
+  /** As `KvOptions.isOrdered`. Default: false. */
+  readonly isOrdered?: boolean;
+  /** Every message is written to the log. Default: false. */
+  readonly logsMessages?: boolean;
+  /** Where clients reach this proxy; undefined: they are told of the members themselves. */
+  readonly advertised: ProxyAddress | undefined;
+}
+
+/** See `RegistrationOptions`. */
+export interface ProxyAddress {
+  readonly address: string;
+  readonly prefix: string;
+  readonly ttl: number;
+  readonly hostName: string;
+}
+
+/** Figures of etcd's proxy, by its names for them. */
+export interface ProxyStatistics {
+  readonly watchersCoalescing: number;
+  readonly eventsCoalescing: number;
+  readonly cacheKeys: number;
+  readonly cacheHits: number;
+  readonly cacheMisses: number;
+}
+
+/** With a namespace. etcd's proxy hands out everything. */
+const NO_SNAPSHOT: Method = {
+  kind: "server_streaming",
+  path: "/etcdserverpb.Maintenance/Snapshot",
+  handle() {
+    const text = "keelson: a snapshot would include keys outside this proxy's --namespace; request it from a member";
+    throw new RpcError(Code.PERMISSION_DENIED, text);
+  },
+};
+
+export class GrpcProxy {
+  /** Every service of a member, for the doors of `http`. */
+  readonly methods: readonly Method[];
+  readonly #cache = new RangeCache();
+  readonly #watch: WatchService;
+  readonly #list: ProxyList | undefined;
+  readonly #leasing: Leasing | undefined;
+
+  constructor(options: GrpcProxyOptions) {
+    const { upstream, client, clock, log, namespace, advertised, isOrdered = false } = options;
+    const names = namespace.length === 0 ? undefined : new Namespace(namespace);
+    const translations = names?.translations() ?? {};
+    this.#watch = new WatchService(upstream, names);
+    this.#list = advertised && new ProxyList(client, { ...advertised, clock, log });
+    const { leasingPrefix: prefix = EMPTY_BYTES } = options;
+    this.#leasing = prefix.length === 0 ? undefined : new Leasing({
+      ...{ upstream, client, clock, prefix, namespace },
+      translation: translations["/etcdserverpb.KV/Txn"],
+    });
+    const own = [
+      ...kvMethods({ upstream, cache: this.#cache, translations, isOrdered, leasing: this.#leasing }),
+      this.#watch.method,
+      new KeepAlives(upstream).method,
+      ...this.#list === undefined ? [] : [this.#list.method],
+      ...names === undefined ? [] : [NO_SNAPSHOT],
+    ];
+    const ownPaths = new Set(own.map(({ path }) => path));
+    const forwarded = serviceDescriptors.filter(({ typeName }) => typeName.startsWith("etcdserverpb."))
+      .flatMap(pathsOf).filter(({ path }) => !ownPaths.has(path)).map(({ path, isUnary }) =>
+        isUnary ? unaryMethod(upstream, path, translations[path]) : streamingMethod(upstream, path, translations[path])
+      );
+    const methods = withBuiltOnServices([...own, ...forwarded], clock);
+    this.methods = options.logsMessages === true ? withMessageLog(methods, serviceDescriptors, log) : methods;
+  }
+
+  get statistics(): ProxyStatistics {
+    return {
+      watchersCoalescing: this.#watch.sharingCount,
+      eventsCoalescing: this.#watch.sharedEventCount,
+      cacheKeys: this.#cache.count,
+      cacheHits: this.#cache.hitCount,
+      cacheMisses: this.#cache.missCount,
+    };
+  }
+
+  /** Takes this proxy out of the list of proxies, and gives the keys that it owns back. */
+  async stop(): Promise<void> {
+    await this.#leasing?.stop();
+    await this.#list?.stop();
+  }
+}
+
+function pathsOf({ typeName, methods }: DescService): { readonly path: string; readonly isUnary: boolean }[] {
+  return methods.map(({ name, methodKind }) => ({ path: `/${typeName}/${name}`, isUnary: methodKind === "unary" }));
+}

@@ -1,0 +1,121 @@
+/**
+ * Responses to serializable ranges. An entry ends when a write of its keys passes through this proxy, when its space is
+ * needed, or after CACHE_TTL_MS. The proxy learns of other writes, and of revoked permissions and tokens, only by asking.
+ */
+
+import { isFromKey, latin1, successor } from "../../../base/bytes.ts";
+import { type Interval, IntervalTree } from "../../../base/interval_tree.ts";
+import { PROXY_CACHE_SIZE_MAX, PROXY_CACHED_RANGE_SIZE_MAX, PROXY_CACHED_RANGES_MAX } from "./limits.ts";
+import type { RangeRequest } from "../../../transport/wire/mod.ts";
+
+/** How long a response is served without asking the cluster again, counted from when the request for it was sent. */
+export const CACHE_TTL_MS = 2000;
+
+interface Cached {
+  /** Monotonic milliseconds. */
+  readonly untilMs: number;
+  /** Bytes that it takes, its keys included. */
+  readonly size: number;
+  readonly answer: Uint8Array;
+  /** The revision that was asked for; 0: the current one. */
+  readonly revision: number;
+  /** The keys whose change ends it; undefined: it tells of the past, which does not change. */
+  readonly interval: Interval | undefined;
+}
+
+export class RangeCache {
+  /** The one that was used least recently comes first. */
+  readonly #cached = new Map<string, Cached>();
+  /** What is cached of the present, by its keys. */
+  readonly #present = new IntervalTree<Set<string>>();
+  #size = 0;
+  /** Of the newest change that has passed: an answer from before it may lack it. */
+  #changeRevision = 0;
+  hitCount = 0;
+  missCount = 0;
+
+  get count(): number {
+    return this.#cached.size;
+  }
+
+  /** `asker` distinguishes callers who may not see the same keys. */
+  get(request: RangeRequest, asker: string, nowMs: number): Uint8Array | undefined {
+    const id = idOf(request, asker);
+    const found = this.#cached.get(id);
+    if (found === undefined || nowMs >= found.untilMs) {
+      this.#remove(id);
+      this.missCount++;
+      return undefined;
+    }
+    this.hitCount++;
+    this.#cached.delete(id);
+    this.#cached.set(id, found);
+    return found.answer;
+  }
+
+  /**
+   * Keeps a response that was requested at `askedMs` and given at `answerRevision`. Its bytes, and those of the request, are
+   * copied. A linearizable response only replaces an entry: most are never asked for again as serializable within the TTL.
+   */
+  add(request: RangeRequest, asker: string, answer: Uint8Array, answerRevision: number, askedMs: number): void {
+    const { revision } = request;
+    const id = idOf(request, asker);
+    if (answerRevision < this.#changeRevision || !(request.serializable || this.#cached.has(id))) return;
+    this.#remove(id);
+    const size = answer.length + 3 * id.length;
+    if (size > PROXY_CACHED_RANGE_SIZE_MAX) return;
+    const interval = revision === 0 ? intervalOf(request.key.slice(), request.rangeEnd.slice()) : undefined;
+    this.#cached.set(id, { untilMs: askedMs + CACHE_TTL_MS, size, answer: answer.slice(), revision, interval });
+    if (interval !== undefined) {
+      const { start, end } = interval;
+      const sameKeys = this.#present.get(start, end);
+      if (sameKeys === undefined) this.#present.set(start, end, new Set([id]));
+      else sameKeys.add(id);
+    }
+    this.#size += size;
+    for (const oldest of this.#cached.keys()) {
+      if (this.#cached.size <= PROXY_CACHED_RANGES_MAX && this.#size <= PROXY_CACHE_SIZE_MAX) return;
+      this.#remove(oldest);
+    }
+  }
+
+  /** Keys have changed, at `revision` (0: nobody knows). What was read of them is forgotten. */
+  forget(key: Uint8Array, rangeEnd: Uint8Array, revision: number): void {
+    this.#changeRevision = Math.max(this.#changeRevision, revision);
+    const touched: Set<string>[] = [];
+    if (rangeEnd.length === 0) this.#present.stab(key, 0, key.length, touched);
+    else this.#present.overlapping(intervalOf(key, rangeEnd), touched);
+    for (const ids of touched) for (const id of [...ids]) this.#remove(id);
+  }
+
+  /** Reads of earlier revisions fail from now on. */
+  compact(revision: number): void {
+    for (const [id, cached] of this.#cached) if (cached.revision > 0 && cached.revision < revision) this.#remove(id);
+  }
+
+  #remove(id: string): void {
+    const cached = this.#cached.get(id);
+    if (cached === undefined) return;
+    this.#cached.delete(id);
+    this.#size -= cached.size;
+    if (cached.interval === undefined) return;
+    const { start, end } = cached.interval;
+    const sameKeys = this.#present.get(start, end)!;
+    sameKeys.delete(id);
+    if (sameKeys.size === 0) this.#present.delete(start, end);
+  }
+}
+
+/** Equal for requests that have equal answers; whether an old one is accepted makes no difference to it. */
+function idOf(request: RangeRequest, asker: string): string {
+  const { key, rangeEnd, limit, revision, sortOrder, sortTarget, keysOnly, countOnly } = request;
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  const numbers = [key.length, rangeEnd.length, limit, revision, sortOrder, sortTarget, Number(keysOnly)];
+  numbers.push(Number(countOnly), minModRevision, maxModRevision, minCreateRevision, maxCreateRevision);
+  return `${numbers.join(" ")} ${latin1(key)}${latin1(rangeEnd)}${asker}`;
+}
+
+function intervalOf(key: Uint8Array, rangeEnd: Uint8Array): Interval {
+  if (rangeEnd.length === 0) return { start: key, end: successor(key) };
+  return { start: key, end: isFromKey(rangeEnd) ? undefined : rangeEnd };
+}

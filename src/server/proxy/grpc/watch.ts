@@ -1,0 +1,292 @@
+/** etcd's Watch service through the proxy: one session for each client's stream, whose watchers belong to a group. */
+
+import { decodeStreamed } from "../../../api/mod.ts";
+import { Reservation } from "../../../transport/admission/mod.ts";
+import { PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
+import { clampInt64 } from "../../../base/varint.ts";
+import { EtcdError } from "../../../client/mod.ts";
+import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
+import { Code, type Method, RpcError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
+import { Parts } from "../../../transport/wire/mod.ts";
+import { withHeader } from "./header.ts";
+import type { Namespace } from "./namespace.ts";
+import { headersKey, passedHeaders, refusalOf } from "./passed_on.ts";
+import type { Upstream } from "./upstream.ts";
+import {
+  type ProgressListener,
+  type ProxyWatcher,
+  type WatchedRange,
+  watchedRange,
+  WatchGroup,
+} from "./watch_group.ts";
+import { eventsFrom, idField, SharedResponse, type WatchMessage } from "./watch_message.ts";
+
+/** etcd's texts, and one of ours. */
+const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const NO_ROOM = "keelson: too many watchers of this client; cancel some of them first";
+const ANSWER_TOO_LARGE = new RpcError(
+  Code.RESOURCE_EXHAUSTED,
+  "keelson: this client's buffer limit in the proxy is exceeded; read pending responses, then watch again",
+);
+
+/** The ends of cancel reasons that are about the token, not about permissions. */
+const TOKEN_REASON = /(?:invalid auth token|revision of auth store is old|user name is empty)$/;
+const REAUTHENTICATE = new EtcdError(
+  "UNAVAILABLE",
+  "keelson: the credentials of this watch are out of date; authenticate and watch again",
+);
+
+/** The id of responses that are for no watcher. */
+const NO_WATCHER = -1n;
+
+export class WatchService {
+  readonly #upstream: Upstream;
+  readonly #namespace: Namespace | undefined;
+  /** By the headers of the calls, with the number of sessions. */
+  readonly #groups = new Map<string, { readonly group: WatchGroup; sessionCount: number }>();
+  #sharedEventCount = 0;
+
+  constructor(upstream: Upstream, namespace: Namespace | undefined) {
+    this.#upstream = upstream;
+    this.#namespace = namespace;
+  }
+
+  get method(): Method {
+    return { kind: "bidi_streaming", path: Watch.watch.path, handle: (call) => this.#serve(call) };
+  }
+
+  /** Watchers that need no watcher of the cluster for themselves. */
+  get sharingCount(): number {
+    return this.#groups.values().reduce((sum, { group }) => sum + group.sharingCount, 0);
+  }
+
+  get sharedEventCount(): number {
+    return this.#groups.values().reduce((sum, { group }) => sum + group.sharedEventCount, this.#sharedEventCount);
+  }
+
+  #serve(call: StreamCall): void {
+    const headers = passedHeaders(call);
+    const key = headersKey(headers);
+    let entry = this.#groups.get(key);
+    if (entry === undefined) {
+      const group = new WatchGroup({
+        upstream: this.#upstream,
+        headers,
+        request: (request) => this.#namespace?.watch(request) ?? request,
+        response: (message) => this.#namespace?.watchAnswer(message) ?? message,
+      });
+      this.#groups.set(key, entry = { group, sessionCount: 0 });
+    }
+    entry.sessionCount++;
+    new WatchSession(call, entry.group, () => {
+      if (--entry.sessionCount > 0) return;
+      this.#groups.delete(key);
+      this.#sharedEventCount += entry.group.sharedEventCount;
+    });
+  }
+}
+
+class WatchSession implements ProgressListener {
+  readonly call: StreamCall;
+  readonly #group: WatchGroup;
+  readonly #watchers = new Map<bigint, ClientWatcher>();
+  /** Watchers whose events found no room: they go on when there is some. */
+  readonly #behind = new Set<ClientWatcher>();
+  #nextId = 0n;
+  #isBlocked = false;
+  /** Requests are not read while the client does not read either, since each is answered. */
+  #isPaused = false;
+
+  constructor(call: StreamCall, group: WatchGroup, onEnd: () => void) {
+    this.call = call;
+    this.#group = group;
+    call.onMessage((bytes) => this.#take(bytes));
+    call.onDrain(() => this.#drained());
+    // A client that has sent its last request still gets its events: the call ends when the client does.
+    call.onHalfClose(() => {});
+    call.onCancel(() => {
+      this.#leave();
+      onEnd();
+    });
+  }
+
+  get isBlocked(): boolean {
+    return this.#isBlocked;
+  }
+
+  #take(bytes: Uint8Array): void {
+    const { create_request, cancel_request, progress_request } = decodeStreamed(
+      (message) => Watch.watch.request.decode(message),
+      bytes.slice(),
+    );
+    if (create_request !== undefined) this.#create(create_request);
+    else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id);
+    else if (progress_request !== undefined && this.#watchers.size > 0) this.#group.awaitProgress(this);
+    if (!this.#isBlocked || this.#isPaused) return;
+    this.#isPaused = true;
+    this.call.pause();
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const { start_revision: start } = request;
+    if (start < 0n) return this.#refuse(COMPACTED);
+    const id = request.watch_id === 0n ? this.#chooseId() : request.watch_id;
+    if (this.#watchers.has(id)) return this.#refuse(DUPLICATE_ID);
+    const watcher = new ClientWatcher(this, id, request);
+    if (!this.call.budget.tryReserve(watcher.cost)) return this.#refuse(NO_ROOM);
+    this.#watchers.set(id, watcher);
+    this.#group.add(watcher);
+  }
+
+  #chooseId(): bigint {
+    while (this.#watchers.has(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+
+  #refuse(reason: string): void {
+    this.answer({ watch_id: NO_WATCHER, created: true, canceled: true, cancel_reason: reason });
+  }
+
+  /** An unknown id gets no answer, as in etcd. */
+  #cancel(id: bigint): void {
+    const watcher = this.#watchers.get(id);
+    if (watcher === undefined) return;
+    if (!watcher.isCreated) {
+      watcher.isUnwanted = true;
+      return;
+    }
+    this.#group.remove(watcher);
+    this.forget(watcher);
+    this.answer({ watch_id: id, canceled: true });
+  }
+
+  /** The group must not know it any more. */
+  forget(watcher: ClientWatcher): void {
+    if (this.#watchers.get(watcher.id) !== watcher) return;
+    this.#watchers.delete(watcher.id);
+    this.#behind.delete(watcher);
+    this.call.budget.release(watcher.cost);
+    if (this.#watchers.size === 0) this.#group.forget(this);
+  }
+
+  /** Cancels a watcher that was not wanted any more before the cluster had created it. */
+  cancelCreated(watcher: ClientWatcher): void {
+    this.#cancel(watcher.id);
+  }
+
+  fallBehind(watcher: ClientWatcher): void {
+    this.#behind.add(watcher);
+  }
+
+  progressed(message: WatchMessage): boolean {
+    if (this.#behind.size > 0 || this.#watchers.values().some(({ isCreated }) => !isCreated)) return false;
+    this.send(new SharedResponse(message.body), idField(NO_WATCHER));
+    return true;
+  }
+
+  /** A response of the proxy itself, with the newest header of the cluster. */
+  answer(response: Init<WatchResponse>): void {
+    this.#note(this.call.send(withHeader(this.#group.header, WatchResponse.encode(response))));
+  }
+
+  send(response: SharedResponse, id: Uint8Array): void {
+    const { body } = response;
+    if (body.length <= PROXY_COPIED_SIZE_MAX) return this.#note(this.call.send(response.to(id)));
+    // One copy for all clients; each counts it, since it may be the last one to read it.
+    const held = new Reservation(this.call.budget);
+    if (held.tryHold(body.length)) this.#note(this.call.sendBody(new Parts([body, id], held)));
+    else this.call.abort(ANSWER_TOO_LARGE);
+  }
+
+  #note(hasRoom: boolean): void {
+    if (!hasRoom) this.#isBlocked = true;
+  }
+
+  #drained(): void {
+    this.#isBlocked = false;
+    const behind = [...this.#behind];
+    this.#behind.clear();
+    for (const watcher of behind) this.#group.add(watcher);
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.call.resume();
+  }
+
+  fail(error: EtcdError): void {
+    this.call.abort(refusalOf(error));
+  }
+
+  #leave(): void {
+    this.#group.forget(this);
+    for (const watcher of this.#watchers.values()) {
+      this.#group.remove(watcher);
+      this.call.budget.release(watcher.cost);
+    }
+    this.#watchers.clear();
+    this.#behind.clear();
+  }
+}
+
+class ClientWatcher implements ProxyWatcher {
+  readonly id: bigint;
+  readonly range: WatchedRange;
+  readonly cost: number;
+  readonly #session: WatchSession;
+  readonly #idField: Uint8Array;
+  readonly #wantsProgress: boolean;
+  next: number;
+  /** Its client knows of it. */
+  isCreated = false;
+  /** Its client has cancelled it before. */
+  isUnwanted = false;
+
+  constructor(session: WatchSession, id: bigint, request: WatchCreateRequest) {
+    this.#session = session;
+    this.id = id;
+    this.#idField = idField(id);
+    this.range = watchedRange(request);
+    this.cost = PROXY_WATCHER_COST + 2 * this.range.id.length;
+    this.#wantsProgress = request.progress_notify;
+    this.next = clampInt64(request.start_revision);
+  }
+
+  created(message: WatchMessage): void {
+    if (this.isCreated) return;
+    this.isCreated = true;
+    this.#session.send(new SharedResponse(message.body), this.#idField);
+    if (this.isUnwanted) this.#session.cancelCreated(this);
+  }
+
+  ended(message: WatchMessage): void {
+    this.#session.forget(this);
+    const isRefusal = message.isCreated;
+    if (isRefusal && this.isCreated) {
+      // The proxy had to create it again, with the token of the original call. Only the client can get a new one.
+      if (TOKEN_REASON.test(message.cancelReason)) return this.#session.fail(REAUTHENTICATE);
+      this.#session.answer({ watch_id: this.id, canceled: true, cancel_reason: message.cancelReason });
+    } else {
+      this.#session.send(new SharedResponse(message.body), isRefusal ? idField(NO_WATCHER) : this.#idField);
+    }
+  }
+
+  deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean {
+    const { firstRevision, lastRevision } = message;
+    if (lastRevision === 0) {
+      if (this.#wantsProgress && !this.#session.isBlocked) this.#session.send(response, this.#idField);
+    } else if (this.#session.isBlocked && !isRest) {
+      this.#session.fallBehind(this);
+      return false;
+    } else if (firstRevision >= this.next) {
+      this.#session.send(response, this.#idField);
+    } else {
+      const events = eventsFrom(message, this.next);
+      if (events !== undefined) this.#session.send(new SharedResponse(events), this.#idField);
+    }
+    return true;
+  }
+
+  failed(error: EtcdError): void {
+    this.#session.fail(error);
+  }
+}

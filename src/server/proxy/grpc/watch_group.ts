@@ -1,0 +1,320 @@
+/**
+ * All watchers whose calls carry the same headers share one stream to the cluster, and on it equal watchers share one
+ * watcher of the cluster, a feed. Each begins with a feed of its own, so that the cluster itself judges and answers it; once
+ * it has been sent as much as an equal one, the two become one. A watcher of old revisions thus never holds up the others.
+ */
+
+import { latin1 } from "../../../base/bytes.ts";
+import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
+import { WireError } from "../../../base/varint.ts";
+import { type CallListener, EtcdError, type Transport, type TransportCall } from "../../../client/mod.ts";
+import { type Init, Watch, WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
+import type { Timer } from "../../../io/clock.ts";
+import type { HttpField } from "../../../io/net.ts";
+import type { Upstream } from "./upstream.ts";
+import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_message.ts";
+
+/** Milliseconds between two questions whether all watches have been sent everything. */
+const PROXY_PROGRESS_MS = 100;
+
+/** What is watched, and how: equal for watchers that are sent the same events. */
+export interface WatchedRange {
+  readonly id: string;
+  readonly request: WatchCreateRequest;
+}
+
+export function watchedRange(created: WatchCreateRequest): WatchedRange {
+  const request = { ...created, start_revision: 0n, watch_id: 0n, progress_notify: false };
+  return { id: latin1(WatchCreateRequest.encode(request)), request };
+}
+
+/** A watcher of a client. Its methods may remove it, and others, from the group. */
+export interface ProxyWatcher {
+  readonly range: WatchedRange;
+  /** The first revision that it may be sent; 0: not known before the cluster has created it. */
+  next: number;
+  /** The cluster has created it, perhaps again after a lost connection. */
+  created(message: WatchMessage): void;
+  /** The cluster refuses it, or ends it. The group has forgotten it. */
+  ended(message: WatchMessage): void;
+  /**
+   * Events, or none: a sign of progress. False: its client has no room now. The group then forgets it, and it is to be added
+   * again. That is not possible within a revision, where `isRest`.
+   */
+  deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean;
+  /** Nothing more can be had from the cluster. The group has forgotten it. */
+  failed(error: EtcdError): void;
+}
+
+/** Waits for a revision up to which everything was sent. */
+export interface ProgressListener {
+  /** False: not everything was sent to its watchers; it goes on waiting. */
+  progressed(message: WatchMessage): boolean;
+}
+
+/** One watcher of the cluster. */
+interface Feed {
+  readonly id: number;
+  readonly range: WatchedRange;
+  readonly watchers: Set<ProxyWatcher>;
+  /** The first revision that the member has not sent all of. */
+  next: number;
+  /** The member has answered its creation. */
+  isCreated: boolean;
+  /** The member has sent everything that there was. */
+  isSynced: boolean;
+  /** The rest of a revision is still to come. */
+  isCut: boolean;
+}
+
+/** The id of messages that are for no watcher alone. */
+const NO_WATCHER = -1;
+
+export interface WatchGroupOptions {
+  readonly upstream: Upstream;
+  readonly headers: readonly HttpField[];
+  /** How requests and responses look on the other side of the proxy. */
+  request(request: WatchCreateRequest): WatchCreateRequest;
+  response(message: Uint8Array): Uint8Array;
+}
+
+export class WatchGroup implements CallListener {
+  readonly #options: WatchGroupOptions;
+  readonly #feeds = new Map<number, Feed>();
+  readonly #feedOf = new Map<ProxyWatcher, Feed>();
+  /** By range: the feed that others join. */
+  readonly #heads = new Map<string, Feed>();
+  readonly #waiting = new Set<ProgressListener>();
+  #nextId = 1;
+  #transport: Transport | undefined;
+  /** Undefined: there is no stream now. */
+  #call: TransportCall | undefined;
+  /** A member answers creations in their order. */
+  #unanswered: Feed[] = [];
+  #retry: Timer | undefined;
+  #failures = 0;
+  #progress: Timer | undefined;
+  /** The newest header that the cluster has sent. */
+  header: Uint8Array = new Uint8Array(0);
+  /** Events that were not asked for once more, since a feed had several watchers. */
+  sharedEventCount = 0;
+
+  constructor(options: WatchGroupOptions) {
+    this.#options = options;
+  }
+
+  /** Watchers that need no watcher of the cluster for themselves. */
+  get sharingCount(): number {
+    return Math.max(0, this.#feedOf.size - this.#feeds.size);
+  }
+
+  add(watcher: ProxyWatcher): void {
+    const { range, next } = watcher;
+    const id = this.#nextId++;
+    const feed = { id, range, next, watchers: new Set([watcher]), isCreated: false, isSynced: false, isCut: false };
+    this.#feeds.set(id, feed);
+    this.#feedOf.set(watcher, feed);
+    if (this.#call !== undefined) this.#create(feed);
+    else if (this.#retry === undefined) this.#open();
+  }
+
+  remove(watcher: ProxyWatcher): void {
+    const feed = this.#feedOf.get(watcher);
+    if (feed === undefined) return;
+    this.#feedOf.delete(watcher);
+    feed.watchers.delete(watcher);
+    // The answer to a creation must find its feed.
+    if (feed.watchers.size === 0 && (feed.isCreated || this.#call === undefined)) this.#drop(feed);
+  }
+
+  awaitProgress(listener: ProgressListener): void {
+    this.#waiting.add(listener);
+    this.#seekProgress();
+  }
+
+  forget(listener: ProgressListener): void {
+    this.#waiting.delete(listener);
+  }
+
+  // --- The stream.
+
+  #open(): void {
+    this.#retry = undefined;
+    const { upstream, headers } = this.#options;
+    this.#transport = upstream.next();
+    this.#unanswered = [];
+    this.#call = this.#transport.open(Watch.watch.path, headers, this);
+    for (const feed of this.#feeds.values()) this.#create(feed);
+  }
+
+  #create(feed: Feed): void {
+    this.#unanswered.push(feed);
+    this.#send({
+      create_request: {
+        ...this.#options.request(feed.range.request),
+        start_revision: BigInt(feed.next),
+        watch_id: BigInt(feed.id),
+        progress_notify: true,
+      },
+    });
+  }
+
+  #send(request: Init<WatchRequest>): void {
+    this.#call?.send(Watch.watch.request.encode(request));
+  }
+
+  onEnd(error: EtcdError | undefined): void {
+    const { upstream } = this.#options;
+    this.#call = undefined;
+    this.#heads.clear();
+    upstream.rest(this.#transport!);
+    for (const feed of [...this.#feeds.values()]) {
+      // Who has half of a revision cannot be sent the rest of it alone.
+      if (feed.isCut || (error !== undefined && !this.#mayGoOn(error))) {
+        this.#fail(feed, error ?? new EtcdError("UNAVAILABLE", "the connection to the member was lost"));
+      } else if (feed.watchers.size === 0) this.#drop(feed);
+      feed.isCreated = feed.isSynced = false;
+    }
+    if (this.#feeds.size === 0) return;
+    const pauseMs = CLIENT_RETRY_MS * Math.min(40, 2 ** this.#failures++);
+    this.#retry = upstream.clock.after(pauseMs, () => this.#open());
+  }
+
+  #mayGoOn({ code, status }: EtcdError): boolean {
+    const needsLeader = this.#options.headers.some(([name]) => name === "hasleader");
+    if (needsLeader && code === "etcdserver: no leader") return false;
+    return status === "UNAVAILABLE" || status === "INTERNAL";
+  }
+
+  #fail(feed: Feed, error: EtcdError): void {
+    const watchers = [...feed.watchers];
+    this.#forgetWatchers(feed);
+    this.#drop(feed);
+    for (const watcher of watchers) watcher.failed(error);
+  }
+
+  #forgetWatchers(feed: Feed): void {
+    for (const watcher of feed.watchers) this.#feedOf.delete(watcher);
+    feed.watchers.clear();
+  }
+
+  /** Takes leave of a feed without watchers. */
+  #drop(feed: Feed): void {
+    if (!this.#feeds.delete(feed.id)) return;
+    if (this.#heads.get(feed.range.id) === feed) this.#heads.delete(feed.range.id);
+    if (feed.isCreated) this.#send({ cancel_request: { watch_id: BigInt(feed.id) } });
+    if (this.#feeds.size > 0) return;
+    this.#call?.cancel();
+    this.#call = undefined;
+    this.#retry?.cancel();
+    this.#retry = undefined;
+    this.#progress?.cancel();
+    this.#progress = undefined;
+  }
+
+  // --- What the cluster sends.
+
+  onMessage(bytes: Uint8Array): void {
+    let message: WatchMessage;
+    try {
+      message = readWatchMessage(this.#options.response(bytes));
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      this.#call?.cancel();
+      return this.onEnd(new EtcdError("INTERNAL", `the member has sent a malformed response: ${error.message}`));
+    }
+    this.#failures = 0;
+    this.header = message.header;
+    if (message.isCreated) return this.#created(message);
+    if (message.watchId === NO_WATCHER) return this.#progressed(message);
+    const feed = this.#feeds.get(message.watchId);
+    if (feed === undefined) return;
+    if (message.isCanceled) this.#ended(feed, message);
+    else this.#deliver(feed, message);
+  }
+
+  #created(message: WatchMessage): void {
+    const feed = this.#unanswered.shift();
+    if (feed === undefined) return;
+    if (message.isCanceled) return this.#ended(feed, message);
+    feed.isCreated = true;
+    if (feed.watchers.size === 0) return this.#drop(feed);
+    if (feed.next === 0) feed.next = message.revision + 1;
+    feed.isSynced = feed.next > message.revision;
+    for (const watcher of [...feed.watchers]) {
+      if (watcher.next === 0) watcher.next = feed.next;
+      watcher.created(message);
+    }
+    if (feed.isSynced) this.#join(feed);
+    else this.#seekProgress();
+  }
+
+  #ended(feed: Feed, message: WatchMessage): void {
+    const watchers = [...feed.watchers];
+    this.#forgetWatchers(feed);
+    feed.isCreated = false;
+    this.#drop(feed);
+    for (const watcher of watchers) watcher.ended(message);
+  }
+
+  #deliver(feed: Feed, message: WatchMessage): void {
+    const { next, isCut } = feed;
+    const { revision, lastRevision, isFragment } = message;
+    feed.isCut = isFragment;
+    if (lastRevision === 0) feed.next = Math.max(next, revision + 1);
+    else feed.next = isFragment ? lastRevision : lastRevision + 1;
+    if (feed.next > revision) feed.isSynced = true;
+    if (lastRevision > 0) this.sharedEventCount += feed.watchers.size - 1;
+    const response = new SharedResponse(message.body);
+    for (const watcher of feed.watchers) {
+      if (watcher.deliver(message, response, isCut)) continue;
+      feed.watchers.delete(watcher);
+      this.#feedOf.delete(watcher);
+      watcher.next = Math.max(watcher.next, next);
+    }
+    if (feed.watchers.size === 0) this.#drop(feed);
+    else this.#join(feed);
+  }
+
+  /** Makes one feed of two that watch the same, if the other one has not sent more than this one. */
+  #join(feed: Feed): void {
+    // Its watchers may have left just now.
+    if (feed.watchers.size === 0) return;
+    const head = this.#heads.get(feed.range.id);
+    if (head === undefined) {
+      if (feed.isSynced) this.#heads.set(feed.range.id, feed);
+      return;
+    }
+    if (head === feed || head.next > feed.next || head.isCut || feed.isCut) return;
+    for (const watcher of feed.watchers) {
+      watcher.next = Math.max(watcher.next, feed.next);
+      head.watchers.add(watcher);
+      this.#feedOf.set(watcher, head);
+    }
+    feed.watchers.clear();
+    this.#drop(feed);
+  }
+
+  // --- Progress: the only way to learn that a quiet range has caught up.
+
+  /** Asks until every feed is synced and nobody waits: a member does not answer before all of them are. */
+  #seekProgress(): void {
+    if (this.#progress !== undefined || this.#feeds.size === 0) return;
+    this.#send({ progress_request: {} });
+    this.#progress = this.#options.upstream.clock.after(PROXY_PROGRESS_MS, () => {
+      this.#progress = undefined;
+      const isBehind = this.#feeds.values().some(({ isSynced }) => !isSynced);
+      if (isBehind || this.#waiting.size > 0) this.#seekProgress();
+    });
+  }
+
+  #progressed(message: WatchMessage): void {
+    const feeds = [...this.#feeds.values()].filter(({ isCreated }) => isCreated);
+    for (const feed of feeds) {
+      feed.next = Math.max(feed.next, message.revision + 1);
+      feed.isSynced = true;
+    }
+    for (const feed of feeds) this.#join(feed);
+    for (const listener of this.#waiting) if (listener.progressed(message)) this.#waiting.delete(listener);
+  }
+}

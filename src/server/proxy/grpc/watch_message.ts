@@ -1,0 +1,137 @@
+/**
+ * A response of a watch, read as far as a proxy has to know it. Events are passed on in the bytes in which they came: only the
+ * watcher's id differs from client to client.
+ */
+
+import { concatBytes, utf8Text } from "../../../base/bytes.ts";
+import { WIRE_VARINT, WireReader, wireTag, writeVarint64 } from "../../../base/varint.ts";
+import { readRevision } from "./header.ts";
+
+/** Fields of WatchResponse, Event and KeyValue (frozen). */
+const HEADER = 1, WATCH_ID = 2, CREATED = 3, CANCELED = 4, CANCEL_REASON = 6, FRAGMENT = 7, EVENTS = 11;
+const EVENT_KV = 2;
+const MOD_REVISION = 3;
+
+/** An id takes a tag and at most ten bytes. */
+const ID_SIZE_MAX = 11;
+
+export interface WatchMessage {
+  /** The id that this proxy has given the watcher; -1: the message is for the whole stream, or refuses a watcher. */
+  readonly watchId: number;
+  readonly header: Uint8Array;
+  /** Of the header. */
+  readonly revision: number;
+  readonly isCreated: boolean;
+  readonly isCanceled: boolean;
+  readonly cancelReason: string;
+  /** Further messages belong to the same response. */
+  readonly isFragment: boolean;
+  /** Of the first and the last event; 0: there is none. */
+  readonly firstRevision: number;
+  readonly lastRevision: number;
+  /** All of it but the watcher's id. */
+  readonly body: Uint8Array;
+}
+
+/** Takes the id out of `bytes`, which must not be used any more. Throws a WireError. */
+export function readWatchMessage(bytes: Uint8Array): WatchMessage {
+  const reader = new WireReader(bytes);
+  let watchId = 0, firstRevision = 0, idStart = 0, idEnd = 0;
+  let isCreated = false, isCanceled = false, isFragment = false;
+  let header: Uint8Array = new Uint8Array(0), cancelReason = "";
+  let last: Uint8Array | undefined;
+  for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
+    switch (tag >>> 3) {
+      case HEADER:
+        header = reader.copy();
+        break;
+      case WATCH_ID:
+        watchId = reader.int64();
+        [idStart, idEnd] = [start, reader.position];
+        break;
+      case CREATED:
+        isCreated = reader.bool();
+        break;
+      case CANCELED:
+        isCanceled = reader.bool();
+        break;
+      case CANCEL_REASON:
+        cancelReason = utf8Text(reader.view());
+        break;
+      case FRAGMENT:
+        isFragment = reader.bool();
+        break;
+      case EVENTS:
+        last = reader.view();
+        if (firstRevision === 0) firstRevision = modRevision(last);
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  const lastRevision = last === undefined ? 0 : modRevision(last);
+  bytes.copyWithin(idStart, idEnd);
+  const body = bytes.subarray(0, bytes.length - (idEnd - idStart));
+  const revision = readRevision(header);
+  const kind = { isCreated, isCanceled, cancelReason, isFragment };
+  return { watchId, header, revision, ...kind, firstRevision, lastRevision, body };
+}
+
+/** The same response without the events from before `revision`; undefined: it has no others. */
+export function eventsFrom({ body, lastRevision }: WatchMessage, revision: number): Uint8Array | undefined {
+  if (lastRevision < revision) return undefined;
+  const reader = new WireReader(body);
+  const kept: Uint8Array[] = [];
+  for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
+    const isOld = tag >>> 3 === EVENTS && modRevision(reader.view()) < revision;
+    if (tag >>> 3 !== EVENTS) reader.skip(tag);
+    if (!isOld) kept.push(body.subarray(start, reader.position));
+  }
+  return concatBytes(kept);
+}
+
+function modRevision(event: Uint8Array): number {
+  const reader = new WireReader(event);
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag >>> 3 === EVENT_KV) return modRevisionOf(reader.view());
+    reader.skip(tag);
+  }
+  return 0;
+}
+
+function modRevisionOf(entry: Uint8Array): number {
+  const reader = new WireReader(entry);
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag >>> 3 === MOD_REVISION) return reader.int64();
+    reader.skip(tag);
+  }
+  return 0;
+}
+
+/** One response for many watchers: each gets it with its own id behind it. */
+export class SharedResponse {
+  readonly body: Uint8Array;
+  #addressed: Uint8Array | undefined;
+
+  constructor(body: Uint8Array) {
+    this.body = body;
+  }
+
+  /** `id` is an `idField`. Valid until the next call. */
+  to(id: Uint8Array): Uint8Array {
+    const { length } = this.body;
+    if (this.#addressed === undefined) {
+      this.#addressed = new Uint8Array(length + ID_SIZE_MAX);
+      this.#addressed.set(this.body);
+    }
+    this.#addressed.set(id, length);
+    return this.#addressed.subarray(0, length + id.length);
+  }
+}
+
+/** A watcher's id as a field of the response. */
+export function idField(watchId: bigint): Uint8Array {
+  const field = new Uint8Array(ID_SIZE_MAX);
+  field[0] = wireTag(WATCH_ID, WIRE_VARINT);
+  return field.subarray(0, watchId === 0n ? 0 : writeVarint64(field, 1, watchId));
+}

@@ -1,0 +1,62 @@
+import type { Clock, Timer } from "../../../io/clock.ts";
+import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
+
+/** Milliseconds that one side has to read what the other one sent before it was gone. */
+const GATEWAY_LINGER_MS = 10_000;
+
+/** Passes on what either stream sends, its end included, and drops both once one is gone. */
+export function joinStreams(client: ByteStream, server: ByteStream, clock: Clock): void {
+  const near = new Side(client, clock);
+  const far = new Side(server, clock);
+  near.other = far;
+  far.other = near;
+  client.listen(near);
+  server.listen(far);
+}
+
+/** One of the two streams: what it sends is written to the other one. */
+class Side implements ByteStreamListener {
+  readonly #stream: ByteStream;
+  readonly #clock: Clock;
+  other!: Side;
+  /** The stream holds a write that its peer has not taken yet. */
+  #isBlocked = false;
+  /** Set once the other stream is gone: the time that this one has for its last write. */
+  #lingering: Timer | undefined;
+
+  constructor(stream: ByteStream, clock: Clock) {
+    this.#stream = stream;
+    this.#clock = clock;
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (!this.other.#write(bytes)) this.#stream.pause();
+  }
+
+  onEnd(): void {
+    this.other.#stream.end();
+  }
+
+  onDrain(): void {
+    this.#isBlocked = false;
+    if (this.#lingering !== undefined) this.#stream.destroy();
+    else this.other.#stream.resume();
+  }
+
+  onClose(): void {
+    this.#lingering?.cancel();
+    this.other.#leave();
+  }
+
+  /** A copy, since the bytes are the other stream's only until this returns. */
+  #write(bytes: Uint8Array): boolean {
+    this.#isBlocked = !this.#stream.write(bytes.slice());
+    return !this.#isBlocked;
+  }
+
+  /** A peer that does not read its last bytes may not keep the connection open for ever. */
+  #leave(): void {
+    if (this.#isBlocked) this.#lingering ??= this.#clock.after(GATEWAY_LINGER_MS, () => this.#stream.destroy());
+    else this.#stream.destroy();
+  }
+}

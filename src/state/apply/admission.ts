@@ -1,0 +1,201 @@
+/**
+ * What may enter the log: the one rule, for what clients ask for and for what other members pass on.
+ *
+ * Keelson applies whatever the log holds (see applier). etcd does not: it ends at most of what is refused here, and again at
+ * each start. One such entry would stop every member of a mixed cluster that is etcd.
+ *
+ * Of several objections the one that etcd would raise comes first: it is all that a client is told.
+ */
+import { PermissionType } from "../auth/mod.ts";
+import { WIRE_BYTES, WireReader } from "../../base/varint.ts";
+import {
+  AuthRoleGrantPermissionRequestSchema,
+  AuthUserAddRequestSchema,
+  AuthUserChangePasswordRequestSchema,
+} from "../../gen/etcdserverpb/auth_pb.ts";
+import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
+import { Membership, parseUrls } from "../../cluster/membership/mod.ts";
+import {
+  decodeRaftRequest,
+  type DeleteRangeRequest,
+  HEADER_FIELD,
+  type PutRequest,
+  RaftOperation,
+  type RangeRequest,
+  type RequestOp,
+  SortOrder,
+  SortTarget,
+  type TxnRequest,
+} from "../../transport/wire/mod.ts";
+import { decodeMessage } from "./message.ts";
+import { readConfChange } from "./cluster.ts";
+import type { Steps } from "../../base/steps.ts";
+import { Pace } from "./outcome.ts";
+import { decodeRequest, decodeTxn, type EntryRequest } from "./request.ts";
+import { mayKeepDeletedKey, writesKeyTwice } from "./txn_writes.ts";
+
+/** Why a request does not enter the log, whatever the state is. */
+export type Objection =
+  | "empty_key"
+  | "value_provided"
+  | "lease_provided"
+  | "invalid_sort_option"
+  | "too_many_operations"
+  | "duplicate_key"
+  | "key_not_found";
+
+// --- requests
+
+export function objectionToRange({ key, sortOrder, sortTarget }: RangeRequest): Objection | undefined {
+  if (key.length === 0) return "empty_key";
+  if (sortOrder < SortOrder.NONE || sortOrder > SortOrder.DESCEND) return "invalid_sort_option";
+  return sortTarget < SortTarget.KEY || sortTarget > SortTarget.VALUE ? "invalid_sort_option" : undefined;
+}
+
+export function objectionToPut(request: PutRequest): Objection | undefined {
+  if (request.key.length === 0) return "empty_key";
+  if (request.ignoreValue && request.value.length !== 0) return "value_provided";
+  return request.ignoreLease && request.lease !== 0n ? "lease_provided" : undefined;
+}
+
+export function objectionToDeleteRange(request: DeleteRangeRequest): Objection | undefined {
+  return request.key.length === 0 ? "empty_key" : undefined;
+}
+
+/** `operationsMax`: how many comparisons or operations a list may have, nested ones included. */
+export function* objectionToTxn(request: TxnRequest, operationsMax: number): Steps<Objection | undefined> {
+  const pace = new Pace();
+  const objection = yield* objectionToOperations(request, operationsMax, pace);
+  if (objection !== undefined) return objection;
+  const { success, failure } = request;
+  if (isAtMostOne(success) && isAtMostOne(failure)) return undefined;
+  if ((yield* writesKeyTwice(success, pace)) || (yield* writesKeyTwice(failure, pace))) return "duplicate_key";
+  const mayKeep = (yield* mayKeepDeletedKey(success, pace)) || (yield* mayKeepDeletedKey(failure, pace));
+  return mayKeep ? "key_not_found" : undefined;
+}
+
+/** As in most transactions: nothing can be in the way of anything else. */
+function isAtMostOne(operations: readonly RequestOp[]): boolean {
+  return operations.length === 0 || (operations.length === 1 && operations[0].kind !== "txn");
+}
+
+/** Each nested level is left what the largest list of its parent did not use. */
+function* objectionToOperations(
+  request: TxnRequest,
+  operationsMax: number,
+  pace: Pace,
+): Steps<Objection | undefined> {
+  const count = Math.max(request.compare.length, request.success.length, request.failure.length);
+  if (count > operationsMax) return "too_many_operations";
+  for (const compare of request.compare) {
+    if (compare.key.length === 0) return "empty_key";
+    if (pace.isOver()) yield;
+  }
+  for (const branch of [request.success, request.failure]) {
+    for (const operation of branch) {
+      const objection = operation.kind === "txn"
+        ? yield* objectionToOperations(operation.txn, operationsMax - count, pace)
+        : objectionToOperation(operation);
+      if (objection !== undefined) return objection;
+      if (pace.isOver()) yield;
+    }
+  }
+  return undefined;
+}
+
+function objectionToOperation(operation: Exclude<RequestOp, { readonly kind: "txn" }>): Objection | undefined {
+  switch (operation.kind) {
+    case "range":
+      return objectionToRange(operation.range);
+    case "put":
+      return objectionToPut(operation.put);
+    case "delete":
+      return objectionToDeleteRange(operation.delete);
+    case "none":
+      return "key_not_found";
+  }
+}
+
+// --- entries that other members pass on
+
+/** Throws what is wrong with `data`, the content of a normal entry. `membership` is not changed. */
+export function* checkProposal(membership: Membership, data: Uint8Array): Steps<void> {
+  // A leader's own; etcd passes over it.
+  if (data.length === 0) return;
+  const { operation, body, member, sequence } = decodeRaftRequest(data);
+  if (operation !== RaftOperation.V2) {
+    if (countOperations(data) > 1) throw new Error("an entry with several operations");
+    if (member === 0 && sequence === 0) throw new Error("a request without an id");
+  }
+  const request = operation === RaftOperation.TXN
+    ? { kind: "txn" as const, txn: yield* decodeTxn(body) }
+    : decodeRequest(operation, body);
+  if (request === undefined) throw new Error(`an operation that this version does not know (field ${operation})`);
+  // How many operations a list may have is each member's own setting.
+  const objection = request.kind === "txn" ? yield* objectionToTxn(request.txn, Infinity) : objectionToRequest(request);
+  if (objection !== undefined) throw new Error(`an invalid request (${objection})`);
+  if (request.kind === "cluster") tryOn(membership, request);
+  checkAdministration(operation, body);
+}
+
+/** Throws what is wrong with `data`, the content of an entry that changes the membership. */
+export function checkConfChange(data: Uint8Array): void {
+  const { context } = readConfChange(data).change;
+  if (context === undefined || context.isPromote) return;
+  if (parseUrls(context.member.peerUrls).length === 0) throw new Error("a member without an address");
+}
+
+function objectionToRequest(request: Exclude<EntryRequest, { readonly kind: "txn" }>): Objection | undefined {
+  switch (request.kind) {
+    case "range":
+    case "put":
+    case "delete":
+      return objectionToOperation(request);
+    default:
+      return undefined;
+  }
+}
+
+/** The resulting membership must also be readable at the next start. */
+function tryOn(membership: Membership, { perform }: EntryRequest & { readonly kind: "cluster" }): void {
+  const trial = new Membership();
+  trial.restore(membership.records());
+  perform(trial);
+  trial.restore(trial.records());
+}
+
+/** Refuses fields that no member leaves out or makes up: the request comes from another program. */
+function checkAdministration(operation: number, body: Uint8Array): void {
+  switch (operation) {
+    case RaftOperation.AUTH_USER_ADD:
+      return checkPassword(decodeMessage(AuthUserAddRequestSchema, body));
+    case RaftOperation.AUTH_USER_CHANGE_PASSWORD:
+      return checkPassword(decodeMessage(AuthUserChangePasswordRequestSchema, body));
+    case RaftOperation.AUTH_ROLE_GRANT_PERMISSION: {
+      const type = decodeMessage(AuthRoleGrantPermissionRequestSchema, body).perm?.permType ?? PermissionType.READ;
+      if (!Object.values<number>(PermissionType).includes(type)) throw new Error(`a permission of type ${type}`);
+      return;
+    }
+    case RaftOperation.CLUSTER_MEMBER_ATTR_SET:
+      if (decodeMessage(ClusterMemberAttrSetRequestSchema, body).memberAttributes !== undefined) return;
+      throw new Error("a member without attributes");
+  }
+}
+
+/** Each member would hash it with a salt of its own. */
+function checkPassword({ password, hashedPassword }: {
+  readonly password: string;
+  readonly hashedPassword: string;
+}): void {
+  if (password !== "" && hashedPassword === "") throw new Error("a password in plain text");
+}
+
+function countOperations(data: Uint8Array): number {
+  const reader = new WireReader(data);
+  let count = 0;
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if ((tag & 7) === WIRE_BYTES && tag >>> 3 !== HEADER_FIELD) count++;
+    reader.skip(tag);
+  }
+  return count;
+}

@@ -1,0 +1,247 @@
+import type { AuthError, Requester } from "../auth/mod.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
+import { clampInt64, WireWriter } from "../../base/varint.ts";
+import type { LeaseCheckpoint, LeaseGrantRequest } from "../../gen/etcdserverpb/lease_pb.ts";
+import { type AlarmRequest, AlarmRequest_AlarmAction } from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { type Alarm, AlarmType, encodeAlarm, type Keyspace, LEASE_COST } from "../keyspace/mod.ts";
+import { type Membership, MembershipError } from "../../cluster/membership/mod.ts";
+import { NO_ROW, type WriteTransaction } from "../mvcc/mod.ts";
+import { type DeleteRangeRequest, type PutRequest, RaftOperation, type TxnRequest } from "../../transport/wire/mod.ts";
+import { checkAccess } from "./access.ts";
+import type { AuthOperation } from "./auth.ts";
+import type { ClusterOperation } from "./cluster.ts";
+import { putCost, txnCost } from "./cost.ts";
+import { gate } from "./gates.ts";
+import { deleteSteps, putIn } from "./operations.ts";
+import type { Steps } from "../../base/steps.ts";
+import { failed, type Outcome, succeeded, withoutSpace } from "./outcome.ts";
+import { type EntryRequest, readLongTxn, readRequest } from "./request.ts";
+import { deletedBody, previousBody } from "./response.ts";
+import { applyTxn } from "./txn.ts";
+import { withValue } from "./values.ts";
+
+/**
+ * Longer transactions may have so many operations that they take several steps. Shorter ones have at most 8,000, all of them
+ * empty, which take a millisecond to read and are then refused.
+ */
+export const TXN_TURN_SIZE_MAX = 16 * 1024;
+
+export interface ApplyContext {
+  /** Index of the entry in the log. */
+  readonly index: number;
+  /** Monotonic milliseconds: only expiries depend on it, and they are not replicated. */
+  readonly nowMs: number;
+  /** Somebody on this member waits for the response. */
+  readonly isWaitedFor: boolean;
+  /** For the records in the response of a transaction or of a deletion; without it, neither has one. */
+  readonly answer?: Reservation;
+  /** The log is being replayed at start: hashes of compactions are not kept, as etcd forgets them with the process. */
+  readonly isReplay: boolean;
+  /** On whose behalf; looked at only while access control is enabled. */
+  readonly requester: Requester;
+}
+
+/** Executes the operations of committed entries on one keyspace and the membership, in log order. */
+export class Applier {
+  readonly #keyspace: Keyspace;
+  readonly #membership: Membership;
+
+  constructor(keyspace: Keyspace, membership: Membership) {
+    this.#keyspace = keyspace;
+    this.#membership = membership;
+  }
+
+  /**
+   * Executes one operation: at once, or as steps that must be run to their end before the next operation. Whatever `body`
+   * holds, there is an outcome. A step throws if the effect depends on a value that cannot be read.
+   */
+  apply(operation: number, body: Uint8Array, context: ApplyContext): Outcome | Steps<Outcome> {
+    const isLong = operation === RaftOperation.TXN && body.length > TXN_TURN_SIZE_MAX;
+    return isLong ? this.#performLong(body, context) : this.#perform(readRequest(operation, body), context);
+  }
+
+  *#performLong(body: Uint8Array, context: ApplyContext): Steps<Outcome> {
+    const result = this.#perform(yield* readLongTxn(body), context);
+    return "next" in result ? yield* result : result;
+  }
+
+  #perform(request: EntryRequest | undefined, context: ApplyContext): Outcome | Steps<Outcome> {
+    if (request === undefined) return failed("invalid_request");
+    const error = gate(this.#keyspace.alarms, request);
+    if (error !== undefined) return failed(error);
+    if (!this.#keyspace.auth.isEnabled) return this.#execute(request, context);
+    const access = checkAccess(this.#keyspace, request, context.requester);
+    if (access === undefined) return this.#execute(request, context);
+    return typeof access === "string" ? failed(access) : this.#executeAfter(access, request, context);
+  }
+
+  /** Looks first at permissions for the keys of a lease, which may be a million. */
+  *#executeAfter(
+    access: Steps<AuthError | undefined>,
+    request: EntryRequest,
+    context: ApplyContext,
+  ): Steps<Outcome> {
+    const denied = yield* access;
+    if (denied !== undefined) return failed(denied);
+    const result = this.#execute(request, context);
+    return "next" in result ? yield* result : result;
+  }
+
+  #execute(request: EntryRequest, context: ApplyContext): Outcome | Steps<Outcome> {
+    switch (request.kind) {
+      case "put":
+        return request.put.ignoreValue && this.#keyspace.store.hasStubs
+          ? this.#putKeptValue(request.put, context)
+          : this.#put(request.put, context);
+      case "txn":
+        return this.#txn(request.txn, context);
+      case "delete":
+        return this.#deleteRange(request.delete, context);
+      case "compact":
+        return this.#compact(request.compact.revision, context);
+      case "lease_grant":
+        return this.#leaseGrant(request.grant, context);
+      case "lease_revoke":
+        return this.#leaseRevoke(request.id);
+      case "lease_checkpoint":
+        return this.#leaseCheckpoint(request.checkpoints, context);
+      case "alarm":
+        return this.#alarm(request.alarm);
+      case "auth":
+        return this.#changeAuth(request.perform, context);
+      case "cluster":
+        return this.#changeCluster(request.perform);
+      case "range":
+      case "none":
+        // Old versions of etcd sent reads through the log; whoever waited for one does not any more.
+        return succeeded(this.#keyspace.store.revision);
+    }
+  }
+
+  #changeAuth(perform: AuthOperation, context: ApplyContext): Outcome {
+    const { auth, store } = this.#keyspace;
+    const answer = perform(auth, context);
+    if (typeof answer === "string") return failed(answer);
+    return succeeded(store.revision, answer === undefined ? NO_BODY : [answer]);
+  }
+
+  #changeCluster(perform: ClusterOperation): Outcome {
+    try {
+      perform(this.#membership);
+    } catch (error) {
+      if (!(error instanceof MembershipError)) throw error;
+      return failed("invalid_request");
+    }
+    return succeeded(this.#keyspace.store.revision);
+  }
+
+  #put(request: PutRequest, context: ApplyContext): Outcome {
+    const { store, lessor, quota } = this.#keyspace;
+    if (request.lease !== 0n && !lessor.has(request.lease)) return failed("lease_not_found");
+    const needsPrevious = request.prevKv || request.ignoreValue || request.ignoreLease;
+    const row = needsPrevious ? store.getRow(request.key, 0) : NO_ROW;
+    if (row === NO_ROW && (request.ignoreValue || request.ignoreLease)) return failed("key_not_found");
+    const body = request.prevKv && context.isWaitedFor && row !== NO_ROW ? previousBody(store, row) : NO_BODY;
+    const hasRoom = quota.hasRoomFor(putCost(request));
+    const write = store.beginWrite();
+    putIn(this.#keyspace, write, request);
+    const outcome = commit(write, body);
+    return hasRoom ? outcome : withoutSpace(outcome);
+  }
+
+  *#putKeptValue(request: PutRequest, context: ApplyContext): Steps<Outcome> {
+    const { store } = this.#keyspace;
+    const outcome = yield* withValue(store, store.getRow(request.key, 0), () => this.#put(request, context));
+    if (outcome instanceof Error) throw outcome;
+    return outcome;
+  }
+
+  *#txn(request: TxnRequest, context: ApplyContext): Steps<Outcome> {
+    const hasRoom = this.#keyspace.quota.hasRoomFor(txnCost(request));
+    // Without room the response is not made, since nobody would receive it.
+    const outcome = yield* applyTxn(this.#keyspace, request, hasRoom ? context.answer : undefined);
+    return hasRoom || outcome.error !== undefined ? outcome : withoutSpace(outcome);
+  }
+
+  *#deleteRange(request: DeleteRangeRequest, { answer }: ApplyContext): Steps<Outcome> {
+    const write = this.#keyspace.store.beginWrite();
+    const deleted = yield* deleteSteps(this.#keyspace, write, request, answer);
+    if (answer === undefined) return commit(write, NO_BODY);
+    return answer.isOver
+      ? { ...commit(write, NO_BODY), error: "answer_too_large" }
+      : commit(write, deletedBody(deleted));
+  }
+
+  #compact(revision: number, context: ApplyContext): Outcome {
+    const { store } = this.#keyspace;
+    const job = store.compact(revision, { cacheHash: !context.isReplay });
+    if (job === "future") return failed("future_revision");
+    if (job === "compacted") return failed("compacted");
+    return { ...succeeded(store.revision), compaction: job };
+  }
+
+  #leaseGrant({ ID, TTL }: LeaseGrantRequest, context: ApplyContext): Outcome {
+    const { store, lessor, quota } = this.#keyspace;
+    const hasRoom = quota.hasRoomFor(LEASE_COST);
+    const granted = lessor.grant(ID, clampInt64(TTL), context.nowMs);
+    if (typeof granted === "string") return failed(granted);
+    const writer = new WireWriter(32);
+    writer.integer64Field(2, ID);
+    writer.integerField(3, granted);
+    const outcome = succeeded(store.revision, [writer.finish()]);
+    return hasRoom ? outcome : withoutSpace(outcome);
+  }
+
+  /** Deletes the attached keys in the order of their bytes, as one revision. */
+  *#leaseRevoke(id: bigint): Steps<Outcome> {
+    const { store, lessor } = this.#keyspace;
+    const revocation = lessor.startRevoke(id);
+    if (revocation === undefined) return failed("lease_not_found");
+    while (!revocation.step(JOB_STEP_BUDGET)) yield;
+    const write = store.beginWrite();
+    for (let i = 0; i < revocation.count; i++) {
+      const request = { key: revocation.key(i), rangeEnd: EMPTY_BYTES, prevKv: false };
+      yield* deleteSteps(this.#keyspace, write, request, undefined);
+      if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
+    }
+    revocation.finish();
+    return commit(write, NO_BODY);
+  }
+
+  #leaseCheckpoint(checkpoints: readonly LeaseCheckpoint[], context: ApplyContext): Outcome {
+    // Older members would not know what to do with it in the database.
+    const isSaved = this.#membership.hasVersion(3, 6);
+    for (const { ID, remainingTTL } of checkpoints) {
+      this.#keyspace.lessor.checkpoint(ID, clampInt64(remainingTTL), isSaved, context.nowMs);
+    }
+    return succeeded(this.#keyspace.store.revision);
+  }
+
+  #alarm({ action, memberID, alarm }: AlarmRequest): Outcome {
+    const { alarms, store } = this.#keyspace;
+    let members: Alarm[] = [];
+    if (action === AlarmRequest_AlarmAction.GET) members = alarms.list(alarm);
+    else if (action === AlarmRequest_AlarmAction.ACTIVATE && Number(alarm) !== AlarmType.NONE) {
+      members = [alarms.activate(memberID, alarm)];
+    } else if (action === AlarmRequest_AlarmAction.DEACTIVATE) {
+      const cleared = alarms.deactivate(memberID, alarm);
+      if (cleared !== undefined) members = [cleared];
+    }
+    const writer = new WireWriter();
+    for (const member of members) writer.messageField(2, encodeAlarm(member));
+    return succeeded(store.revision, [writer.finish()]);
+  }
+}
+
+const NO_BODY: readonly Uint8Array[] = [];
+
+/** Single-key deletions between two yields. */
+const KEYS_PER_STEP = 512;
+
+function commit(write: WriteTransaction, body: Outcome["body"]): Outcome {
+  const { revision, firstRow, endRow } = write;
+  write.commit();
+  return { error: undefined, revision, body, firstRow, endRow, compaction: undefined };
+}

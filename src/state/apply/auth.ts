@@ -1,0 +1,172 @@
+/** The operations on users and roles. */
+import { create, type DescMessage, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import type { AuthError, AuthStore, Login, Permission, Requester } from "../auth/mod.ts";
+import {
+  AuthDisableRequestSchema,
+  AuthEnableRequestSchema,
+  AuthenticateResponseSchema,
+  AuthRoleAddRequestSchema,
+  AuthRoleDeleteRequestSchema,
+  AuthRoleGetRequestSchema,
+  AuthRoleGetResponseSchema,
+  AuthRoleGrantPermissionRequestSchema,
+  AuthRoleListRequestSchema,
+  AuthRoleListResponseSchema,
+  AuthRoleRevokePermissionRequestSchema,
+  AuthStatusRequestSchema,
+  AuthStatusResponseSchema,
+  AuthUserAddRequestSchema,
+  AuthUserChangePasswordRequestSchema,
+  AuthUserDeleteRequestSchema,
+  AuthUserGetRequestSchema,
+  AuthUserGetResponseSchema,
+  AuthUserGrantRoleRequestSchema,
+  AuthUserListRequestSchema,
+  AuthUserListResponseSchema,
+  AuthUserRevokeRoleRequestSchema,
+} from "../../gen/etcdserverpb/auth_pb.ts";
+import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
+import type { Permission as PermissionMessage } from "../../gen/authpb/auth_pb.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
+import { decodeMessage } from "./message.ts";
+
+/** An error, or the response after its header: nothing, for most. */
+export type AuthAnswer = AuthError | Uint8Array | undefined;
+
+/** The entry that an operation comes with. */
+export interface AuthContext extends Pick<Login, "index" | "nowMs"> {
+  readonly requester: Requester;
+  readonly isReplay: boolean;
+}
+
+/** One operation whose request has been read. */
+export type AuthOperation = (auth: AuthStore, context: AuthContext) => AuthAnswer;
+
+/** Reads an operation on users and roles; undefined: `operation` is not one of them. Throws WireError. */
+export function readAuth(operation: number, body: Uint8Array): AuthOperation | undefined {
+  return READERS.get(operation)?.(body);
+}
+
+type Reader = (body: Uint8Array) => AuthOperation;
+
+/** An operation that needs the root role once access control is enabled. */
+function administration<Schema extends DescMessage>(
+  schema: Schema,
+  perform: (auth: AuthStore, request: MessageShape<Schema>) => AuthAnswer,
+): Reader {
+  return question(schema, (auth, request, { requester }) => auth.checkAdmin(requester) ?? perform(auth, request));
+}
+
+/** An operation that everybody may use, or at least about themselves. */
+function question<Schema extends DescMessage>(
+  schema: Schema,
+  perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthAnswer,
+): Reader {
+  return (body) => {
+    const request = decodeMessage(schema, body);
+    return (auth, context) => perform(auth, request, context);
+  };
+}
+
+const READERS: ReadonlyMap<number, Reader> = new Map<number, Reader>([
+  [RaftOperation.AUTH_ENABLE, administration(AuthEnableRequestSchema, (auth) => auth.enable())],
+  [RaftOperation.AUTH_DISABLE, administration(AuthDisableRequestSchema, (auth) => auth.disable())],
+  [
+    RaftOperation.AUTH_USER_ADD,
+    administration(AuthUserAddRequestSchema, (auth, { name, password, hashedPassword, options }) => {
+      return auth.addUser(name, { plain: password, hashed: hashedPassword }, options);
+    }),
+  ],
+  [
+    RaftOperation.AUTH_USER_DELETE,
+    administration(AuthUserDeleteRequestSchema, (auth, { name }) => auth.deleteUser(name)),
+  ],
+  [
+    RaftOperation.AUTH_USER_CHANGE_PASSWORD,
+    administration(AuthUserChangePasswordRequestSchema, (auth, { name, password, hashedPassword }) => {
+      return auth.changePassword(name, { plain: password, hashed: hashedPassword });
+    }),
+  ],
+  [
+    RaftOperation.AUTH_USER_GRANT_ROLE,
+    administration(AuthUserGrantRoleRequestSchema, (auth, { user, role }) => auth.grantRole(user, role)),
+  ],
+  [
+    RaftOperation.AUTH_USER_REVOKE_ROLE,
+    administration(AuthUserRevokeRoleRequestSchema, (auth, { name, role }) => auth.revokeRole(name, role)),
+  ],
+  [
+    RaftOperation.AUTH_USER_LIST,
+    administration(AuthUserListRequestSchema, (auth) => {
+      return encode(AuthUserListResponseSchema, { users: auth.userNames() });
+    }),
+  ],
+  [
+    RaftOperation.AUTH_ROLE_LIST,
+    administration(AuthRoleListRequestSchema, (auth) => {
+      return encode(AuthRoleListResponseSchema, { roles: auth.roleNames() });
+    }),
+  ],
+  [RaftOperation.AUTH_ROLE_ADD, administration(AuthRoleAddRequestSchema, (auth, { name }) => auth.addRole(name))],
+  [
+    RaftOperation.AUTH_ROLE_DELETE,
+    administration(AuthRoleDeleteRequestSchema, (auth, { role }) => auth.deleteRole(role)),
+  ],
+  [
+    RaftOperation.AUTH_ROLE_GRANT_PERMISSION,
+    administration(AuthRoleGrantPermissionRequestSchema, (auth, { name, perm }) => {
+      return auth.grantPermission(name, perm && fromMessage(perm));
+    }),
+  ],
+  [
+    RaftOperation.AUTH_ROLE_REVOKE_PERMISSION,
+    administration(AuthRoleRevokePermissionRequestSchema, (auth, { role, key, rangeEnd }) => {
+      return auth.revokePermission(role, key, rangeEnd);
+    }),
+  ],
+  [
+    RaftOperation.AUTHENTICATE,
+    question(InternalAuthenticateRequestSchema, (auth, { name, simpleToken }, { index, nowMs, isReplay }) => {
+      // In a replay the age of the token is unknown: it may have expired before the restart.
+      const answer = auth.authenticate(name, { tokenPrefix: isReplay ? "" : simpleToken, index, nowMs });
+      return typeof answer === "string" ? answer : encode(AuthenticateResponseSchema, answer);
+    }),
+  ],
+  [
+    RaftOperation.AUTH_STATUS,
+    question(AuthStatusRequestSchema, (auth) => {
+      return encode(AuthStatusResponseSchema, { enabled: auth.isEnabled, authRevision: BigInt(auth.revision) });
+    }),
+  ],
+  [
+    RaftOperation.AUTH_USER_GET,
+    question(AuthUserGetRequestSchema, (auth, { name }, { requester }) => {
+      const error = name === requester.username ? undefined : auth.checkAdmin(requester);
+      if (error !== undefined) return error;
+      const user = auth.user(name);
+      return user === undefined ? "user_not_found" : encode(AuthUserGetResponseSchema, { roles: [...user.roles] });
+    }),
+  ],
+  [
+    RaftOperation.AUTH_ROLE_GET,
+    question(AuthRoleGetRequestSchema, (auth, { role }, { requester }) => {
+      const error = auth.hasRole(requester.username, role) ? undefined : auth.checkAdmin(requester);
+      if (error !== undefined) return error;
+      const permissions = auth.permissions(role);
+      if (permissions === undefined) return "role_not_found";
+      return encode(AuthRoleGetResponseSchema, { perm: permissions.map(toMessage) });
+    }),
+  ],
+]);
+
+function fromMessage({ permType, key, rangeEnd }: PermissionMessage): Permission {
+  return { type: permType, key: key.slice(), rangeEnd: rangeEnd.slice() };
+}
+
+function toMessage({ type, key, rangeEnd }: Permission) {
+  return { permType: type, key, rangeEnd };
+}
+
+function encode<Message extends DescMessage>(schema: Message, init: MessageInitShape<Message>): Uint8Array {
+  return toBinary(schema, create(schema, init));
+}

@@ -1,0 +1,41 @@
+/** Estimates what requests cost before they are executed: bytes of the quota, as etcd does, and time. */
+import type { PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
+
+/** Beside a key and its value. */
+const KEY_VALUE_OVERHEAD = 256;
+
+/** About 2 microseconds per operation and 0.5 per KiB. Powers of two, so that sums of estimates are exact. */
+const APPLY_MS_PER_OPERATION = 2 ** -9;
+const APPLY_MS_PER_BYTE = 2 ** -21;
+
+export function estimateApplyMs(operationCount: number, size: number): number {
+  return operationCount * APPLY_MS_PER_OPERATION + size * APPLY_MS_PER_BYTE;
+}
+
+/** The comparisons and operations of both branches, including nested ones. */
+export function operationCount({ compare, success, failure }: TxnRequest): number {
+  let count = compare.length;
+  for (const operations of [success, failure]) {
+    for (const operation of operations) count += operation.kind === "txn" ? 1 + operationCount(operation.txn) : 1;
+  }
+  return count;
+}
+
+export function putCost(request: PutRequest): number {
+  return KEY_VALUE_OVERHEAD + request.key.length + request.value.length;
+}
+
+/** The dearer of the two branches: which one will be chosen is not known yet. 0: it puts nothing. */
+export function txnCost(request: TxnRequest): number {
+  return Math.max(operationsCost(request.success), operationsCost(request.failure));
+}
+
+function operationsCost(operations: readonly RequestOp[]): number {
+  let cost = 0;
+  for (let i = 0; i < operations.length; i++) {
+    const operation = operations[i];
+    if (operation.kind === "put") cost += putCost(operation.put);
+    else if (operation.kind === "txn") cost += txnCost(operation.txn);
+  }
+  return cost;
+}

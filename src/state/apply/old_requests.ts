@@ -1,0 +1,61 @@
+/**
+ * Requests in logs of old versions of etcd whose data this program cannot keep. Applied, they change nothing. A member that
+ * takes such a log over would therefore lose data without a word, so it refuses to start, and says what to do.
+ */
+import { AuthUserAddRequestSchema, AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
+import type { Membership } from "../../cluster/membership/mod.ts";
+import { decodeV2Request, RaftOperation, type RaftRequest } from "../../transport/wire/mod.ts";
+import { decodeMessage } from "./message.ts";
+import { isKeptV2Request } from "./cluster.ts";
+import { readRequest } from "./request.ts";
+
+export class OldRequestError extends Error {
+  constructor(message: string) {
+    super(message);
+    this.name = "OldRequestError";
+  }
+}
+
+type OperationOfEntry = Pick<RaftRequest, "operation" | "body">;
+
+/** Throws OldRequestError. To be asked about each entry of a log, before it is applied at a start. */
+export function refuseOldRequest(membership: Membership, { operation, body }: OperationOfEntry): void {
+  // Clusters of 3.6 and later have no member that writes any: what looks like one is garbage, and is passed over.
+  if (!MAY_BE_OLD.has(operation) || membership.hasVersion(3, 6)) return;
+  if (readRequest(operation, body) === undefined) return;
+  if (operation === RaftOperation.V2) refuseV2Request(body);
+  else if (operation === RaftOperation.AUTH_USER_ADD) {
+    refusePlainPassword(decodeMessage(AuthUserAddRequestSchema, body));
+  } else refusePlainPassword(decodeMessage(AuthUserChangePasswordRequestSchema, body));
+}
+
+const MAY_BE_OLD: ReadonlySet<number> = new Set([
+  RaftOperation.V2,
+  RaftOperation.AUTH_USER_ADD,
+  RaftOperation.AUTH_USER_CHANGE_PASSWORD,
+]);
+
+/** Writes to a store that no version of etcd has had since 3.6. */
+function refuseV2Request(body: Uint8Array): void {
+  const request = decodeV2Request(body);
+  if (isKeptV2Request(request)) return;
+  throw new OldRequestError(
+    `the WAL holds a request of the v2 API (${request.method} ${request.path}), whose data this version cannot keep, as ` +
+      "no etcd since 3.6; with etcd 3.5, move the data to the v3 API and wait for a snapshot, then start this program",
+  );
+}
+
+/** Each member of etcd before 3.5 hashes such a password with a salt of its own. Hashing is not done here. */
+function refusePlainPassword(user: {
+  readonly name: string;
+  readonly password: string;
+  readonly hashedPassword: string;
+}): void {
+  if (user.password === "" || user.hashedPassword !== "") return;
+  throw new OldRequestError(
+    `the WAL holds the password of user ${
+      JSON.stringify(user.name)
+    } in plain text, as etcd before 3.5 wrote it; start ` +
+      "etcd 3.5 or later on this data directory until it has written a snapshot, then start this program",
+  );
+}

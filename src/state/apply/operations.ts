@@ -1,0 +1,116 @@
+/** Put and delete inside a write transaction, with the lease attachments they change. */
+import { assert } from "../../base/assert.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
+import { WIRE_BYTES, wireTag } from "../../base/varint.ts";
+import type { Keyspace } from "../keyspace/mod.ts";
+import { NO_ROW, type RangeJob, type RangeQuery, RecordView, type WriteTransaction } from "../mvcc/mod.ts";
+import type { DeleteRangeRequest, PutRequest } from "../../transport/wire/mod.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { DeletedResult } from "./response.ts";
+
+const previous = new RecordView();
+
+/** Puts a key. The lease is known to exist, and the key too if the request keeps a part of it. A kept value is loaded. */
+export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutRequest): void {
+  const { store, lessor } = keyspace;
+  let { value, lease } = request;
+  if (request.ignoreValue || request.ignoreLease) {
+    const row = write.getRow(request.key, 0);
+    assert(row !== NO_ROW, "a key whose value or lease is kept exists");
+    if (request.ignoreLease) lease = store.lease(row);
+    if (request.ignoreValue) {
+      store.readRecord(row, previous);
+      value = previous.value();
+    }
+  }
+  write.put(request.key, value, lease);
+  const replaced = write.previousRow;
+  const oldLease = replaced !== NO_ROW && store.hasLease(replaced) ? store.lease(replaced) : 0n;
+  if (oldLease === lease) return;
+  if (oldLease !== 0n) lessor.detach(oldLease, request.key);
+  if (lease !== 0n) lessor.attach(lease, request.key);
+}
+
+/**
+ * Brings a range to its end, and returns whether it has one: a compaction may overtake it, or a sort may fail to read a value. What it holds counts in `answer`,
+ * which closes it; where there is no room for that, `answer` is over, and so is the range.
+ */
+export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" | "compacted" | "unreadable"> {
+  answer.keep(job);
+  job.allowance = answer;
+  // The caller may have made a first step, which has begun to read values.
+  if (job.wait !== undefined) yield job.wait;
+  let held = 0;
+  while (!answer.isOver) {
+    const state = job.step(JOB_STEP_BUDGET);
+    if (state === "compacted" || state === "unreadable") return state;
+    let size = job.heldSize;
+    // A few records will be copied. Of many, one at least has to be held while it is sent.
+    if (state === "done") size += job.size <= RESPONSE_COPY_SIZE_MAX ? job.size : job.largestSize;
+    if (!answer.tryHold(size - held)) answer.end();
+    held = size;
+    if (state === "done") return state;
+    yield job.wait;
+  }
+  return "done";
+}
+
+/** Deletes a range step by step. `answer` holds the deleted records, if the request asks for them and somebody waits. */
+export function* deleteSteps(
+  keyspace: Keyspace,
+  write: WriteTransaction,
+  request: DeleteRangeRequest,
+  answer: Reservation | undefined,
+): Steps<DeletedResult> {
+  const prevKvs = request.prevKv && answer !== undefined
+    ? yield* previousRecords(write, request.key, request.rangeEnd, answer)
+    : undefined;
+  if (prevKvs !== undefined) prevKvs.tag = wireTag(3, WIRE_BYTES);
+  const job = write.deleteRange(request.key, request.rangeEnd);
+  while (!job.step(JOB_STEP_BUDGET)) yield;
+  if (job.leasedCount > 0) yield* detachDeleted(keyspace, job.firstRow, job.endRow);
+  return { deleted: job.deleted, prevKvs };
+}
+
+/** The records that the transaction is about to replace or delete. */
+export function* previousRecords(
+  write: WriteTransaction,
+  key: Uint8Array,
+  rangeEnd: Uint8Array,
+  answer: Reservation,
+): Steps<RangeJob> {
+  const job = write.openRange(rangeOf(key, rangeEnd));
+  assert(typeof job !== "string", "the head can be read");
+  const state = yield* finishRange(job, answer);
+  assert(state === "done", "nothing is compacted while an entry is applied");
+  return job;
+}
+
+function* detachDeleted(keyspace: Keyspace, firstRow: number, endRow: number): Steps<void> {
+  const { store, lessor } = keyspace;
+  for (let tombstone = firstRow, visited = 1; tombstone < endRow; tombstone++, visited++) {
+    const row = store.previousRow(tombstone);
+    if (store.hasLease(row)) lessor.detach(store.lease(row), store.key(row));
+    if (visited % JOB_STEP_BUDGET === 0) yield;
+  }
+}
+
+/** A plain range at the head. */
+export function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): RangeQuery {
+  return {
+    key,
+    rangeEnd,
+    revision: 0,
+    limit: 0,
+    sortOrder: 0,
+    sortTarget: 0,
+    keysOnly: false,
+    countOnly: false,
+    minModRevision: 0,
+    maxModRevision: 0,
+    minCreateRevision: 0,
+    maxCreateRevision: 0,
+  };
+}

@@ -1,0 +1,83 @@
+import { runThrough, type Steps } from "../../base/steps.ts";
+import type { AuthError } from "../auth/mod.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { TXN_STEP_OPERATIONS } from "./limits.ts";
+import type { CompactionJob, DeferredCopy } from "../mvcc/mod.ts";
+import type { Part } from "../../transport/wire/mod.ts";
+
+/** A part of a response's body. A DeferredCopy has to complete before the response is sent. */
+export type BodyPart = Part | DeferredCopy;
+
+/** Why an entry had no effect. Every member reaches the same outcome. */
+export type ApplyError =
+  | "key_not_found"
+  | "lease_not_found"
+  | "lease_exists"
+  | "lease_ttl_too_large"
+  | "compacted"
+  | "future_revision"
+  | "no_space"
+  | "corrupt"
+  /** The log holds what is no request, or one that is impossible. No client's gets that far. */
+  | "invalid_request"
+  /** The member has no room for what the answer holds. Writes are carried out all the same. */
+  | "answer_too_large"
+  /** A value for the response could not be read from this member's disk. Writes are executed all the same. */
+  | "unreadable"
+  | AuthError;
+
+/** The outcome of one entry. */
+export interface Outcome {
+  readonly error: ApplyError | undefined;
+  /** The response header's revision. */
+  readonly revision: number;
+  /** The response after its header, in wire form; empty when nobody waits for it. */
+  readonly body: readonly BodyPart[];
+  /** The history rows it wrote: [firstRow, endRow), for the watchers. */
+  readonly firstRow: number;
+  readonly endRow: number;
+  /** A compaction that was scheduled and still has to be carried out. */
+  readonly compaction: CompactionJob | undefined;
+}
+
+/**
+ * The outcome of a write that exceeds the quota. The write is already in the log, so every member carries it out, also
+ * those with less room; its client is told that there was no space. The alarm then refuses the next writes. This is
+ * etcd's rule.
+ */
+export function withoutSpace(outcome: Outcome): Outcome {
+  return { ...outcome, error: "no_space" };
+}
+
+/** The outcome of an entry that nothing else runs beside, as in a replay. */
+export function finished(result: Outcome | Steps<Outcome>): Outcome {
+  return "next" in result ? runThrough(result) : result;
+}
+
+/** Says when steps that go through a transaction's operations should let others have their turn. */
+export class Pace {
+  #count = 0;
+  #spent = 0;
+
+  /** Counts work in the units of jobs. Hundreds of operations that each stay just below a step would take seconds. */
+  spend(units: number): void {
+    this.#spent += units;
+  }
+
+  /** To be asked once for each operation. */
+  isOver(): boolean {
+    if (++this.#count < TXN_STEP_OPERATIONS && this.#spent < JOB_STEP_BUDGET) return false;
+    this.#count = this.#spent = 0;
+    return true;
+  }
+}
+
+const NO_PARTS: readonly BodyPart[] = [];
+
+export function failed(error: ApplyError): Outcome {
+  return { error, revision: 0, body: NO_PARTS, firstRow: 0, endRow: 0, compaction: undefined };
+}
+
+export function succeeded(revision: number, body: readonly BodyPart[] = NO_PARTS): Outcome {
+  return { error: undefined, revision, body, firstRow: 0, endRow: 0, compaction: undefined };
+}

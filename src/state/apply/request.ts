@@ -1,0 +1,118 @@
+/**
+ * Reads an entry's request completely before anything is done about it. Only reading can find an entry malformed, and
+ * then nothing has changed yet.
+ */
+import { TXN_STEP_OPERATIONS } from "./limits.ts";
+import { WireError } from "../../base/varint.ts";
+import {
+  type LeaseCheckpointRequest,
+  LeaseCheckpointRequestSchema,
+  type LeaseGrantRequest,
+  LeaseGrantRequestSchema,
+  LeaseRevokeRequestSchema,
+} from "../../gen/etcdserverpb/lease_pb.ts";
+import { type AlarmRequest, AlarmRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
+import {
+  type CompactionRequest,
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRaftRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  RaftOperation,
+  type RaftRequest,
+  type RequestOp,
+  TxnDecoder,
+  type TxnRequest,
+} from "../../transport/wire/mod.ts";
+import { decodeMessage } from "./message.ts";
+import type { Steps } from "../../base/steps.ts";
+import { type AuthOperation, readAuth } from "./auth.ts";
+import { type ClusterOperation, readCluster } from "./cluster.ts";
+
+/** The request of one entry. Its bytes are views of the entry's. */
+export type EntryRequest =
+  | RequestOp
+  | { readonly kind: "compact"; readonly compact: CompactionRequest }
+  | { readonly kind: "lease_grant"; readonly grant: LeaseGrantRequest }
+  | { readonly kind: "lease_revoke"; readonly id: bigint }
+  | { readonly kind: "lease_checkpoint"; readonly checkpoints: LeaseCheckpointRequest["checkpoints"] }
+  | { readonly kind: "alarm"; readonly alarm: AlarmRequest }
+  | { readonly kind: "auth"; readonly perform: AuthOperation }
+  | { readonly kind: "cluster"; readonly perform: ClusterOperation };
+
+/** Whether an operation changes users or roles, or whether they count. */
+export function changesAccess(operation: number): boolean {
+  return operation >= RaftOperation.AUTH_ENABLE && operation < RaftOperation.CLUSTER_VERSION_SET;
+}
+
+/** The content of a normal entry. One that is malformed comes out as one without an operation. */
+export function readEntry(data: Uint8Array): RaftRequest {
+  try {
+    return decodeRaftRequest(data);
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    return { operation: 0, body: data, member: 0, sequence: 0, username: "", authRevision: 0 };
+  }
+}
+
+/** Undefined: malformed, or of an operation that no version up to this one has. */
+export function readRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
+  try {
+    return decodeRequest(operation, body);
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    return undefined;
+  }
+}
+
+/** As `readRequest`, for a long transaction. Its bytes must not change between two steps. */
+export function* readLongTxn(body: Uint8Array): Steps<EntryRequest | undefined> {
+  try {
+    return { kind: "txn", txn: yield* decodeTxn(body) };
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    return undefined;
+  }
+}
+
+/** Throws a WireError for what is no transaction. */
+export function* decodeTxn(body: Uint8Array): Steps<TxnRequest> {
+  const decoder = new TxnDecoder(body);
+  while (!decoder.step(TXN_STEP_OPERATIONS)) yield;
+  return decoder.request;
+}
+
+/** As `readRequest`, but throws the WireError that tells what is malformed. */
+export function decodeRequest(operation: number, body: Uint8Array): EntryRequest | undefined {
+  switch (operation) {
+    case RaftOperation.PUT:
+      return { kind: "put", put: decodePutRequest(body) };
+    case RaftOperation.TXN:
+      return { kind: "txn", txn: decodeTxnRequest(body) };
+    case RaftOperation.DELETE_RANGE:
+      return { kind: "delete", delete: decodeDeleteRangeRequest(body) };
+    case RaftOperation.RANGE:
+      return { kind: "range", range: decodeRangeRequest(body) };
+    case RaftOperation.COMPACTION:
+      return { kind: "compact", compact: decodeCompactionRequest(body) };
+    case RaftOperation.LEASE_GRANT:
+      return { kind: "lease_grant", grant: decodeMessage(LeaseGrantRequestSchema, body) };
+    case RaftOperation.LEASE_REVOKE:
+      return { kind: "lease_revoke", id: decodeMessage(LeaseRevokeRequestSchema, body).ID };
+    case RaftOperation.LEASE_CHECKPOINT:
+      return { kind: "lease_checkpoint", checkpoints: decodeMessage(LeaseCheckpointRequestSchema, body).checkpoints };
+    case RaftOperation.ALARM:
+      return { kind: "alarm", alarm: decodeMessage(AlarmRequestSchema, body) };
+    default:
+      return decodeAdministration(operation, body);
+  }
+}
+
+function decodeAdministration(operation: number, body: Uint8Array): EntryRequest | undefined {
+  const change = readCluster(operation, body);
+  if (change !== undefined) return { kind: "cluster", perform: change };
+  const perform = readAuth(operation, body);
+  return perform && { kind: "auth", perform };
+}

@@ -1,0 +1,231 @@
+/**
+ * Responses of the key-value operations, written from results into parts: runs of bytes, and large contents left in the
+ * store until there is room for them on the wire.
+ */
+import { varintSize, WIRE_BYTES, WireWriter } from "../../base/varint.ts";
+import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
+import { DeferredCopy, type RangeJob, RECORD_FULL, type Store } from "../mvcc/mod.ts";
+import type { PartSource } from "../../transport/wire/mod.ts";
+import type { Steps } from "../../base/steps.ts";
+import { type BodyPart, Pace } from "./outcome.ts";
+
+/** Records that a read has found, as its answer takes them out of the store: all at once, or piece by piece. */
+export interface FoundRange extends PartSource {
+  /** The store's revision at the time, for the response header. */
+  readonly headerRevision: number;
+  readonly rowCount: number;
+  /** Whether a limit has cut the result, and how many keys there are without it. */
+  readonly more: boolean;
+  readonly count: number;
+  /** A copy of the key at a position of the result. */
+  key(position: number): Uint8Array;
+  /** Copies all records and returns the offset after them. */
+  copyAll(target: Uint8Array, offset: number): number;
+  /** Whether `copyAll` needs no read; otherwise `copyLater` takes its place. */
+  readonly isInMemory: boolean;
+  copyLater(): DeferredCopy;
+  /** From now on a client reads, at its own pace. */
+  leaveToClient(): void;
+  close(): void;
+}
+
+/** What an answer needs of a few records that it copies at once. */
+export type SmallRange = Pick<FoundRange, "headerRevision" | "size" | "more" | "count" | "copyAll" | "close">;
+
+/** The result of one operation of a transaction; `size` is that of its encoded response. */
+export type OperationResult =
+  | { readonly kind: "range"; readonly revision: number; readonly job: RangeJob; readonly size: number }
+  | { readonly kind: "put"; readonly revision: number; readonly prevKv: RangeJob | undefined; readonly size: number }
+  | { readonly kind: "delete"; readonly revision: number; readonly deleted: DeletedResult; readonly size: number }
+  | { readonly kind: "txn"; readonly txn: TxnResult; readonly size: number };
+
+export interface DeletedResult {
+  readonly deleted: number;
+  /** The deleted records; undefined when not asked for. */
+  readonly prevKvs: RangeJob | undefined;
+}
+
+export interface TxnResult {
+  readonly succeeded: boolean;
+  readonly operations: readonly OperationResult[];
+}
+
+/** Response fields of ResponseOp (frozen). */
+const OPERATION_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
+
+/** `revision` is that of the response's header. */
+export function rangeResult(job: RangeJob, revision: number): OperationResult {
+  return { kind: "range", revision, job, size: headerSize(revision) + rangeBodySize(job) };
+}
+
+/** `prevKv` has found one record, or none. */
+export function putResult(revision: number, prevKv: RangeJob | undefined): OperationResult {
+  return { kind: "put", revision, prevKv, size: headerSize(revision) + (prevKv?.size ?? 0) };
+}
+
+export function deleteResult(revision: number, deleted: DeletedResult): OperationResult {
+  return { kind: "delete", revision, deleted, size: headerSize(revision) + deletedSize(deleted) };
+}
+
+export function nestedTxnResult(txn: TxnResult): OperationResult {
+  // etcd leaves the header of a nested transaction empty, yet present.
+  return { kind: "txn", txn, size: 2 + txnBodySize(txn) };
+}
+
+/** RangeResponse without its header: kvs(2), more(3), count(4). */
+export function rangeBody(found: FoundRange): BodyPart[] {
+  const writer = new PartWriter();
+  writer.rangeBody(found);
+  return writer.finish();
+}
+
+/** The same, of a range with few records, behind what is in `writer`; the range is closed. */
+export function writeSmallRange(writer: WireWriter, found: SmallRange): void {
+  copyRecords(writer, found);
+  writer.boolField(3, found.more);
+  writer.integerField(4, found.count);
+}
+
+function copyRecords(writer: WireWriter, found: SmallRange): void {
+  writer.reserve(found.size);
+  writer.position = found.copyAll(writer.bytes, writer.position);
+  found.close();
+}
+
+/** DeleteRangeResponse without its header: deleted(2), prev_kvs(3). */
+export function deletedBody(deleted: DeletedResult): BodyPart[] {
+  const writer = new PartWriter();
+  writer.deletedBody(deleted);
+  return writer.finish();
+}
+
+/**
+ * TxnResponse without its header: succeeded(2), responses(3). Undefined where `answer` is over, perhaps since the last step: its
+ * records are not held any more.
+ */
+export function* txnBody(txn: TxnResult, answer: Reservation): Steps<BodyPart[] | undefined> {
+  if (answer.isOver) return undefined;
+  const writer = new PartWriter();
+  return (yield* writer.txnBody(txn, answer, new Pace())) ? writer.finish() : undefined;
+}
+
+/** PutResponse without its header: prev_kv(2). */
+export function previousBody(store: Store, row: number): BodyPart[] {
+  if (store.hasStubs && !store.isInMemory(row)) return [partOf(DeferredCopy.of(store, [row], "scan"))];
+  const bytes = new Uint8Array(store.recordSize(row, RECORD_FULL));
+  store.copyRecord(row, RECORD_FULL, bytes, 0);
+  return [bytes];
+}
+
+function partOf(copy: DeferredCopy): BodyPart {
+  return copy.isComplete ? copy.bytes : copy;
+}
+
+const PART_COPY_SIZE_MAX = 256;
+
+/** Bytes in one buffer until a part comes that stays in the store. */
+class PartWriter {
+  readonly #parts: BodyPart[] = [];
+  #writer = new WireWriter();
+
+  finish(): BodyPart[] {
+    this.#cut();
+    return this.#parts;
+  }
+
+  rangeBody(found: FoundRange): void {
+    this.#records(found);
+    this.#writer.boolField(3, found.more);
+    this.#writer.integerField(4, found.count);
+  }
+
+  deletedBody(deleted: DeletedResult): void {
+    this.#writer.integerField(2, deleted.deleted);
+    if (deleted.prevKvs !== undefined) this.#records(deleted.prevKvs);
+  }
+
+  /** False: `answer` is over. */
+  *txnBody(txn: TxnResult, answer: Reservation, pace: Pace): Steps<boolean> {
+    this.#writer.boolField(2, txn.succeeded);
+    for (const operation of txn.operations) {
+      const writer = this.#writer;
+      writer.tag(3, WIRE_BYTES);
+      writer.varint(operationSize(operation));
+      writer.tag(OPERATION_FIELD[operation.kind], WIRE_BYTES);
+      writer.varint(operation.size);
+      if (operation.kind === "txn") {
+        this.#header(0);
+        if (!(yield* this.txnBody(operation.txn, answer, pace))) return false;
+      } else this.#operation(operation);
+      pace.spend(Math.min(operation.size, RESPONSE_COPY_SIZE_MAX) >> 8);
+      if (!pace.isOver()) continue;
+      yield;
+      if (answer.isOver) return false;
+    }
+    return true;
+  }
+
+  #operation(operation: Exclude<OperationResult, { readonly kind: "txn" }>): void {
+    this.#header(operation.revision);
+    if (operation.kind === "range") this.rangeBody(operation.job);
+    else if (operation.kind === "delete") this.deletedBody(operation.deleted);
+    else if (operation.prevKv !== undefined) this.#records(operation.prevKv);
+  }
+
+  #header(revision: number): void {
+    this.#writer.tag(1, WIRE_BYTES);
+    this.#writer.varint(revision === 0 ? 0 : 1 + varintSize(revision));
+    this.#writer.integerField(3, revision);
+  }
+
+  /** Copies a few records, and lets go of them; many stay in the store until there is room for them on the wire. */
+  #records(found: FoundRange): void {
+    if (found.size > RESPONSE_COPY_SIZE_MAX) {
+      this.#cut();
+      found.leaveToClient();
+      this.#parts.push(found);
+      return;
+    }
+    if (found.isInMemory) return copyRecords(this.#writer, found);
+    this.#cut();
+    this.#parts.push(partOf(found.copyLater()));
+    found.close();
+  }
+
+  #cut(): void {
+    if (this.#writer.position === 0) return;
+    // A view of a small array costs more than a copy: the runtime first moves it to an ArrayBuffer.
+    const isSmall = this.#writer.position <= PART_COPY_SIZE_MAX;
+    this.#parts.push(isSmall ? this.#writer.finish() : this.#writer.view());
+    if (isSmall) this.#writer.reset();
+    else this.#writer = new WireWriter();
+  }
+}
+
+/** ResponseHeader with nothing but a revision, tag and length included. */
+function headerSize(revision: number): number {
+  return revision === 0 ? 2 : 3 + varintSize(revision);
+}
+
+function rangeBodySize(job: RangeJob): number {
+  return job.size + (job.more ? 2 : 0) + (job.count === 0 ? 0 : 1 + varintSize(job.count));
+}
+
+function deletedSize({ deleted, prevKvs }: DeletedResult): number {
+  return (deleted === 0 ? 0 : 1 + varintSize(deleted)) + (prevKvs?.size ?? 0);
+}
+
+/** A ResponseOp without its own tag and length. */
+function operationSize(operation: OperationResult): number {
+  return 1 + varintSize(operation.size) + operation.size;
+}
+
+function txnBodySize(txn: TxnResult): number {
+  let size = txn.succeeded ? 2 : 0;
+  for (const operation of txn.operations) {
+    const inner = operationSize(operation);
+    size += 1 + varintSize(inner) + inner;
+  }
+  return size;
+}

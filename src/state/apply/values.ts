@@ -1,0 +1,66 @@
+/**
+ * The values on which an entry's effect depends: those that it compares, and those that a put keeps. They are the only ones
+ * for which applying waits. Values for a response or an event are read afterwards (mvcc/deferred_copy).
+ */
+import type { Steps } from "../../base/steps.ts";
+import { WireError } from "../../base/varint.ts";
+import { type Store, ValueWindow } from "../mvcc/mod.ts";
+import {
+  CompareTarget,
+  decodePutRequest,
+  RaftOperation,
+  TxnDecoder,
+  type TxnRequest,
+} from "../../transport/wire/mod.ts";
+import { TXN_STEP_OPERATIONS } from "./limits.ts";
+import { readEntry } from "./request.ts";
+
+/** Keys of a compared range that are looked up ahead. The entry reads the others when it is applied. */
+const EXPECTED_RANGE_ROWS = 16;
+
+/** Calls `use` once the row's value is in memory. If it cannot be read, returns the error instead. */
+export function* withValue<T>(store: Store, row: number, use: () => T): Steps<T | Error> {
+  const window = new ValueWindow(store, "point");
+  try {
+    window.load([row]);
+    if (window.wait !== undefined) yield window.wait;
+    return window.error ?? use();
+  } finally {
+    window.close();
+  }
+}
+
+/**
+ * The rows whose values a normal entry would wait for if it were applied now, in any of its branches. It is only a hint:
+ * earlier entries may replace the rows, and a very long transaction is not looked at.
+ */
+export function expectedRows(store: Store, data: Uint8Array): number[] {
+  const { operation, body } = readEntry(data);
+  const rows: number[] = [];
+  try {
+    if (operation === RaftOperation.PUT) {
+      const { key, ignoreValue } = decodePutRequest(body);
+      if (ignoreValue) rows.push(store.getRow(key, 0));
+    } else if (operation === RaftOperation.TXN) {
+      const decoder = new TxnDecoder(body);
+      if (decoder.step(TXN_STEP_OPERATIONS)) addRowsOf(store, decoder.request, rows);
+    }
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+  }
+  return rows.length === 0 ? rows : rows.filter((row) => !store.isInMemory(row));
+}
+
+function addRowsOf(store: Store, { compare, success, failure }: TxnRequest, rows: number[]): void {
+  for (const { target, key, rangeEnd } of compare) {
+    if (target !== CompareTarget.VALUE) continue;
+    if (rangeEnd.length === 0) rows.push(store.getRow(key, 0));
+    else rows.push(...store.liveRows(key, rangeEnd, EXPECTED_RANGE_ROWS, 2 * EXPECTED_RANGE_ROWS));
+  }
+  for (const branch of [success, failure]) {
+    for (const operation of branch) {
+      if (operation.kind === "txn") addRowsOf(store, operation.txn, rows);
+      else if (operation.kind === "put" && operation.put.ignoreValue) rows.push(store.getRow(operation.put.key, 0));
+    }
+  }
+}

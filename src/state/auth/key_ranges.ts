@@ -1,0 +1,86 @@
+import { compareBytes, isFromKey } from "../../base/bytes.ts";
+import { BackwardRanges } from "./backward_ranges.ts";
+import { endOf, type Permission, PermissionType } from "./permission.ts";
+
+/** Keys from `start` on, up to `end`, which is not one of them; undefined: all that follow. */
+export interface KeySpan {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | undefined;
+}
+
+/** The union of key ranges, asked whether it covers another range. Ranges that meet are one. */
+export class KeyRanges {
+  /** Disjoint, ascending and apart: [starts[i], ends[i]), without an end where it is undefined. */
+  readonly #starts: Uint8Array[] = [];
+  readonly #ends: (Uint8Array | undefined)[] = [];
+  readonly #permissions: readonly Permission[];
+  /** Made for the first range that ends before it begins: there are hardly any. */
+  #backwardRanges: BackwardRanges | undefined;
+
+  constructor(permissions: readonly Permission[]) {
+    // Old versions of etcd let ranges without keys be granted: they permit nothing.
+    this.#permissions = permissions.filter(({ key }) => key.length > 0);
+    for (const permission of this.#permissions.toSorted((a, b) => compareBytes(a.key, b.key))) {
+      this.#add(permission.key, endOf(permission));
+    }
+  }
+
+  /** Whether all keys of the range are covered, in RangeRequest's terms. */
+  covers(key: Uint8Array, rangeEnd: Uint8Array): boolean {
+    if (rangeEnd.length > 0 && !isFromKey(rangeEnd) && compareBytes(rangeEnd, key) <= 0) {
+      this.#backwardRanges ??= new BackwardRanges(this.#permissions);
+      return this.#backwardRanges.covers(key, rangeEnd);
+    }
+    const index = this.#lastStartingUpTo(key);
+    if (index < 0) return false;
+    const coveredEnd = this.#ends[index];
+    if (coveredEnd === undefined) return true;
+    if (compareBytes(key, coveredEnd) >= 0) return false;
+    if (rangeEnd.length === 0) return true;
+    return !isFromKey(rangeEnd) && compareBytes(rangeEnd, coveredEnd) <= 0;
+  }
+
+  /** The same keys as spans, in order, that do not meet. */
+  get spans(): KeySpan[] {
+    return this.#starts.map((start, index) => ({ start, end: this.#ends[index] }));
+  }
+
+  /** Called with ascending starts. */
+  #add(start: Uint8Array, end: Uint8Array | undefined): void {
+    if (end !== undefined && compareBytes(start, end) >= 0) return;
+    const last = this.#ends.length - 1;
+    const lastEnd = this.#ends[last];
+    const isApart = last < 0 || (lastEnd !== undefined && compareBytes(lastEnd, start) < 0);
+    if (isApart) {
+      this.#starts.push(start);
+      this.#ends.push(end);
+    } else if (lastEnd !== undefined && (end === undefined || compareBytes(end, lastEnd) > 0)) {
+      this.#ends[last] = end;
+    }
+  }
+
+  #lastStartingUpTo(key: Uint8Array): number {
+    let low = 0;
+    let high = this.#starts.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareBytes(this.#starts[middle], key) <= 0) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
+  }
+}
+
+/** What a user may read and write, all roles together. */
+export interface UserRanges {
+  readonly read: KeyRanges;
+  readonly write: KeyRanges;
+}
+
+export function userRanges(permissions: readonly Permission[]): UserRanges {
+  const { READ, WRITE, READWRITE } = PermissionType;
+  return {
+    read: new KeyRanges(permissions.filter(({ type }) => type === READ || type === READWRITE)),
+    write: new KeyRanges(permissions.filter(({ type }) => type === WRITE || type === READWRITE)),
+  };
+}

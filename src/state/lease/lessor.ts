@@ -1,0 +1,253 @@
+import { assert } from "../../base/assert.ts";
+import { LEASE_EXPIRED_MAX } from "./limits.ts";
+import { Attachments } from "./attachments.ts";
+import { type Lease, LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
+import { LeaseListing } from "./listing.ts";
+import { Promotion } from "./promotion.ts";
+import type { LeaseRecord } from "./record.ts";
+import { Revocation } from "./revocation.ts";
+import { type LeaseCheckpoint, Schedule } from "./schedule.ts";
+import { type LeaseSnapshot, LeaseTable } from "./table.ts";
+
+/** Remaining times proposed in one entry; the rest goes into the next entry. */
+export const LEASE_CHECKPOINTS_MAX = 1000;
+
+export interface LessorOptions {
+  /** Shorter grants are raised to this many seconds: 1.5 election timeouts, rounded up to a whole second. */
+  readonly minTtl: number;
+  /** An expired lease that is still there after this long is reported again. etcd: the request timeout. */
+  readonly retryMs: number;
+  /**
+   * Time after a refresh at which the remaining time of a long lease is checkpointed. Infinity: never, which is etcd's
+   * default (feature gate LeaseCheckpoint); its interval otherwise is five minutes.
+   */
+  readonly checkpointIntervalMs: number;
+  /** Any number; members may differ in it. It keeps clients from choosing keys that collide in the hash table. */
+  readonly hashSeed?: number;
+}
+
+/** Why a lease is not granted: it exists, asks for more than LEASE_TTL_MAX, or has id 0. */
+export type GrantError = "lease_exists" | "lease_ttl_too_large" | "lease_not_found";
+
+export type RenewResult =
+  | { readonly kind: "renewed"; readonly ttl: number }
+  | { readonly kind: "not_found" }
+  /** Past its expiry, or being revoked. Ask again once it is revoked or this member is demoted. */
+  | { readonly kind: "expired" }
+  /** Its remaining time was checkpointed: propose a checkpoint of 0 and ask again once that is applied. */
+  | { readonly kind: "checkpointed" }
+  | { readonly kind: "not_primary" };
+
+export interface LeaseStatus {
+  /** Whole seconds left, toward zero; negative when it expired and is not revoked yet. undefined: not the primary. */
+  readonly ttl: number | undefined;
+  readonly grantedTtl: number;
+  /** How many keys are attached. */
+  readonly keyCount: number;
+}
+
+const NO_KEYS: readonly Uint8Array[] = [];
+
+/** Leases, the keys attached to them, and on the primary their expiry. See mod.ts. */
+export class Lessor {
+  readonly #options: LessorOptions;
+  readonly #leases: LeaseTable;
+  readonly #attachments: Attachments;
+  /** Undefined unless this member is the primary. */
+  #schedule: Schedule | undefined;
+  /** Leases that the schedule does not hold yet. */
+  #promotion: Promotion | undefined;
+
+  constructor(options: LessorOptions) {
+    this.#options = options;
+    this.#leases = new LeaseTable(options.hashSeed ?? 0);
+    this.#attachments = new Attachments(options.hashSeed ?? 0);
+  }
+
+  // --- replicated state
+
+  /** Leases granted and not revoked. */
+  get leaseCount(): number {
+    return this.#leases.count;
+  }
+
+  /** Keys attached to any lease. */
+  get attachedCount(): number {
+    return this.#attachments.keys.size;
+  }
+
+  has(id: bigint): boolean {
+    return this.#leases.find(id) !== undefined;
+  }
+
+  /**
+   * Grants a lease and returns its time to live. `ttl` is in seconds, any number: short ones, 0 and negative ones too,
+   * are raised to the minimum.
+   */
+  grant(id: bigint, ttl: number, now: number): number | GrantError {
+    if (id === NO_LEASE) return "lease_not_found";
+    if (ttl > LEASE_TTL_MAX) return "lease_ttl_too_large";
+    if (this.has(id)) return "lease_exists";
+    const lease = this.#leases.add(id, Math.max(ttl, this.#options.minTtl), 0);
+    if (this.#schedule !== undefined) {
+      this.#schedule.refresh(lease, now);
+      this.#schedule.scheduleCheckpoint(lease, now);
+    }
+    return lease.ttl;
+  }
+
+  /** Begins to revoke a lease; undefined when there is none. */
+  startRevoke(id: bigint): Revocation | undefined {
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return undefined;
+    lease.isRevoking = true;
+    return new Revocation(lease, this.#attachments, (revoked) => this.#remove(revoked));
+  }
+
+  /** Attaches a key, taking it from the lease it was attached to before. False: no such lease, nothing changed. */
+  attach(id: bigint, key: Uint8Array): boolean {
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return false;
+    const slot = this.#attachments.slotOf(key);
+    if (slot === lease.slot) return true;
+    if (slot >= 0) this.#attachments.detach(key, this.#leases.at(slot)!);
+    this.#attachments.attach(key, lease);
+    return true;
+  }
+
+  /** Detaches a key from this lease. False: it was not attached to it, nothing changed. */
+  detach(id: bigint, key: Uint8Array): boolean {
+    const lease = this.#leases.find(id);
+    if (lease === undefined || this.#attachments.slotOf(key) !== lease.slot) return false;
+    this.#attachments.detach(key, lease);
+    return true;
+  }
+
+  /** The lease that a key is attached to, or NO_LEASE. */
+  leaseOf(key: Uint8Array): bigint {
+    const slot = this.#attachments.slotOf(key);
+    return slot < 0 ? NO_LEASE : this.#leases.at(slot)!.id;
+  }
+
+  /**
+   * The keys attached to a lease, in no order, given in portions of `limit` so that a long list does not hold the loop:
+   * each call continues where the last one ended and gives nothing at the end. A key detached meanwhile is left out.
+   */
+  keyPortions(id: bigint): (limit: number) => readonly Uint8Array[] {
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return () => NO_KEYS;
+    const entries = lease.entries.slice();
+    const attachments = this.#attachments;
+    let position = 0;
+    return (limit) => {
+      const portion: Uint8Array[] = [];
+      while (position < entries.length && portion.length < limit) {
+        const entry = entries[position++];
+        if (attachments.isAttached(entry, lease)) portion.push(attachments.keys.key(entry));
+      }
+      return portion;
+    };
+  }
+
+  /**
+   * Applies a checkpoint: what was left of a lease's time, in seconds, or 0 to forget an earlier one. `isSaved`: it is
+   * saved with the state, too. False: no such lease.
+   */
+  checkpoint(id: bigint, remainingTtl: number, isSaved: boolean, now: number): boolean {
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return false;
+    lease.checkpointTtl = remainingTtl;
+    if (isSaved) this.#leases.saveRemaining(lease, remainingTtl);
+    this.#schedule?.proposed.delete(lease.slot);
+    this.#schedule?.scheduleCheckpoint(lease, now);
+    return true;
+  }
+
+  /** The leases as of now, to be saved. */
+  records(): LeaseSnapshot {
+    return this.#leases.snapshot();
+  }
+
+  /** Adds a saved lease, whose keys are attached again afterwards. The lessor was empty before the first one. */
+  restore({ id, ttl, remainingTtl }: LeaseRecord): void {
+    this.#leases.add(id, Math.max(ttl, this.#options.minTtl), remainingTtl);
+  }
+
+  // --- the primary's
+
+  /** Whether expiry is decided here. In etcd's clusters the raft leader is the primary. */
+  get isPrimary(): boolean {
+    return this.#schedule !== undefined;
+  }
+
+  /**
+   * Becomes the primary: every lease lives for its time to live, or what was left of it, and `extendMs` from now on. They
+   * expire once `stepPromotion` has returned true.
+   */
+  promote(now: number, extendMs: number): void {
+    this.#schedule = new Schedule(this.#leases, this.#options.checkpointIntervalMs, now + extendMs);
+    this.#promotion = new Promotion(this.#leases, this.#schedule, now);
+  }
+
+  /** Schedules the expiry of about `budget` more leases; returns whether that is done, or not needed any more. */
+  stepPromotion(budget: number): boolean {
+    if (this.#promotion?.step(budget) === true) this.#promotion = undefined;
+    return this.#promotion === undefined;
+  }
+
+  /** No longer the primary: no lease expires here. */
+  demote(): void {
+    this.#schedule = undefined;
+    this.#promotion = undefined;
+  }
+
+  /** Starts the time of a lease again. Not replicated: only the primary knows the expiry. */
+  renew(id: bigint, now: number): RenewResult {
+    if (this.#schedule === undefined) return { kind: "not_primary" };
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return { kind: "not_found" };
+    if (lease.isRevoking || this.#schedule.expiryMs(lease) <= now) return { kind: "expired" };
+    // A checkpoint on its way through the log counts, too: the next leader would end the lease by it.
+    const isCheckpointed = lease.checkpointTtl > 0 || this.#schedule.proposed.has(lease.slot);
+    if (isCheckpointed && this.#options.checkpointIntervalMs !== Infinity) {
+      this.#schedule.cancelCheckpoint(lease);
+      return { kind: "checkpointed" };
+    }
+    this.#schedule.refresh(lease, now);
+    return { kind: "renewed", ttl: lease.ttl };
+  }
+
+  /** undefined: no such lease. */
+  timeToLive(id: bigint, now: number): LeaseStatus | undefined {
+    const lease = this.#leases.find(id);
+    if (lease === undefined) return undefined;
+    // Adding 0 turns -0 into 0.
+    const ttl = this.#schedule && Math.trunc((this.#schedule.expiryMs(lease) - now) / 1000) + 0;
+    return { ttl, grantedTtl: lease.ttl, keyCount: lease.entries.length };
+  }
+
+  /** Begins to list all leases: on the primary soonest to expire first. */
+  list(): LeaseListing {
+    return new LeaseListing(this.#leases, this.#schedule);
+  }
+
+  /**
+   * Ids of leases to revoke, soonest expired first. To be asked every 500 ms: at most LEASE_EXPIRED_MAX at a time, which
+   * is half the revoke rate. Each is given once until the retry interval has passed.
+   */
+  expired(now: number, limit: number = LEASE_EXPIRED_MAX): bigint[] {
+    return this.#schedule === undefined ? [] : this.#schedule.expired(now, limit, this.#options.retryMs);
+  }
+
+  /** Checkpoints to propose. To be asked every 500 ms, again while it gives as many as the limit. */
+  dueCheckpoints(now: number, limit: number = LEASE_CHECKPOINTS_MAX): LeaseCheckpoint[] {
+    return this.#schedule === undefined ? [] : this.#schedule.dueCheckpoints(now, limit);
+  }
+
+  #remove(lease: Lease): void {
+    assert(lease.isRevoking, "a lease ends only by its revocation");
+    this.#attachments.detachAll(lease);
+    this.#schedule?.forget(lease);
+    this.#leases.remove(lease);
+  }
+}

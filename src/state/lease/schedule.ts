@@ -1,0 +1,123 @@
+/**
+ * The primary's deadlines: when leases expire, and when their remaining time is to be checkpointed. It exists only
+ * while the member is the primary; demotion throws it away.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { NO_SLOT, SlotHeap } from "../../base/slot_heap.ts";
+import type { Lease } from "./lease.ts";
+import type { LeaseTable } from "./table.ts";
+
+/** A checkpoint to be proposed. */
+export interface LeaseCheckpoint {
+  readonly id: bigint;
+  /** Whole seconds, rounded up. */
+  readonly remainingTtl: number;
+}
+
+const SLOTS_MIN = 64;
+
+export class Schedule {
+  readonly #table: LeaseTable;
+  readonly #startMs: number;
+  /** By slot, for the leases in `#notices`: monotonic milliseconds at which the lease expires. */
+  #expiriesMs = new Float64Array(SLOTS_MIN);
+  /** When to look at a lease next: at its expiry, and once it has expired again after the retry interval. */
+  readonly #notices = new SlotHeap();
+  /** When to checkpoint the remaining time, where that is scheduled. */
+  readonly #checkpoints = new SlotHeap();
+  /** Slots of leases whose checkpoint was handed out, and is not applied yet. */
+  readonly proposed: Set<number> = new Set();
+  /** Infinity: remaining times are not checkpointed. */
+  readonly #checkpointIntervalMs: number;
+
+  /** A lease that is not scheduled yet has its time from `startMs` on. */
+  constructor(table: LeaseTable, checkpointIntervalMs: number, startMs: number) {
+    this.#table = table;
+    this.#checkpointIntervalMs = checkpointIntervalMs;
+    this.#startMs = startMs;
+  }
+
+  /** Monotonic milliseconds. */
+  expiryMs(lease: Lease): number {
+    return this.has(lease) ? this.#expiriesMs[lease.slot] : this.#startMs + lease.refreshTtl * 1000;
+  }
+
+  /** Whether the lease is scheduled: it will be reported when it has expired. */
+  has(lease: Lease): boolean {
+    return this.#notices.has(lease.slot);
+  }
+
+  /** The time of a lease starts again from `now`. */
+  refresh(lease: Lease, now: number): void {
+    this.set(lease, now + lease.refreshTtl * 1000);
+  }
+
+  set({ slot }: Lease, expiryMs: number): void {
+    if (slot >= this.#expiriesMs.length) {
+      const larger = new Float64Array(Math.max(this.#expiriesMs.length * 2, slot + 1));
+      larger.set(this.#expiriesMs);
+      this.#expiriesMs = larger;
+    }
+    this.#expiriesMs[slot] = expiryMs;
+    this.#notices.set(slot, expiryMs);
+  }
+
+  forget({ slot }: Lease): void {
+    this.#notices.remove(slot);
+    this.#checkpoints.remove(slot);
+    this.proposed.delete(slot);
+  }
+
+  /**
+   * Ids of leases past their expiry, at most `limit`. Each is given once, and again `retryMs` later if it is still there by
+   * then: its revocation may have been lost with a leader.
+   */
+  expired(now: number, limit: number, retryMs: number): bigint[] {
+    const expired: bigint[] = [];
+    while (expired.length < limit) {
+      const slot = this.#notices.first();
+      if (slot === NO_SLOT || this.#notices.priority(slot) > now) break;
+      assert(this.#expiriesMs[slot] <= now, "no lease is reported before its expiry");
+      this.#notices.set(slot, now + retryMs);
+      expired.push(this.#leaseAt(slot).id);
+    }
+    return expired;
+  }
+
+  /** Schedules a checkpoint for a lease that lives longer than the interval between checkpoints. */
+  scheduleCheckpoint(lease: Lease, now: number): void {
+    if (!this.has(lease) || this.#checkpoints.has(lease.slot)) return;
+    if (lease.refreshTtl * 1000 <= this.#checkpointIntervalMs) return;
+    this.#checkpoints.set(lease.slot, now + this.#checkpointIntervalMs);
+  }
+
+  /** No checkpoint of this lease is due until the next one is applied. */
+  cancelCheckpoint(lease: Lease): void {
+    this.#checkpoints.remove(lease.slot);
+  }
+
+  /** Checkpoints that are due, of `limit` leases at most. The next one of a lease is scheduled when this one is applied. */
+  dueCheckpoints(now: number, limit: number): LeaseCheckpoint[] {
+    const due: LeaseCheckpoint[] = [];
+    for (let count = 0; count < limit; count++) {
+      const slot = this.#checkpoints.first();
+      if (slot === NO_SLOT || this.#checkpoints.priority(slot) > now) break;
+      this.#checkpoints.remove(slot);
+      const lease = this.#leaseAt(slot);
+      const remainingMs = this.expiryMs(lease) - now;
+      if (remainingMs <= 0) continue;
+      const remainingTtl = Math.ceil(remainingMs / 1000);
+      if (remainingTtl >= lease.ttl) continue;
+      this.proposed.add(slot);
+      due.push({ id: lease.id, remainingTtl });
+    }
+    return due;
+  }
+
+  #leaseAt(slot: number): Lease {
+    const lease = this.#table.at(slot);
+    assert(lease !== undefined, "a revoked lease leaves no deadline behind");
+    return lease;
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * The physical part of a compaction at revision C, in steps: rows that no read at C or later can see are removed from
+ * history, index and slabs. A row stays if it is the newest of its key up to C, unless it is a tombstone from before C
+ * (etcd keeps a tombstone at C itself until a later compaction).
+ *
+ *     sweep:  every row up to C in order: into the hash, then out if it does not stay
+ *     move:   the live records of mostly dead slabs are copied together, so that those slabs can be freed
+ *
+ * Compactions run one after another in the order they were scheduled, and wait for pins below their revision.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
+import { RevisionHash } from "./revision_hash.ts";
+import { SlabPacking } from "./slab_packing.ts";
+import type { StoreState } from "./state.ts";
+
+export type CompactionState = "running" | "waiting" | "done";
+
+const SWEEP = 0;
+const MOVE = 1;
+const DONE = 2;
+
+export class CompactionJob {
+  readonly revision: number;
+  /** Rows removed so far. */
+  removedCount = 0;
+  /** The hash kept for HashKV. Undefined until the job is done, and where none is wanted. */
+  hash: number | undefined = undefined;
+
+  readonly #state: StoreState;
+  /** The store's compactions, this one among them, until they are done; oldest first. */
+  readonly #queue: CompactionJob[];
+  /** The compact revision before this one. */
+  readonly #previousRevision: number;
+  #hash: RevisionHash | undefined;
+  #hasLiveKeys = false;
+  #phase = SWEEP;
+  // The next row to visit.
+  #row = 1;
+  #packing: SlabPacking | undefined = undefined;
+
+  constructor(
+    state: StoreState,
+    queue: CompactionJob[],
+    revision: number,
+    previousRevision: number,
+    isHashed: boolean,
+  ) {
+    this.#state = state;
+    this.#queue = queue;
+    this.revision = revision;
+    this.#previousRevision = previousRevision;
+    this.#hash = isHashed ? new RevisionHash(state.history) : undefined;
+  }
+
+  /**
+   * Works for about `budget` units and removes at most `removalsMax` rows, on older compactions first where there are any.
+   * "waiting": a pin is in the way, try again later.
+   */
+  step(budget: number, removalsMax = Infinity): CompactionState {
+    const { pins } = this.#state;
+    let left = budget;
+    while (this.#phase !== DONE) {
+      const job = this.#queue[0];
+      if (pins.isBlocked(job.revision)) return "waiting";
+      if (left < 0) return "running";
+      left = job.#phase === SWEEP ? job.#sweep(left, removalsMax) : job.#move(left);
+      if (job.#phase === DONE) this.#queue.shift();
+    }
+    return "done";
+  }
+
+  /** The job may have removed rows. */
+  get hasBegun(): boolean {
+    return this.#phase !== SWEEP || this.#row > 1;
+  }
+
+  /**
+   * To be called now and then while `step` says "waiting": lets go of answers in the way whose clients have read nothing
+   * since the last call, or are still reading after many of them.
+   */
+  breakIdlePins(): void {
+    // Those behind it wait for the same answers, and must not look a second time.
+    if (this.#queue[0] === this) this.#state.pins.breakIdle(this.revision);
+  }
+
+  get isDone(): boolean {
+    return this.#phase === DONE;
+  }
+
+  #sweep(budget: number, removalsMax: number): number {
+    const history = this.#state.history;
+    // The hash of a store that another one has replaced is not requested. Checksums must not vouch for a damaged value.
+    if (history.shelves.isClosed || history.shelves.damaged.size > 0) this.#hash = undefined;
+    const removedMax = this.removedCount + removalsMax;
+    let left = budget;
+    for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
+      let position = chunk.seek(Math.max(0, this.#row - chunk.firstRow));
+      for (; position < chunk.count; position++) {
+        if (chunk.isRemoved(position)) continue;
+        const main = chunk.mainAt(position);
+        if (main > this.revision) {
+          history.tidy(chunk);
+          return this.#beginMove(left);
+        }
+        const ends = chunk.endsAt(position);
+        const flags = chunk.flagsAt(position);
+        const survives = survivesCompaction(this.revision, main, ends, flags);
+        if (survives && (flags & TOMBSTONE) === 0) this.#hasLiveKeys = true;
+        if (this.#hash !== undefined && (main > this.#previousRevision || survives)) {
+          left -= 0.2 + this.#hash.addWithoutReading(chunk, position) / 256;
+        }
+        if (!survives) {
+          const row = chunk.rowAt(position);
+          this.#state.observer?.onCompacting(row);
+          if (ends === Infinity) {
+            this.#removeKey(row);
+            left -= 5;
+          }
+          history.remove(chunk, position);
+          this.removedCount++;
+          left -= 0.5;
+          if (this.removedCount >= removedMax) left = -1;
+        }
+        left -= 0.05;
+        if (left < 0) {
+          this.#row = chunk.rowAt(position) + 1;
+          if (position + 1 === chunk.count) history.tidy(chunk);
+          return left;
+        }
+      }
+      this.#row = history.chunkEnd(chunk);
+      history.tidy(chunk);
+      // Packing copies the chunk's columns.
+      left -= 100;
+      if (left < 0) return left;
+    }
+    return this.#beginMove(left);
+  }
+
+  // etcd hashes the rows that a compaction keeps: here, the survivors. Its two exceptions, for an empty set and for
+  // tombstones at the previous compaction, cannot occur, because a row of the compacted revision itself always
+  // survives.
+  /** Removes a key from the index. Its newest row is a tombstone, which is removed, too. */
+  #removeKey(row: number): void {
+    const { history, index } = this.#state;
+    history.locateKey(row);
+    const entry = index.find(history.keyBytes, history.keyStart, history.keySize);
+    assert(entry === -row, "a tombstone without a later row is its key's entry");
+    index.removeFound();
+  }
+
+  #beginMove(left: number): number {
+    this.#packing = new SlabPacking(this.#state);
+    this.#phase = MOVE;
+    if (this.#packing.isDone) this.#finish();
+    return left;
+  }
+
+  #move(budget: number): number {
+    const left = this.#packing!.step(budget);
+    if (this.#packing!.isDone) this.#finish();
+    return left;
+  }
+
+  #finish(): void {
+    this.#phase = DONE;
+    const state = this.#state;
+    state.finishedCompactRevision = this.revision;
+    state.history.shelves.prune(this.revision);
+    if (this.#hash === undefined || state.history.shelves.damaged.size > 0) return;
+    this.hash = this.#hash.crc;
+    state.rememberHash({
+      hash: this.hash,
+      hashRevision: this.revision,
+      compactRevision: this.#previousRevision,
+      hasNoLiveKeys: this.#hasLiveKeys ? undefined : true,
+    });
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * A short message with records in it, some of which are on disk. It is encoded at once, with holes for those, and the holes
+ * are filled when the reads complete. So its producer does not wait and pins nothing: the store may change meanwhile, and
+ * the reads of many messages overlap. It releases its load by itself.
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { Load, LoadKind } from "./loads.ts";
+import { framedSize } from "./record.ts";
+import { CompactedError, RECORD_EVENT, RECORD_FULL, type RecordForm } from "./types.ts";
+import type { ValueSource } from "./value_source.ts";
+
+/** The first byte of a stored record. */
+const RECORD_TAG = 0x12;
+
+export class DeferredCopy {
+  /** Complete once there is neither `wait` nor `error`. */
+  readonly bytes: Uint8Array;
+  /** Why it will never be complete. */
+  error: Error | undefined = undefined;
+  readonly #source: ValueSource;
+  /** The holes: their rows, and where they begin. */
+  readonly #rows: number[] = [];
+  readonly #offsets: number[] = [];
+  #load: Load | undefined = undefined;
+  #loading: PromiseWithResolvers<void> | undefined = undefined;
+
+  /** `bytes` is written to for as long as there is a `wait`. */
+  constructor(source: ValueSource, bytes: Uint8Array) {
+    this.#source = source;
+    this.bytes = bytes;
+  }
+
+  /** Copies whole records, one after the other, and starts the reads. */
+  static of(source: ValueSource, rows: readonly number[], kind: LoadKind): DeferredCopy {
+    const size = rows.reduce((sum, row) => sum + source.recordSize(row, RECORD_FULL), 0);
+    const copy = new DeferredCopy(source, new Uint8Array(size));
+    let offset = 0;
+    for (const row of rows) offset = copy.copyRecord(row, RECORD_FULL, copy.bytes, offset);
+    return copy.start(kind);
+  }
+
+  get size(): number {
+    return this.bytes.length;
+  }
+
+  /** While reads are in flight: resolves when they have ended, or this is closed. */
+  get wait(): Promise<void> | undefined {
+    return this.#loading?.promise;
+  }
+
+  get isComplete(): boolean {
+    return this.#loading === undefined && this.error === undefined;
+  }
+
+  /** As Store.copyRecord, into `bytes`. The record's first byte is written at once, so the caller may replace it. */
+  copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number {
+    const source = this.#source;
+    const hasValue = form === RECORD_FULL || form === RECORD_EVENT;
+    if (!hasValue || source.isInMemory(row)) return source.copyRecord(row, form, target, offset);
+    assert(target === this.bytes, "a hole is in the copy's own bytes");
+    this.#rows.push(row);
+    this.#offsets.push(offset);
+    target[offset] = RECORD_TAG;
+    return offset + source.recordSize(row, form);
+  }
+
+  /** To be called after the last `copyRecord`, in the same turn. */
+  start(kind: LoadKind): this {
+    if (this.#rows.length === 0) return this;
+    this.#load = this.#source.load(this.#rows, kind, () => this.#fill());
+    if (this.#load.isDone) this.#fill();
+    else this.#loading = Promise.withResolvers();
+    return this;
+  }
+
+  /** Gives up the reads that have not completed. */
+  close(): void {
+    if (this.#load !== undefined) this.#end(new CompactedError());
+  }
+
+  #fill(): void {
+    const { error, rows } = this.#load!;
+    if (error !== undefined) return this.#end(error);
+    for (let i = 0; i < this.#rows.length; i++) {
+      const { id, buffer, offset, size } = rows[i];
+      assert(id === this.#rows[i], "a load holds its rows in the order given");
+      this.bytes.set(buffer!.bytes.subarray(offset + 1, offset + framedSize(size)), this.#offsets[i] + 1);
+    }
+    this.#end(undefined);
+  }
+
+  #end(error: Error | undefined): void {
+    this.error = error;
+    this.#load!.release();
+    this.#load = undefined;
+    this.#loading?.resolve();
+    this.#loading = undefined;
+  }
+}

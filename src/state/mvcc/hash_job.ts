@@ -1,0 +1,188 @@
+/**
+ * HashKV at revision R, in steps: one pass over the history. The job pins the compact revision of its start, so no
+ * later compaction removes rows before they are hashed. A compaction at that very revision may be half done; the pass
+ * leaves out the rows that it has yet to remove.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { TOMBSTONE } from "./history_chunk.ts";
+import type { Pin } from "./pin.ts";
+import { RevisionHash } from "./revision_hash.ts";
+import type { StoreState } from "./state.ts";
+import type { KeyValueHash } from "./types.ts";
+import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
+
+/** "unreadable": a value could not be read, so there is no hash. */
+export type HashState = "running" | "done" | "compacted" | "unreadable";
+
+export class HashJob {
+  readonly #state: StoreState;
+  readonly #revision: number;
+  readonly #compactRevision: number;
+  readonly #hash: RevisionHash;
+  readonly #pin: Pin;
+  #result: KeyValueHash | undefined;
+  #row = 1;
+  /** Holds the values on disk of the rows from `#row` to before `#windowEnd`. */
+  readonly #window: ValueWindow;
+  #windowEnd = 0;
+  // Whether any key is alive at the revision. If none is, etcd hashes other rows (see #isHashed).
+  #hasLiveKeys = false;
+  #isSurveyed: boolean;
+
+  /**
+   * `result`: the hash, where a compaction has left it. The job then has nothing to do. `isWhole`: all that anybody can read
+   * counts, and not only what etcd's HashKV covers.
+   */
+  constructor(state: StoreState, revision: number, result: KeyValueHash | undefined, isWhole = false) {
+    this.#state = state;
+    this.#revision = revision;
+    this.#compactRevision = state.compactRevision;
+    this.#hash = new RevisionHash(state.history);
+    this.#window = new ValueWindow(state, "scan");
+    this.#result = result;
+    this.#pin = state.pins.add(state.compactRevision);
+    // What etcd hashes where no key is alive is just that.
+    this.#isSurveyed = isWhole;
+  }
+
+  /** The answer, once `step` has returned "done". */
+  get result(): KeyValueHash {
+    assert(this.#result !== undefined, "a hash is read when it is done");
+    return this.#result;
+  }
+
+  /** After a step that is "running": what to wait for, if anything. A step before that blocks on the disk. */
+  get wait(): Promise<void> | undefined {
+    return this.#window.wait;
+  }
+
+  /** Works for about `budget` units: 256 bytes hashed are one. "compacted": a forced compaction has passed over it. */
+  step(budget: number): HashState {
+    if (this.#result !== undefined) {
+      this.close();
+      return "done";
+    }
+    if (!this.#pin.isValid) return "compacted";
+    let left = budget;
+    if (!this.#isSurveyed) left = this.#survey(left);
+    if (this.#isSurveyed && left >= 0) this.#hashRows(left);
+    if (this.#window.error !== undefined) return "unreadable";
+    if (this.#result === undefined) return "running";
+    this.close();
+    return "done";
+  }
+
+  /** Releases the pin; for a job that is given up before it is done. Closing twice is the same as once. */
+  close(): void {
+    this.#pin.release();
+    this.#window.close();
+  }
+
+  #survey(budget: number): number {
+    const history = this.#state.history;
+    let left = budget;
+    for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
+      for (let position = chunk.seek(Math.max(0, this.#row - chunk.firstRow)); position < chunk.count; position++) {
+        if (chunk.isRemoved(position)) continue;
+        if (chunk.mainAt(position) > this.#revision) return this.#beginHash(left);
+        if (this.#isLive(chunk.endsAt(position), chunk.flagsAt(position))) {
+          this.#hasLiveKeys = true;
+          return this.#beginHash(left);
+        }
+        left -= 0.05;
+        if (left < 0) {
+          this.#row = chunk.rowAt(position) + 1;
+          return left;
+        }
+      }
+      this.#row = history.chunkEnd(chunk);
+    }
+    return this.#beginHash(left);
+  }
+
+  #beginHash(left: number): number {
+    this.#isSurveyed = true;
+    this.#row = 1;
+    return left;
+  }
+
+  #hashRows(budget: number): void {
+    const history = this.#state.history;
+    let left = budget;
+    for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
+      for (let position = chunk.seek(Math.max(0, this.#row - chunk.firstRow)); position < chunk.count; position++) {
+        if (chunk.isRemoved(position)) continue;
+        const main = chunk.mainAt(position);
+        if (main > this.#revision) {
+          this.#finish();
+          return;
+        }
+        left -= 0.05;
+        if (this.#isHashed(main, chunk.endsAt(position), chunk.flagsAt(position))) {
+          if (!chunk.isInMemory(position) && !this.#tryToLoad(chunk.rowAt(position))) return;
+          left -= 0.2 + this.#hash.add(chunk, position) / 256;
+        }
+        if (left < 0) {
+          this.#row = chunk.rowAt(position) + 1;
+          return;
+        }
+      }
+      this.#row = history.chunkEnd(chunk);
+    }
+    this.#finish();
+  }
+
+  /** Returns whether `first`, which is on disk, can be hashed in this step. Otherwise the next one begins with it. */
+  #tryToLoad(first: number): boolean {
+    const window = this.#window;
+    const isOutside = first >= this.#windowEnd;
+    if (isOutside) window.load(this.#rowsFrom(first));
+    if (window.error === undefined && !(isOutside && window.wait !== undefined)) return true;
+    this.#row = first;
+    return false;
+  }
+
+  /** The next window. It includes rows that are in memory, which might be evicted before their turn. */
+  #rowsFrom(first: number): number[] {
+    const { history } = this.#state;
+    const rows: number[] = [];
+    let row = first;
+    for (let count = 0, size = 0; row < history.nextRow && count < VALUE_WINDOW_ROWS && size < VALUE_WINDOW_SIZE;) {
+      const position = history.get(row);
+      const { chunk } = history;
+      const main = chunk.mainAt(position);
+      if (main > this.#revision) break;
+      if (this.#isHashed(main, chunk.endsAt(position), chunk.flagsAt(position))) {
+        rows.push(row);
+        size += history.recordSize(chunk, position);
+      }
+      count++;
+      row = history.rowFrom(row + 1);
+    }
+    this.#windowEnd = row;
+    return rows;
+  }
+
+  #isLive(ends: number, flags: number): boolean {
+    return ends > this.#revision && (flags & TOMBSTONE) === 0;
+  }
+
+  #isHashed(main: number, ends: number, flags: number): boolean {
+    const compactRevision = this.#compactRevision;
+    if (main > compactRevision) return true;
+    // Of the rows up to the compaction, etcd hashes those that are current at the revision. Where no key is alive
+    // there, it hashes all rows that the compaction keeps except tombstones, which older versions did not keep.
+    if (this.#hasLiveKeys) return this.#isLive(ends, flags);
+    return ends > compactRevision && (flags & TOMBSTONE) === 0;
+  }
+
+  #finish(): void {
+    this.#result = {
+      hash: this.#hash.crc,
+      hashRevision: this.#revision,
+      compactRevision: this.#compactRevision,
+      hasNoLiveKeys: this.#hasLiveKeys ? undefined : true,
+    };
+  }
+}

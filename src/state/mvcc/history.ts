@@ -1,0 +1,409 @@
+/**
+ * The history: every revision in order, as rows. Row ids only grow, and a row keeps its id for life. So the index, jobs
+ * and previous-row links can hold ids while chunks are packed and records move between slabs.
+ *
+ * Rows live in chunks of HISTORY_CHUNK_ROWS consecutive ids, in typed arrays. While a chunk is dense a row's position
+ * is its id minus the chunk's first; compaction leaves holes, and a chunk with more holes than rows is packed: its
+ * surviving rows move together, and lookups search a sorted array of their ids. A chunk without rows is dropped.
+ *
+ * A row has: main and sub revision; where its record is; the row of the same key before (0: none; it may be gone by now);
+ * `ends`, the main revision in which the next row of the same key was written (Infinity for the newest row), so that a
+ * row is what its key says at R exactly when main <= R < ends. With it compaction and HashKV are one pass over rows
+ * that never visits the index.
+ *
+ * A read at an old revision follows the links of a key back from its newest row. A key may have millions of rows, so each
+ * row also names the first row of its key in its block of BLOCK_ROWS ids and in its chunk, and a search leaves a block or a
+ * chunk with one hop. The two names share a word with the flags:
+ *
+ *     bit 0      5                12                      26
+ *         flags  first in block   first in chunk          flags of large rows
+ *                (both as ids relative to the start)
+ */
+
+import { assert } from "../../base/assert.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { updateCrc32c } from "../../base/crc32c.ts";
+import { COPIED, firstRows, HAS_LEASE, HistoryChunk, HOT, LARGE, REMOVED, SHELVED } from "./history_chunk.ts";
+import { Loads } from "./loads.ts";
+import { framedSize, recordSizeAt, RecordView } from "./record.ts";
+import { Shelves } from "./shelves.ts";
+import type { Slabs } from "./slab.ts";
+import { shelvedChecksum, shelvedSize, shelvedValueSize } from "./stub.ts";
+import { ValueCache } from "./value_cache.ts";
+
+/** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
+export const HISTORY_CHUNK_ROWS = 16384;
+
+export class History {
+  readonly slabs: Slabs;
+  readonly shelves: Shelves = new Shelves();
+  readonly cache: ValueCache;
+  readonly loads: Loads;
+  /** The id the next row gets. */
+  nextRow = 1;
+  /** The main revision of the newest row, 0 before the first. */
+  lastMain = 0;
+  rowCount = 0;
+  /** Where the last successful `find` found its row. */
+  chunk: HistoryChunk;
+  /** Where the last `locateKey` found its key. */
+  keyBytes: Uint8Array;
+  keyStart = 0;
+  keySize = 0;
+
+  // Chunk number n holds the ids [n * HISTORY_CHUNK_ROWS, (n + 1) * HISTORY_CHUNK_ROWS). The first #dropped are gone.
+  readonly #chunks: (HistoryChunk | undefined)[] = [];
+  #dropped = 0;
+  #tail: HistoryChunk;
+  readonly #stub = new RecordView();
+
+  constructor(slabs: Slabs) {
+    this.slabs = slabs;
+    this.cache = new ValueCache(this, (row, record) => this.loads.onEvicting(row, record));
+    this.loads = new Loads(this, this.cache);
+    this.#tail = new HistoryChunk(0, HISTORY_CHUNK_ROWS);
+    // Id 0 stands for "no row", so a removed row takes its place.
+    this.#tail.push(0, 0, REMOVED, 0, 0, 0);
+    this.#tail.alive = 0;
+    this.#chunks.push(this.#tail);
+    this.chunk = this.#tail;
+    this.keyBytes = EMPTY_BYTES;
+  }
+
+  append(main: number, sub: number, flags: number, previous: number, slab: number, offset: number): number {
+    let tail = this.#tail;
+    if (tail.count === HISTORY_CHUNK_ROWS) {
+      const sealed = tail;
+      tail = new HistoryChunk(sealed.firstRow + HISTORY_CHUNK_ROWS, HISTORY_CHUNK_ROWS);
+      this.#chunks.push(tail);
+      this.#tail = tail;
+      // Compaction may have removed its rows while it was the newest chunk, which is never packed.
+      this.tidy(sealed);
+    }
+    tail.push(main, sub, flags | firstRows(tail, tail.count, previous), previous, slab, offset);
+    if ((flags & (LARGE | SHELVED)) === LARGE) {
+      this.cache.onWritten(this.nextRow, slab, recordSizeAt(this.slabs.buffers[slab], offset));
+    }
+    this.rowCount++;
+    this.lastMain = main;
+    return this.nextRow++;
+  }
+
+  /** The position of a row, with `chunk` set to its chunk; -1 if it is no longer (or not yet) there. */
+  find(row: number): number {
+    const number = (row / HISTORY_CHUNK_ROWS) | 0;
+    const chunk = this.#chunks[number - this.#dropped];
+    if (chunk === undefined) return -1;
+    const offset = row - number * HISTORY_CHUNK_ROWS;
+    if (chunk.offsets === undefined) {
+      if (offset >= chunk.count || (chunk.flagsAt(offset) & REMOVED) !== 0) return -1;
+      this.chunk = chunk;
+      return offset;
+    }
+    const position = chunk.seek(offset);
+    if (position === chunk.count || chunk.offsets[position] !== offset) return -1;
+    if ((chunk.flagsAt(position) & REMOVED) !== 0) return -1;
+    this.chunk = chunk;
+    return position;
+  }
+
+  /** As `find`, for a row that must be there. */
+  get(row: number): number {
+    const position = this.find(row);
+    assert(position >= 0, "a row that is referred to is in the history");
+    return position;
+  }
+
+  mainOf(row: number): number {
+    const position = this.get(row);
+    return this.chunk.mainAt(position);
+  }
+
+  flagsOf(row: number): number {
+    const position = this.get(row);
+    return this.chunk.flagsAt(position);
+  }
+
+  /** Notes that the key of `row` was written again in `main`. */
+  end(row: number, main: number): void {
+    const position = this.get(row);
+    const { chunk } = this;
+    if ((chunk.flagsAt(position) & LARGE) !== 0) this.cache.onOutdated(chunk, position);
+    chunk.setEnds(position, main);
+  }
+
+  /**
+   * Links `count` rows from `firstRow` on, which were appended without a previous row, to those of the index entries that
+   * they replace (0: none). Call it in the order of the rows, before any is removed.
+   */
+  link(firstRow: number, replaced: ArrayLike<number>, count: number): void {
+    // As in key_table.ts, a short loop over the old rows lets their cache misses overlap.
+    for (let i = 0; i < count; i++) {
+      if (replaced[i] === 0) continue;
+      const previous = Math.abs(replaced[i]);
+      const chunk = this.#chunks[previous / HISTORY_CHUNK_ROWS | 0]!;
+      const position = previous & HISTORY_CHUNK_ROWS - 1;
+      assert(!chunk.isRemoved(position) && chunk.endsAt(position) === Infinity, "a row is replaced once");
+    }
+    for (let i = 0; i < count; i++) {
+      if (replaced[i] === 0) continue;
+      const previous = Math.abs(replaced[i]);
+      const position = this.get(firstRow + i);
+      this.chunk.setPrevious(position, previous);
+      this.end(previous, this.chunk.mainAt(position));
+    }
+  }
+
+  /** Notes a point read: the row's value gets a second chance in the cache. */
+  touch(row: number): void {
+    const position = this.get(row);
+    this.chunk.setFlags(position, this.chunk.flagsAt(position) | HOT);
+  }
+
+  /**
+   * The row that says what the key is at `revision`, starting from its newest row: the first with main <= revision;
+   * 0 if there is none. It takes at most one hop for each chunk, each block of one chunk, and each row of one block.
+   * `steps` counts them.
+   */
+  rowAtRevision(newest: number, revision: number): number {
+    let row = newest;
+    while (row !== 0) {
+      const position = this.find(row);
+      if (position < 0) return 0;
+      const chunk = this.chunk;
+      if (chunk.mainAt(position) <= revision) return row;
+      row = chunk.previousAt(position);
+      this.steps++;
+      // Most keys have no other row nearby: then there is nothing to skip.
+      if (row < chunk.firstRow) continue;
+      row = this.#skip(chunk.firstInChunkAt(position), revision) ??
+        this.#skip(chunk.firstInBlockAt(position), revision) ?? row;
+    }
+    return 0;
+  }
+
+  /**
+   * The row before `first`, if `first` is later than `revision`. Undefined if not, or if compaction has removed
+   * `first`.
+   */
+  #skip(first: number, revision: number): number | undefined {
+    const position = this.find(first);
+    return position >= 0 && this.chunk.mainAt(position) > revision ? this.chunk.previousAt(position) : undefined;
+  }
+  /** Hops made by `rowAtRevision` since the caller last set it to 0. */
+  steps = 0;
+
+  /** Finds a row's key in its slab: leaves it in keyBytes, keyStart and keySize until the next call. */
+  locateKey(row: number): void {
+    const position = this.get(row);
+    const chunk = this.chunk;
+    const bytes = this.slabs.buffers[chunk.slabAt(position)];
+    let at = chunk.offsetAt(position) + 1;
+    while (bytes[at] >= 0x80) at++;
+    at++;
+    this.keyBytes = bytes;
+    // A tombstone of the empty key has no byte behind its length, 0: what follows is not its own.
+    if (bytes[at - 1] === 0 || bytes[at] !== 0x0a) {
+      this.keyStart = at;
+      this.keySize = 0;
+      return;
+    }
+    let byte = bytes[++at];
+    let size = byte & 0x7f;
+    let scale = 128;
+    while (byte >= 0x80) {
+      byte = bytes[++at];
+      size += (byte & 0x7f) * scale;
+      scale *= 128;
+    }
+    this.keyStart = at + 1;
+    this.keySize = size;
+  }
+
+  /** Reads a row's record. That blocks if it is not resident. */
+  readRecord(row: number, view: RecordView): void {
+    const position = this.get(row);
+    this.readRecordAt(this.chunk, position, view);
+  }
+
+  readRecordAt(chunk: HistoryChunk, position: number, view: RecordView): void {
+    if (chunk.isInMemory(position)) {
+      return view.read(this.slabs.buffers[chunk.valueSlabAt(position)], chunk.valueOffsetAt(position));
+    }
+    this.loads.locate(chunk, position);
+    view.read(this.loads.bytes, this.loads.offset);
+  }
+
+  /** Reads all of a row's record but the bytes of its value. That never needs the disk. */
+  readHead(row: number, view: RecordView): void {
+    const position = this.get(row);
+    this.readHeadAt(this.chunk, position, view);
+  }
+
+  readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void {
+    view.read(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
+    if (!chunk.isShelved(position)) return;
+    view.size = shelvedSize(view);
+    view.valueSize = shelvedValueSize(view);
+  }
+
+  /** The CRC-32C of a large row's KeyValue. It is computed only if no file has the row yet. */
+  checksumOf(row: number): number {
+    const position = this.get(row);
+    const view = this.#stub;
+    this.readHeadAt(this.chunk, position, view);
+    if (this.chunk.isShelved(position)) return shelvedChecksum(view);
+    const places = this.shelves.newest?.places;
+    const index = places?.indexOf(row) ?? -1;
+    return index >= 0 ? places!.checksumAt(index) : updateCrc32c(0, view.bytes, view.start, view.end);
+  }
+
+  recordSize(chunk: HistoryChunk, position: number): number {
+    if (!chunk.isShelved(position)) {
+      return recordSizeAt(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
+    }
+    this.readHeadAt(chunk, position, this.#stub);
+    return framedSize(this.#stub.size);
+  }
+
+  /** Copies the bytes [start, end) of a record. */
+  copyRecord(
+    chunk: HistoryChunk,
+    position: number,
+    start: number,
+    end: number,
+    target: Uint8Array,
+    offset: number,
+  ): void {
+    if ((chunk.flagsAt(position) & LARGE) !== 0) return this.#copyLarge(chunk, position, start, end, target, offset);
+    const first = chunk.offsetAt(position);
+    target.set(this.slabs.buffers[chunk.slabAt(position)].subarray(first + start, first + end), offset);
+  }
+
+  #copyLarge(
+    chunk: HistoryChunk,
+    position: number,
+    start: number,
+    end: number,
+    target: Uint8Array,
+    offset: number,
+  ): void {
+    const { loads } = this;
+    if (!chunk.isInMemory(position)) {
+      loads.locate(chunk, position);
+      return target.set(loads.bytes.subarray(loads.offset + start, loads.offset + end), offset);
+    }
+    // Checkpoints copy a record without its frame, and are not counted.
+    if (start === 0) loads.countHit(chunk.rowAt(position));
+    const first = chunk.valueOffsetAt(position);
+    target.set(this.slabs.buffers[chunk.valueSlabAt(position)].subarray(first + start, first + end), offset);
+  }
+
+  /** Takes a row out and counts its record as dead. The caller has taken it out of the index. */
+  remove(chunk: HistoryChunk, position: number): void {
+    const slab = chunk.slabAt(position);
+    const size = recordSizeAt(this.slabs.buffers[slab], chunk.offsetAt(position));
+    if (chunk.isShelved(position)) {
+      this.shelves.stubCount--;
+      this.shelves.size -= this.recordSize(chunk, position) - size;
+    }
+    if ((chunk.flagsAt(position) & COPIED) !== 0) this.cache.dropCopy(chunk, position);
+    if (this.shelves.damaged.size > 0) this.shelves.damaged.delete(chunk.rowAt(position));
+    this.slabs.markDead(slab, size);
+    chunk.setFlags(position, chunk.flagsAt(position) | REMOVED);
+    chunk.alive--;
+    this.rowCount--;
+  }
+
+  /** The chunk that holds ids from `row` on, or the next one that exists; undefined past the end. */
+  chunkFrom(row: number): HistoryChunk | undefined {
+    let index = ((row / HISTORY_CHUNK_ROWS) | 0) - this.#dropped;
+    if (index < 0) index = 0;
+    for (; index < this.#chunks.length; index++) {
+      const chunk = this.#chunks[index];
+      if (chunk !== undefined) return chunk;
+    }
+    return undefined;
+  }
+
+  /** The first row id past the ids of a chunk. */
+  chunkEnd(chunk: HistoryChunk): number {
+    return chunk.firstRow + HISTORY_CHUNK_ROWS;
+  }
+
+  /** The first existing row with an id of at least `row`, or nextRow. */
+  rowFrom(row: number): number {
+    let from = row;
+    for (let chunk = this.chunkFrom(from); chunk !== undefined; chunk = this.chunkFrom(from)) {
+      let position = chunk.seek(Math.max(0, from - chunk.firstRow));
+      while (position < chunk.count && chunk.isRemoved(position)) position++;
+      if (position < chunk.count) return chunk.rowAt(position);
+      from = this.chunkEnd(chunk);
+    }
+    return this.nextRow;
+  }
+
+  /** The first row with an id of at least `row` that is its key's newest and has a lease, or nextRow. */
+  nextLeasedRow(row: number): number {
+    let from = row;
+    for (let chunk = this.chunkFrom(from); chunk !== undefined; chunk = this.chunkFrom(from)) {
+      for (let position = chunk.seek(Math.max(0, from - chunk.firstRow)); position < chunk.count; position++) {
+        const isLeased = (chunk.flagsAt(position) & (HAS_LEASE | REMOVED)) === HAS_LEASE;
+        if (isLeased && chunk.endsAt(position) === Infinity) return chunk.rowAt(position);
+      }
+      from = this.chunkEnd(chunk);
+    }
+    return this.nextRow;
+  }
+
+  /** The first existing row with main >= `main`, or nextRow. */
+  rowAtOrAfter(main: number): number {
+    // Main revisions ascend over chunks and inside each of them. Removed rows keep theirs.
+    let low = 0;
+    let high = this.#chunks.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      let probe = middle;
+      while (probe < high && this.#chunks[probe] === undefined) probe++;
+      if (probe === high) high = middle;
+      else {
+        const chunk = this.#chunks[probe]!;
+        if (chunk.count > 0 && chunk.mainAt(chunk.count - 1) < main) low = probe + 1;
+        else high = middle;
+      }
+    }
+    const chunk = this.chunkFrom((low + this.#dropped) * HISTORY_CHUNK_ROWS);
+    if (chunk === undefined) return this.nextRow;
+    let from = 0;
+    let to = chunk.count;
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      if (chunk.mainAt(middle) < main) from = middle + 1;
+      else to = middle;
+    }
+    return from === chunk.count ? this.rowFrom(this.chunkEnd(chunk)) : this.rowFrom(chunk.rowAt(from));
+  }
+
+  /** Packs or drops a chunk that compaction has left with more holes than rows. The newest chunk stays as it is. */
+  tidy(chunk: HistoryChunk): void {
+    if (chunk === this.#tail || chunk.alive * 2 > chunk.count) return;
+    this.#replace(chunk, chunk.alive === 0 ? undefined : chunk.packed());
+  }
+
+  get size(): number {
+    let size = this.#chunks.length * 8;
+    for (const chunk of this.#chunks) if (chunk !== undefined) size += chunk.size;
+    return size;
+  }
+
+  #replace(chunk: HistoryChunk, by: HistoryChunk | undefined): void {
+    const index = chunk.firstRow / HISTORY_CHUNK_ROWS - this.#dropped;
+    assert(this.#chunks[index] === chunk, "a chunk is where its ids say");
+    this.#chunks[index] = by;
+    if (index > 0 || by !== undefined) return;
+    let empty = 0;
+    while (empty < this.#chunks.length && this.#chunks[empty] === undefined) empty++;
+    this.#chunks.splice(0, empty);
+    this.#dropped += empty;
+  }
+}

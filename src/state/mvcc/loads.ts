@@ -1,0 +1,305 @@
+/**
+ * Loads bring values that have left memory back before they are copied, so that the thread does not wait for the disk.
+ *
+ * A load holds all its rows until it is released, whatever the cache evicts meanwhile; its consumer limits how many bytes
+ * that is. Loads of one row share its read and its bytes. A read knows the position and checksum of its rows and retains
+ * its file, so it completes even if the rows are compacted, the file is rewritten or the store is replaced meanwhile.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { updateCrc32c } from "../../base/crc32c.ts";
+import { IdMap } from "../../base/id_map.ts";
+import { type HistoryChunk, HOT, LARGE } from "./history_chunk.ts";
+import type { HistoryRows } from "./history_rows.ts";
+import { framedSize, RecordView, writeFrame } from "./record.ts";
+import { allocate, HeldRow, LoadBuffer, ShelfRead } from "./shelf_read.ts";
+import type { Shelf } from "./shelves.ts";
+import { CompactedError, type ValueCounts } from "./types.ts";
+import type { ValueCache } from "./value_cache.ts";
+
+/** Reads in flight for one store. Each kind has its own limit, so that neither queues behind the other. */
+const SHELF_POINT_READS_MAX = 32;
+const SHELF_SCAN_READS_MAX = 8;
+
+/**
+ * "point": the values may enter the cache, and are read first. "scan": the cache stays as it is. "verify": reads the
+ * rows from the disk even if they are in memory, reports damage, and holds nothing.
+ */
+export type LoadKind = "point" | "scan" | "verify";
+
+export class Load {
+  /** Bytes of the large KeyValues among its rows. */
+  size = 0;
+  /** For Loads only. */
+  readonly rows: HeldRow[] = [];
+  waitCount = 0;
+  readonly #onRelease: (load: Load) => void;
+  #isReleased = false;
+
+  constructor(onRelease: (load: Load) => void) {
+    this.#onRelease = onRelease;
+  }
+
+  /** Whether every row can be copied without I/O. The copy of one that could not be read throws its error. */
+  get isDone(): boolean {
+    return this.waitCount === 0;
+  }
+
+  get isReleased(): boolean {
+    return this.#isReleased;
+  }
+
+  /** Why a row could not be read: what `ShelfFile.onDamage` returned, or CompactedError if the store's files are closed. */
+  get error(): Error | undefined {
+    return this.rows.find(({ error }) => error !== undefined)?.error;
+  }
+
+  /** Views of its records become invalid, and a pending callback is not called. Releasing twice is the same as once. */
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    this.#onRelease(this);
+  }
+}
+
+export class Loads {
+  readonly counts: ValueCounts = { hits: 0, misses: 0, blockingReads: 0 };
+  /** Bytes of the KeyValues that loads hold. */
+  heldSize = 0;
+  /** Where the last `locate` found its record. */
+  bytes: Uint8Array = EMPTY_BYTES;
+  offset = 0;
+  readonly #history: HistoryRows;
+  readonly #cache: ValueCache;
+  readonly #held = new IdMap<HeldRow>();
+  readonly #urgent = new ReadQueue(SHELF_POINT_READS_MAX);
+  readonly #patient = new ReadQueue(SHELF_SCAN_READS_MAX);
+  /** The row of the last blocking read: a large record is copied in pieces, and must not be read for each. */
+  #lastRead: HeldRow | undefined = undefined;
+  readonly #view = new RecordView();
+  readonly #onRelease = (load: Load): void => this.#release(load);
+
+  constructor(history: HistoryRows, cache: ValueCache) {
+    this.#cache = cache;
+    this.#history = history;
+  }
+
+  /** See Store.isResident. */
+  isResident(row: number): boolean {
+    const position = this.#history.find(row);
+    if (position < 0 || this.#history.chunk.isInMemory(position)) return true;
+    const held = this.#held.get(row);
+    return held !== undefined && held.read === undefined;
+  }
+
+  /** See Store.load. */
+  load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
+    const load = new Load(this.#onRelease);
+    const missing: HeldRow[] = [];
+    for (let i = 0; i < rows.length; i++) this.#hold(load, rows[i], kind, missing);
+    for (const read of this.#plan(missing, kind === "verify")) {
+      if (!read.isCheck && read.shelf.file.readCached(read.target, read.position)) this.#finish(read, undefined);
+      else if (kind !== "point") this.#patient.push(read);
+    }
+    const waiter = (): void => {
+      if (--load.waitCount === 0 && !load.isReleased) onDone();
+    };
+    for (const { read } of load.rows) {
+      if (read === undefined || read.waiters.at(-1) === waiter) continue;
+      read.waiters.push(waiter);
+      load.waitCount++;
+      if (kind !== "point" || read.isUrgent) continue;
+      read.isUrgent = true;
+      this.#urgent.push(read);
+    }
+    this.#startReads(this.#urgent);
+    this.#startReads(this.#patient);
+    return load;
+  }
+
+  /** Finds the record of a stub without a copy, and leaves it in `bytes` and `offset`. Blocks unless a load holds it. */
+  locate(chunk: HistoryChunk, position: number): void {
+    let held = this.#held.get(chunk.rowAt(position));
+    if (held === undefined || held.read !== undefined) held = this.#readBlocking(chunk, position);
+    if (held.error !== undefined) throw held.error;
+    this.bytes = held.buffer!.bytes;
+    this.offset = held.offset;
+  }
+
+  /** A record was copied from the cache. That is no hit if the load that brought it there still holds it. */
+  countHit(row: number): void {
+    if (this.#held.get(row)?.buffer === undefined) this.counts.hits++;
+  }
+
+  /** A record is about to leave the cache. Loads that hold it get a copy. */
+  onEvicting(row: number, record: Uint8Array): void {
+    const held = this.#held.get(row);
+    if (held === undefined || held.buffer !== undefined || held.read !== undefined) return;
+    held.buffer = new LoadBuffer(record.length);
+    held.buffer.retain();
+    held.buffer.bytes.set(record);
+  }
+
+  #hold(load: Load, row: number, kind: LoadKind, missing: HeldRow[]): void {
+    const history = this.#history;
+    const position = history.find(row);
+    const { chunk } = history;
+    if (position < 0 || (chunk.flagsAt(position) & LARGE) === 0) return;
+    let held = kind === "verify" ? undefined : this.#held.get(row);
+    if (held === undefined) {
+      history.readHeadAt(chunk, position, this.#view);
+      held = new HeldRow(row, this.#view.size);
+      this.heldSize += held.size;
+      if (kind !== "verify") this.#held.add(held);
+      if (kind === "verify" || !chunk.isInMemory(position)) missing.push(held);
+    }
+    held.userCount++;
+    load.rows.push(held);
+    load.size += held.size;
+    if (kind !== "point" || held.isPoint) return;
+    held.isPoint = true;
+    if (chunk.isInMemory(position)) chunk.setFlags(position, chunk.flagsAt(position) | HOT);
+    else if (held.buffer !== undefined) this.#cache.admit(chunk, position, held.buffer.bytes, held.offset);
+  }
+
+  #release(load: Load): void {
+    for (const held of load.rows) {
+      if (--held.userCount > 0) continue;
+      if (this.#held.get(held.id) === held) this.#held.delete(held.id);
+      this.heldSize -= held.size;
+      held.buffer?.release();
+    }
+  }
+
+  /** The reads for these rows, in file order. */
+  #plan(rows: HeldRow[], isCheck: boolean): ShelfRead[] {
+    const reads: ShelfRead[] = [];
+    if (rows.length === 0) return reads;
+    const { shelves } = this.#history;
+    for (const held of rows.sort((a, b) => a.id - b.id)) {
+      if (shelves.isClosed) held.error = new CompactedError();
+      const shelf = shelves.find(held.id);
+      assert(shelf !== undefined || isCheck || shelves.isClosed, "a shelved row is on a shelf");
+      if (shelf === undefined) continue;
+      const index = shelf.places.indexOf(held.id);
+      held.position = shelf.places.positionAt(index);
+      held.checksum = shelf.places.checksumAt(index);
+      if (reads.at(-1)?.tryToAdd(shelf, held) !== true) reads.push(new ShelfRead(shelf, held, isCheck));
+      held.read = reads.at(-1);
+      if (!isCheck) this.counts.misses++;
+    }
+    allocate(reads);
+    return reads;
+  }
+
+  #startReads(queue: ReadQueue): void {
+    while (queue.flightCount < queue.flightsMax) {
+      const read = queue.shift();
+      if (read === undefined) return;
+      // A scan's read that a point load has joined is in both queues.
+      if (read.isStarted) continue;
+      read.isStarted = true;
+      if (read.rows.some(({ userCount }) => userCount > 0)) this.#start(read, queue);
+      else this.#finish(read, undefined);
+    }
+  }
+
+  #start(read: ShelfRead, queue: ReadQueue): void {
+    queue.flightCount++;
+    read.shelf.file.readLater(read.target, read.position, (error) => {
+      queue.flightCount--;
+      this.#finish(read, error);
+      this.#startReads(queue);
+      for (const waiter of read.waiters) waiter();
+    });
+  }
+
+  /** Verifies the rows that are still wanted. */
+  #finish(read: ShelfRead, error: Error | undefined): void {
+    const history = this.#history;
+    const { buffer, shelf } = read;
+    for (const held of read.rows) {
+      held.read = undefined;
+      if (held.userCount === 0) continue;
+      const start = read.offset + held.position - read.position;
+      if (error !== undefined || updateCrc32c(0, buffer.bytes, start, start + held.size) !== held.checksum) {
+        held.error = this.#fail(shelf, held, error);
+        continue;
+      }
+      if (read.isCheck) continue;
+      held.buffer = buffer;
+      held.offset = start + held.size - framedSize(held.size);
+      buffer.retain();
+      writeFrame(buffer.bytes, held.offset, held.size);
+      const position = held.isPoint && !history.shelves.isClosed ? history.find(held.id) : -1;
+      if (position >= 0) this.#cache.admit(history.chunk, position, buffer.bytes, held.offset);
+    }
+    buffer.release();
+    shelf.release();
+  }
+
+  /** Reports the damage, unless the row is not needed any more, and returns the error for its readers. */
+  #fail(shelf: Shelf, { id: row, position, size }: HeldRow, error: Error | undefined): Error {
+    const history = this.#history;
+    const at = history.shelves.isClosed || error instanceof CompactedError ? -1 : history.find(row);
+    if (at < 0) return new CompactedError();
+    const { chunk } = history;
+    history.shelves.damaged.add(row);
+    history.readHeadAt(chunk, at, this.#view);
+    return shelf.file.onDamage({
+      row,
+      key: this.#view.key(),
+      main: chunk.mainAt(at),
+      sub: chunk.subAt(at),
+      position,
+      size,
+      reason: error?.message ?? "it is not what was written there",
+      hasCopy: chunk.isInMemory(at),
+    });
+  }
+
+  #readBlocking(chunk: HistoryChunk, position: number): HeldRow {
+    if (this.#history.shelves.isClosed) throw new CompactedError();
+    const row = chunk.rowAt(position);
+    if (this.#lastRead?.id === row) return this.#lastRead;
+    this.#history.readHeadAt(chunk, position, this.#view);
+    // It is never released: the caller may have views of several such records.
+    const held = new HeldRow(row, this.#view.size);
+    held.userCount++;
+    const [read] = this.#plan([held], false);
+    this.counts.blockingReads++;
+    let error: Error | undefined;
+    try {
+      read.shelf.file.read(read.target, read.position);
+    } catch (thrown) {
+      error = thrown as Error;
+    }
+    this.#finish(read, error);
+    this.#lastRead = held.error === undefined ? held : undefined;
+    return held;
+  }
+}
+
+/** First in, first out. The consumers' windows limit its length. */
+class ReadQueue {
+  readonly flightsMax: number;
+  flightCount = 0;
+  #incoming: ShelfRead[] = [];
+  #outgoing: ShelfRead[] = [];
+
+  constructor(flightsMax: number) {
+    this.flightsMax = flightsMax;
+  }
+
+  push(read: ShelfRead): void {
+    this.#incoming.push(read);
+  }
+
+  shift(): ShelfRead | undefined {
+    if (this.#outgoing.length === 0 && this.#incoming.length > 0) {
+      [this.#incoming, this.#outgoing] = [this.#outgoing, this.#incoming.reverse()];
+    }
+    return this.#outgoing.pop();
+  }
+}

@@ -1,0 +1,103 @@
+/** Pins: compaction leaves the rows that a read at a pinned revision can see, until the pin is released. */
+
+import { assert } from "../../base/assert.ts";
+
+/**
+ * A compaction waits for clients that still read what it removes. So often it looks at them, in milliseconds: an answer of
+ * which nothing was read since the last look is given up, and so is one that is in the way at so many looks.
+ */
+export const PIN_LOOK_INTERVAL_MS = 15_000;
+export const PIN_LOOKS_MAX = 20;
+
+export class Pin {
+  readonly revision: number;
+  readonly #pins: Pins;
+  /** Its place in the list, -1 once released or passed over. */
+  position: number;
+  /** Whoever uses it may never be done: see `Pins.breakIdle`. */
+  mayLapse = false;
+  /** How often it was used, and how often when a compaction that waits last looked. */
+  useCount = 0;
+  seenUseCount = -1;
+  /** How often one has looked. */
+  lookCount = 0;
+  #isValid = true;
+
+  constructor(pins: Pins, revision: number, position: number) {
+    this.#pins = pins;
+    this.revision = revision;
+    this.position = position;
+  }
+
+  /** False once a compaction has passed over it without waiting. The rows that it protected may be gone. */
+  get isValid(): boolean {
+    return this.#isValid;
+  }
+
+  /** Releasing twice is the same as once. */
+  release(): void {
+    if (this.position >= 0) this.#pins.remove(this);
+  }
+
+  /** For Pins only. */
+  invalidate(): void {
+    this.#isValid = false;
+  }
+}
+
+/** The pins of a store. Those who open jobs bound how many there are and how long they last. */
+export class Pins {
+  readonly #pins: Pin[] = [];
+
+  get count(): number {
+    return this.#pins.length;
+  }
+
+  add(revision: number): Pin {
+    const pin = new Pin(this, revision, this.#pins.length);
+    this.#pins.push(pin);
+    return pin;
+  }
+
+  remove(pin: Pin): void {
+    assert(this.#pins[pin.position] === pin, "a pin is where it says");
+    const last = this.#pins.pop()!;
+    if (last !== pin) {
+      this.#pins[pin.position] = last;
+      last.position = pin.position;
+    }
+    pin.position = -1;
+  }
+
+  /** Whether a pin protects rows that a compaction at `revision` removes. */
+  isBlocked(revision: number): boolean {
+    for (const pin of this.#pins) if (pin.revision < revision) return true;
+    return false;
+  }
+
+  /**
+   * Invalidates the pins below `revision` that may lapse and were not used since the last call, or have been in the way for
+   * PIN_LOOKS_MAX calls.
+   */
+  breakIdle(revision: number): void {
+    for (let i = this.#pins.length - 1; i >= 0; i--) {
+      const pin = this.#pins[i];
+      if (!pin.mayLapse || pin.revision >= revision) continue;
+      const isIdle = pin.useCount === pin.seenUseCount;
+      pin.seenUseCount = pin.useCount;
+      if (!isIdle && ++pin.lookCount < PIN_LOOKS_MAX) continue;
+      pin.invalidate();
+      this.remove(pin);
+    }
+  }
+
+  /** Invalidates the pins below `revision`, for a compaction that does not wait. */
+  breakBelow(revision: number): void {
+    for (let i = this.#pins.length - 1; i >= 0; i--) {
+      const pin = this.#pins[i];
+      if (pin.revision >= revision) continue;
+      pin.invalidate();
+      this.remove(pin);
+    }
+  }
+}

@@ -1,0 +1,95 @@
+import { assert } from "../../base/assert.ts";
+
+/** Places are stored in pages of this many, so that growing never copies more than one page. */
+const PAGE_SHIFT = 14;
+const PAGE_PLACES = 1 << PAGE_SHIFT;
+const FIRST_PAGE_PLACES = 16;
+const PLACE_SIZE = 8 + 8 + 4;
+
+interface Page {
+  readonly rows: Float64Array;
+  readonly positions: Float64Array;
+  readonly checksums: Uint32Array;
+}
+
+/** For each large row in a database file: where its KeyValue begins, and that KeyValue's CRC-32C. Rows and positions ascend. */
+export class Places {
+  readonly #pages: Page[] = [];
+  #count = 0;
+  #capacity = 0;
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** 0 if there is none. */
+  get lastRow(): number {
+    return this.#count === 0 ? 0 : this.rowAt(this.#count - 1);
+  }
+
+  /** Bytes of memory. */
+  get size(): number {
+    return this.#capacity * PLACE_SIZE;
+  }
+
+  add(row: number, position: number, checksum: number): void {
+    assert(row > this.lastRow, "rows are placed in order");
+    if (this.#count === this.#capacity) this.#grow();
+    const page = this.#pages[this.#count >>> PAGE_SHIFT];
+    const at = this.#count++ & (PAGE_PLACES - 1);
+    page.rows[at] = row;
+    page.positions[at] = position;
+    page.checksums[at] = checksum;
+  }
+
+  rowAt(index: number): number {
+    return this.#pages[index >>> PAGE_SHIFT].rows[index & (PAGE_PLACES - 1)];
+  }
+
+  positionAt(index: number): number {
+    return this.#pages[index >>> PAGE_SHIFT].positions[index & (PAGE_PLACES - 1)];
+  }
+
+  checksumAt(index: number): number {
+    return this.#pages[index >>> PAGE_SHIFT].checksums[index & (PAGE_PLACES - 1)];
+  }
+
+  /** The index of the first row that is at least `row`; `count` if there is none. */
+  seek(row: number): number {
+    const { lastRow } = this;
+    if (this.#count === 0 || row > lastRow) return this.#count;
+    // Rows are distinct integers, so their distance from both ends limits the index. Where all rows are large, that finds it.
+    let low = Math.max(0, this.#count - 1 - (lastRow - row));
+    for (let high = Math.min(this.#count - 1, row - this.rowAt(0)); low < high;) {
+      const middle = (low + high) >>> 1;
+      if (this.rowAt(middle) < row) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** -1 if the file does not have the row. */
+  indexOf(row: number): number {
+    const index = this.seek(row);
+    return index < this.#count && this.rowAt(index) === row ? index : -1;
+  }
+
+  #grow(): void {
+    if (this.#capacity >= PAGE_PLACES) {
+      this.#pages.push(newPage(PAGE_PLACES));
+      this.#capacity += PAGE_PLACES;
+      return;
+    }
+    const old = this.#pages.at(0);
+    this.#capacity = Math.max(FIRST_PAGE_PLACES, 2 * this.#capacity);
+    const page = this.#pages[0] = newPage(this.#capacity);
+    if (old === undefined) return;
+    page.rows.set(old.rows);
+    page.positions.set(old.positions);
+    page.checksums.set(old.checksums);
+  }
+}
+
+function newPage(count: number): Page {
+  return { rows: new Float64Array(count), positions: new Float64Array(count), checksums: new Uint32Array(count) };
+}

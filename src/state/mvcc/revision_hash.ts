@@ -1,0 +1,53 @@
+/**
+ * The checksum under HashKV: CRC-32C over the name of etcd's bucket and then, row by row, the bucket's key (revision_key.ts)
+ * and value, the KeyValue.
+ */
+
+import { combineCrc32c, updateCrc32c } from "../../base/crc32c.ts";
+import { utf8 } from "../../base/bytes.ts";
+import type { History } from "./history.ts";
+import { type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
+import { RecordView } from "./record.ts";
+import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
+import { shelvedChecksum } from "./stub.ts";
+
+const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
+
+/** Combining a checksum costs about as much as hashing this many bytes. */
+const COMBINE_COST = 256;
+
+export class RevisionHash {
+  /** The checksum so far. */
+  crc: number = BUCKET_NAME_CRC;
+  readonly #history: History;
+  readonly #view = new RecordView();
+  readonly #key = new Uint8Array(TOMBSTONE_KEY_SIZE);
+
+  constructor(history: History) {
+    this.#history = history;
+  }
+
+  /** Adds a row and returns its cost, in bytes. The read blocks if the row is not resident. */
+  add(chunk: HistoryChunk, position: number): number {
+    const view = this.#view;
+    this.#history.readRecordAt(chunk, position, view);
+    this.crc = updateCrc32c(this.#withKey(chunk, position), view.bytes, view.start, view.end);
+    return view.size;
+  }
+
+  /** As `add`, but a stub is represented by its checksum: the result is the same, and the file is not checked. */
+  addWithoutReading(chunk: HistoryChunk, position: number): number {
+    if (!chunk.isShelved(position)) return this.add(chunk, position);
+    const view = this.#view;
+    this.#history.readHeadAt(chunk, position, view);
+    this.crc = combineCrc32c(this.#withKey(chunk, position), shelvedChecksum(view), view.size);
+    return COMBINE_COST;
+  }
+
+  #withKey(chunk: HistoryChunk, position: number): number {
+    const key = this.#key;
+    const isTombstone = (chunk.flagsAt(position) & TOMBSTONE) !== 0;
+    const keySize = writeRevisionKey(key, 0, chunk.mainAt(position), chunk.subAt(position), isTombstone);
+    return updateCrc32c(this.crc, key, 0, keySize);
+  }
+}

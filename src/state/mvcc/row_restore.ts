@@ -1,0 +1,155 @@
+/** Appends the rows of a database to an empty store, with their values or as stubs. */
+
+import { assert } from "../../base/assert.ts";
+import { updateCrc32c } from "../../base/crc32c.ts";
+import { WireError } from "../../base/varint.ts";
+import { LARGE, SHELVED, TOMBSTONE } from "./history_chunk.ts";
+import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from "./record.ts";
+import {
+  BATCH_FLAGS,
+  DESCRIPTOR_FLAGS,
+  DESCRIPTOR_MAIN,
+  DESCRIPTOR_POSITION,
+  DESCRIPTOR_SIZE,
+  DESCRIPTOR_SUB,
+  LEASE_SIZE_SHIFT,
+  ROW_COUNT_SIZE,
+} from "./row_batch.ts";
+import { linkRows } from "./row_links.ts";
+import { FRESH, FRESH_VALUES, MOVED } from "./slab.ts";
+import type { StoreState } from "./state.ts";
+import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE, stubSize, writeStub } from "./stub.ts";
+import { NO_ROW } from "./types.ts";
+
+export class RowRestore {
+  readonly #state: StoreState;
+  /** The row that is being added, in its source. */
+  readonly #view = new RecordView();
+  /** Rows are neither linked nor indexed until `endBulk`. */
+  #isBulk = false;
+
+  constructor(state: StoreState) {
+    this.#state = state;
+  }
+
+  /** See Store.beginBulkRestore. */
+  beginBulk(): void {
+    assert(this.#state.history.rowCount === 0, "a bulk restore begins with an empty store");
+    this.#isBulk = true;
+  }
+
+  endBulk(): void {
+    linkRows(this.#state);
+    this.#isBulk = false;
+  }
+
+  /** See Store.restoreRow. */
+  addRow(
+    main: number,
+    sub: number,
+    isTombstone: boolean,
+    source: Uint8Array,
+    start: number,
+    size: number,
+    position: number,
+  ): number {
+    const { history, slabs } = this.#state;
+    const view = this.#view;
+    checkKeyValue(source, start, start + size);
+    view.readKeyValue(source, start, size);
+    const flags = isTombstone ? TOMBSTONE : this.#state.putFlags(view.version, view.lease, view.valueSize);
+    const isLarge = (flags & LARGE) !== 0;
+    const isPlaced = isLarge && position !== 0 && history.shelves.newest !== undefined;
+    const checksum = isPlaced ? updateCrc32c(0, source, start, start + size) : 0;
+    if (isPlaced && !history.cache.fits(framedSize(size))) {
+      const keptSize = framedSize(stubSize(view));
+      slabs.reserve(keptSize, MOVED);
+      writeStub(slabs.buffers[slabs.slab], slabs.offset, view, checksum);
+      const row = this.#append(main, sub, flags | SHELVED);
+      this.#shelve(row, framedSize(size) - keptSize, position, checksum);
+      return row;
+    }
+    slabs.reserve(framedSize(size), isLarge ? FRESH_VALUES : FRESH);
+    const bytes = slabs.buffers[slabs.slab];
+    bytes.set(source.subarray(start, start + size), writeFrame(bytes, slabs.offset, size));
+    const row = this.#append(main, sub, flags);
+    if (!isPlaced) return row;
+    history.shelves.newest!.places.add(row, position, checksum);
+    history.cache.onPlaced(row);
+    return row;
+  }
+
+  /** See Store.restoreBatch. */
+  addBatch(batch: Uint8Array): number {
+    assert(this.#isBulk, "batches are restored in bulk");
+    const { history, slabs } = this.#state;
+    const words = new DataView(batch.buffer, batch.byteOffset, batch.length);
+    const end = batch.length - ROW_COUNT_SIZE;
+    const recordsSize = end < 0 ? 0 : end - words.getUint32(end, true) * DESCRIPTOR_SIZE;
+    checkBatch(batch, words, recordsSize, history.lastMain);
+    slabs.reserve(recordsSize, MOVED);
+    const { slab, offset } = slabs;
+    slabs.buffers[slab].set(batch.subarray(0, recordsSize), offset);
+    for (let descriptor = recordsSize, at = 0, size = 0; descriptor < end; descriptor += DESCRIPTOR_SIZE, at += size) {
+      size = recordSizeAt(batch, at);
+      const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
+      const sub = words.getUint32(descriptor + DESCRIPTOR_SUB, true);
+      const flags = words.getInt32(descriptor + DESCRIPTOR_FLAGS, true);
+      if ((flags & (LARGE | SHELVED)) === LARGE) {
+        // It belongs in a slab of the value cache.
+        this.#view.read(batch, at);
+        this.addRow(main, sub, false, batch, this.#view.start, this.#view.size, 0);
+        slabs.markDead(slab, size);
+        continue;
+      }
+      const row = history.append(main, sub, flags & BATCH_FLAGS, NO_ROW, slab, offset + at);
+      if ((flags & SHELVED) === 0) continue;
+      const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
+      const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
+      const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
+      this.#shelve(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
+    }
+    return (end - recordsSize) / DESCRIPTOR_SIZE;
+  }
+
+  #shelve(row: number, savedSize: number, position: number, checksum: number): void {
+    const { shelves } = this.#state.history;
+    const shelf = shelves.newest;
+    assert(shelf !== undefined, "a stub is restored onto a shelf");
+    shelf.places.add(row, position, checksum);
+    shelves.stubCount++;
+    shelves.size += savedSize;
+  }
+
+  /** Adds the record that was reserved last to history and index. */
+  #append(main: number, sub: number, flags: number): number {
+    const { history, index, slabs } = this.#state;
+    const { bytes, keyStart, keyEnd } = this.#view;
+    assert(main >= history.lastMain, "revisions are restored in order");
+    if (this.#isBulk) return history.append(main, sub, flags, NO_ROW, slabs.slab, slabs.offset);
+    const before = Math.abs(index.find(bytes, keyStart, keyEnd - keyStart));
+    const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
+    const entry = (flags & TOMBSTONE) === 0 ? row : -row;
+    if (before === NO_ROW) {
+      index.insertSearched(bytes, keyStart, keyEnd - keyStart, entry);
+    } else {
+      history.end(before, main);
+      index.replaceFound(entry);
+    }
+    return row;
+  }
+}
+
+/** Throws WireError unless the records end where the descriptors begin, and the revisions ascend from `lastMain`. */
+function checkBatch(batch: Uint8Array, words: DataView, recordsSize: number, lastMain: number): void {
+  const end = batch.length - ROW_COUNT_SIZE;
+  let at = 0;
+  let descriptor = recordsSize;
+  for (let before = lastMain; descriptor < end && at < recordsSize; descriptor += DESCRIPTOR_SIZE) {
+    const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
+    if (!(main >= before)) break;
+    before = main;
+    at += recordSizeAt(batch, at);
+  }
+  if (at === 0 || at !== recordsSize || descriptor !== end) throw new WireError("a batch of rows is malformed");
+}

@@ -1,0 +1,67 @@
+/**
+ * The order of a range's rows by version, create revision or mod revision, found in steps. Equal elements stay
+ * in the order of their keys. (etcd's sort is not stable, so clients cannot rely on an order of equal elements.)
+ */
+
+import { MergeSort } from "../../base/merge_sort.ts";
+import { RecordView } from "./record.ts";
+import type { StoreState } from "./state.ts";
+import { SORT_BY_CREATE, SORT_BY_MOD } from "./types.ts";
+
+export class RowSort {
+  readonly #state: StoreState;
+  readonly #rows: Float64Array;
+  readonly #target: number;
+  // The numbers by which rows are compared.
+  readonly #numbers: Float64Array;
+  readonly #sort: MergeSort;
+  readonly #view = new RecordView();
+  #prepared = 0;
+
+  constructor(state: StoreState, rows: Float64Array, target: number, isDescending: boolean) {
+    this.#state = state;
+    this.#rows = rows;
+    this.#target = target;
+    const numbers = new Float64Array(rows.length);
+    this.#numbers = numbers;
+    const positions = new Int32Array(rows.length);
+    for (let i = 0; i < positions.length; i++) positions[i] = i;
+    this.#sort = new MergeSort(
+      positions,
+      isDescending ? (a, b) => numbers[b] - numbers[a] : (a, b) => numbers[a] - numbers[b],
+    );
+  }
+
+  /** Bytes of memory, the sorted rows included. */
+  get heldSize(): number {
+    // Positions, those that the merge sort moves them to, and the rows in their new order.
+    return this.#numbers.byteLength +
+      this.#rows.length * (2 * Int32Array.BYTES_PER_ELEMENT + Float64Array.BYTES_PER_ELEMENT);
+  }
+
+  /** Works for about `budget` units; returns whether the order is found. */
+  step(budget: number): boolean {
+    let left = budget;
+    for (; this.#prepared < this.#numbers.length; this.#prepared++) {
+      if (left-- <= 0) return false;
+      this.#numbers[this.#prepared] = this.#numberOf(this.#rows[this.#prepared]);
+    }
+    // A comparison of numbers takes a sixteenth of a unit.
+    return this.#sort.step(Math.max(left, 1) * 16);
+  }
+
+  /** The rows in order, once it is found. */
+  sortedRows(): Float64Array {
+    const positions = this.#sort.sorted;
+    const rows = new Float64Array(positions.length);
+    for (let i = 0; i < rows.length; i++) rows[i] = this.#rows[positions[i]];
+    return rows;
+  }
+
+  #numberOf(row: number): number {
+    const history = this.#state.history;
+    if (this.#target === SORT_BY_MOD) return history.mainOf(row);
+    history.readHead(row, this.#view);
+    return this.#target === SORT_BY_CREATE ? this.#view.createRevision : this.#view.version;
+  }
+}

@@ -1,0 +1,106 @@
+/** The parts of a load (loads.ts): the records that it holds, their memory, and the reads that fill it. */
+
+import { BufferPool } from "../../base/buffer_pool.ts";
+import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
+import type { Shelf } from "./shelves.ts";
+
+/** Space before a KeyValue for its record's frame, which the file does not have. */
+export const FRAME_SIZE_MAX = 6;
+/** Neighbours in a file are read together up to this size. */
+const SHELF_READ_SIZE_MAX = 1024 * 1024;
+/** A buffer of this size that is not reused is freed at once. Left to the garbage collector, those of a long scan would add up. */
+const FREED_SIZE_MIN = 32 * 1024;
+
+const buffers = new BufferPool();
+
+/** The memory of one load's reads. Other loads may come to share its records. */
+export class LoadBuffer {
+  readonly bytes: Uint8Array;
+  #userCount = 0;
+
+  constructor(size: number) {
+    this.bytes = buffers.take(size);
+  }
+
+  retain(): void {
+    this.#userCount++;
+  }
+
+  release(): void {
+    if (--this.#userCount > 0 || buffers.give(this.bytes)) return;
+    if (this.bytes.length >= FREED_SIZE_MIN) freeBuffer(this.bytes);
+  }
+}
+
+/** A large row that loads hold. Without `buffer`, `read` and `error`, its record is in the cache. */
+export class HeldRow {
+  /** The row. */
+  readonly id: number;
+  /** Bytes of the KeyValue. */
+  readonly size: number;
+  userCount = 0;
+  position = 0;
+  checksum = 0;
+  /** A point load wants it, so it may enter the cache. */
+  isPoint = false;
+  /** The read that is queued or in flight. */
+  read: ShelfRead | undefined = undefined;
+  /** The verified record is at `offset` of `buffer`. */
+  buffer: LoadBuffer | undefined = undefined;
+  offset = 0;
+  error: Error | undefined = undefined;
+
+  constructor(row: number, size: number) {
+    this.id = row;
+    this.size = size;
+  }
+}
+
+/** One read of neighbouring rows. */
+export class ShelfRead {
+  readonly shelf: Shelf;
+  readonly rows: HeldRow[];
+  readonly position: number;
+  size: number;
+  /** It checks the file, and its bytes are not kept. */
+  readonly isCheck: boolean;
+  /** The read fills `target`, which is at `offset` of `buffer`. */
+  buffer!: LoadBuffer;
+  offset = 0;
+  target: Uint8Array = EMPTY_BYTES;
+  isStarted = false;
+  isUrgent = false;
+  readonly waiters: (() => void)[] = [];
+
+  constructor(shelf: Shelf, first: HeldRow, isCheck: boolean) {
+    this.shelf = shelf;
+    this.rows = [first];
+    this.position = first.position;
+    this.size = first.size;
+    this.isCheck = isCheck;
+  }
+
+  /** Adds a later row, if the bytes in between are fewer than its own. */
+  tryToAdd(shelf: Shelf, row: HeldRow): boolean {
+    const gap = row.position - this.position - this.size;
+    if (shelf !== this.shelf || gap < FRAME_SIZE_MAX || gap > row.size + 64) return false;
+    if (this.size + gap + row.size > SHELF_READ_SIZE_MAX) return false;
+    this.rows.push(row);
+    this.size += gap + row.size;
+    return true;
+  }
+}
+
+/** Gives the reads one buffer. Each retains it and its shelf. */
+export function allocate(reads: readonly ShelfRead[]): void {
+  const buffer = new LoadBuffer(reads.reduce((sum, { size }) => sum + FRAME_SIZE_MAX + size, 0));
+  let end = 0;
+  for (const read of reads) {
+    read.buffer = buffer;
+    read.offset = end + FRAME_SIZE_MAX;
+    end = read.offset + read.size;
+    read.target = buffer.bytes.subarray(read.offset, end);
+    buffer.retain();
+    read.shelf.retain();
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * Slabs: the memory records live in. Append-only buffers of SLAB_SIZE from a pool that stores may share; a record that
+ * would waste too much of one gets a buffer of its own.
+ *
+ * There are four streams of appends: FRESH for records that transactions write, MOVED for stubs and for records that
+ * compaction moves out of mostly dead slabs. Old records together in slabs of their own are not moved again with every
+ * compaction. FRESH_VALUES and KEPT_VALUES are the same for large records, whose slabs are the value cache.
+ *
+ * A slab counts its dead bytes and is freed when everything in it is dead and no stream appends to it. Freeing detaches
+ * the buffer instead of leaving it to the garbage collector: a dropped 4 MiB buffer may otherwise stay resident for
+ * seconds, and many of them together (measured: 80 MB live, 474 MB resident).
+ */
+
+import { assert } from "../../base/assert.ts";
+import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
+
+/**
+ * The store's slabs (src/state/mvcc): buffers of this size hold the records. A full one is followed by the next; how many there
+ * may be is decided by the quota (`--quota-backend-bytes`), not here.
+ */
+export const SLAB_SIZE = 4 * 1024 * 1024;
+/** A record above this gets a buffer of its own instead of leaving the end of a slab unused (at most an eighth). */
+export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
+/** Empty slabs kept for reuse; those freed above go back to the system at once. */
+const SLAB_POOL_MAX = 2;
+
+export const FRESH = 0;
+export const MOVED = 1;
+export const FRESH_VALUES = 2;
+export const KEPT_VALUES = 3;
+export type Stream = 0 | 1 | 2 | 3;
+
+const PAGE_SIZE = 4096;
+const NO_SLAB = -1;
+
+/** Empty slabs waiting to be used again; above SLAB_POOL_MAX they go back to the system. */
+export class SlabPool {
+  /** Bytes of each slab. */
+  readonly slabSize: number;
+  readonly #free: Uint8Array[] = [];
+
+  constructor(slabSize: number = SLAB_SIZE) {
+    this.slabSize = slabSize;
+  }
+
+  get size(): number {
+    return this.#free.length * this.slabSize;
+  }
+
+  take(): Uint8Array {
+    return this.#free.pop() ?? new Uint8Array(this.slabSize);
+  }
+
+  give(slab: Uint8Array): void {
+    if (slab.length === this.slabSize && this.#free.length < SLAB_POOL_MAX) this.#free.push(slab);
+    else freeBuffer(slab);
+  }
+}
+
+export class Slabs {
+  /**
+   * The buffer of each slab number; an empty one where the number is free. Callers write only the bytes that they have
+   * reserved.
+   */
+  readonly buffers: Uint8Array[] = [];
+  /** Where the last `reserve` made room. */
+  slab = 0;
+  offset = 0;
+  /** Called when a slab is freed, before its number is used again. */
+  onFreed: ((slab: number) => void) | undefined = undefined;
+
+  readonly #pool: SlabPool;
+  readonly #slabSize: number;
+  readonly #largeSize: number;
+  readonly #used: number[] = [];
+  readonly #dead: number[] = [];
+  readonly #freeNumbers: number[] = [];
+  // Per stream, the slab that is appended to.
+  readonly #current: number[] = [NO_SLAB, NO_SLAB, NO_SLAB, NO_SLAB];
+  #allocated = 0;
+  #live = 0;
+  #deadTotal = 0;
+
+  constructor(pool: SlabPool) {
+    this.#pool = pool;
+    this.#slabSize = pool.slabSize;
+    this.#largeSize = Math.min(LARGE_RECORD_SIZE, pool.slabSize / 8);
+  }
+
+  /** Bytes of the buffers held. */
+  get allocated(): number {
+    return this.#allocated;
+  }
+
+  get live(): number {
+    return this.#live;
+  }
+
+  get dead(): number {
+    return this.#deadTotal;
+  }
+
+  /** Makes room for `size` bytes and leaves their place in `slab` and `offset`. */
+  reserve(size: number, stream: Stream): void {
+    let number = this.#current[stream];
+    if (number === NO_SLAB || this.#used[number] + size > this.#slabSize) {
+      if (size > this.#largeSize) {
+        this.#reserveLarge(size);
+        return;
+      }
+      this.#current[stream] = NO_SLAB;
+      if (number !== NO_SLAB) this.#freeIfDead(number);
+      number = this.#add(this.#pool.take());
+      this.#current[stream] = number;
+    }
+    this.slab = number;
+    this.offset = this.#used[number];
+    this.#used[number] += size;
+    this.#live += size;
+  }
+
+  /** Counts a record as dead; frees the slab with its last one. */
+  markDead(number: number, size: number): void {
+    this.#dead[number] += size;
+    this.#deadTotal += size;
+    this.#live -= size;
+    assert(this.#dead[number] <= this.#used[number], "a slab has no more dead bytes than used ones");
+    this.#freeIfDead(number);
+  }
+
+  /** Whether a slab is full and so much of it dead that moving the rest is worth its cost. */
+  isMostlyDead(number: number): boolean {
+    if (this.#current.includes(number)) return false;
+    const buffer = this.buffers[number];
+    return this.#dead[number] > 0 && (this.#used[number] - this.#dead[number]) * 2 < buffer.length;
+  }
+
+  get count(): number {
+    return this.buffers.length;
+  }
+
+  /** Frees everything; the store must not be used afterwards. */
+  releaseAll(): void {
+    for (const buffer of this.buffers) if (buffer.length > 0) this.#pool.give(buffer);
+    this.buffers.length = 0;
+  }
+
+  #reserveLarge(size: number): void {
+    const number = this.#add(new Uint8Array(Math.ceil(size / PAGE_SIZE) * PAGE_SIZE));
+    this.#used[number] = size;
+    this.#live += size;
+    this.slab = number;
+    this.offset = 0;
+  }
+
+  #add(buffer: Uint8Array): number {
+    const number = this.#freeNumbers.pop() ?? this.buffers.length;
+    this.buffers[number] = buffer;
+    this.#used[number] = 0;
+    this.#dead[number] = 0;
+    this.#allocated += buffer.length;
+    return number;
+  }
+
+  #freeIfDead(number: number): void {
+    if (this.#dead[number] !== this.#used[number]) return;
+    if (this.#current.includes(number)) return;
+    const buffer = this.buffers[number];
+    this.buffers[number] = EMPTY_BYTES;
+    this.#allocated -= buffer.length;
+    this.#deadTotal -= this.#dead[number];
+    this.#used[number] = 0;
+    this.#dead[number] = 0;
+    this.#freeNumbers.push(number);
+    this.onFreed?.(number);
+    this.#pool.give(buffer);
+  }
+}

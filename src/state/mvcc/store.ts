@@ -1,0 +1,598 @@
+/**
+ * The store itself: revisions, reading rows, and the entry points of ranges, writes, loads, compaction, hashes and restore.
+ * The file is long because it is the folder's whole interface; the work is done by the parts that it calls.
+ */
+
+import { assert } from "../../base/assert.ts";
+import { CompactionJob } from "./compaction.ts";
+import { EvictionJob } from "./eviction_job.ts";
+import { FoundKey, isPlainGet } from "./found_key.ts";
+import { HashJob } from "./hash_job.ts";
+import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
+import type { Load, LoadKind } from "./loads.ts";
+import type { Pin } from "./pin.ts";
+import type { Places } from "./places.ts";
+import { RangeJob } from "./range_job.ts";
+import { RevisionCursor } from "./revision_cursor.ts";
+import { framedSize, type RecordView } from "./record.ts";
+import { RowBatches } from "./row_batch.ts";
+import { RowRestore } from "./row_restore.ts";
+import { liveRows, RowWalk } from "./row_walk.ts";
+import type { ShelfFile } from "./shelves.ts";
+import { SlabPool } from "./slab.ts";
+import { StoreState } from "./state.ts";
+import { stubSize } from "./stub.ts";
+import {
+  type KeyValueHash,
+  NO_ROW,
+  type OperationCounts,
+  type RangeQuery,
+  RECORD_FULL,
+  type RecordForm,
+  type RevisionError,
+  type RowObserver,
+  type StoreSizes,
+  type ValueCounts,
+} from "./types.ts";
+import { WriteTransaction } from "./write_transaction.ts";
+
+export interface CompactOptions {
+  /** Does not wait for pins: jobs below the revision end with "compacted". For `physical=true`. Default false. */
+  readonly force?: boolean;
+  /** Whether to compute and remember the hash for HashKV. False while the log is replayed: etcd forgets them. Default true. */
+  readonly cacheHash?: boolean;
+}
+
+/**
+ * A row in etcd's database costs 17 bytes of key (a tombstone's: 18) and 16 of element header besides its KeyValue, of
+ * which a record's own frame, two bytes or a little more, stands for the rest.
+ */
+const DATABASE_ROW_OVERHEAD = 17 + 16 - 2;
+
+export class Store {
+  readonly #state: StoreState;
+  readonly #write: WriteTransaction;
+  readonly #restore: RowRestore;
+  /** Compactions scheduled and not finished, oldest first. */
+  readonly #compactions: CompactionJob[] = [];
+
+  /** Stores may share a pool of slabs. */
+  constructor(pool: SlabPool = new SlabPool()) {
+    this.#state = new StoreState(pool);
+    this.#write = new WriteTransaction(this.#state);
+    this.#restore = new RowRestore(this.#state);
+  }
+
+  /** Main revision of the last committed transaction; 1 on a fresh store. */
+  get revision(): number {
+    return this.#state.revision;
+  }
+
+  /** Revisions below it cannot be read; -1 when never compacted. Set as soon as a compaction is scheduled. */
+  get compactRevision(): number {
+    return this.#state.compactRevision;
+  }
+
+  /** The last compaction whose physical part is done; -1 if none. */
+  get finishedCompactRevision(): number {
+    return this.#state.finishedCompactRevision;
+  }
+
+  /** Live keys, those of a half applied transaction included. */
+  get keyCount(): number {
+    return this.#state.index.live;
+  }
+
+  /** Whether a compaction is scheduled and not done; step the job that `compact` returned last. */
+  get isCompacting(): boolean {
+    return this.#compactions.length > 0;
+  }
+
+  /** Ranges that are not closed yet. */
+  get openRangeCount(): number {
+    return this.#state.openRangeCount;
+  }
+
+  get operations(): Readonly<OperationCounts> {
+    return this.#state.operations;
+  }
+
+  /** Bytes that the records held, live and history, need in etcd's database: key, value and element header of each. */
+  get storedSize(): number {
+    const { slabs, history } = this.#state;
+    return slabs.live - history.cache.copiedSize + history.shelves.size + history.rowCount * DATABASE_ROW_OVERHEAD;
+  }
+
+  sizes(): StoreSizes {
+    const { slabs, history, index } = this.#state;
+    return {
+      slabAllocated: slabs.allocated,
+      slabLive: slabs.live,
+      shelved: Math.max(0, history.shelves.size - history.cache.copiedSize),
+      cached: history.cache.size,
+      unevictable: slabs.live + slabs.dead - history.cache.usedSize,
+      loaded: history.loads.heldSize,
+      places: history.shelves.placesSize,
+      slabDead: slabs.dead,
+      history: history.size,
+      index: index.size,
+      rowCount: history.rowCount,
+      indexedCount: index.entries,
+    };
+  }
+
+  // --- reading
+
+  /** Undefined where `revision` can be read; 0 and negative stand for the head. */
+  checkRevision(revision: number): RevisionError | undefined {
+    return this.#state.checkRevision(revision, this.#state.revision);
+  }
+
+  /** The live row of one key at a readable revision (0: the head), or NO_ROW. */
+  getRow(key: Uint8Array, revision: number): number {
+    return this.#state.liveRow(key, revision <= 0 ? this.#state.revision : revision);
+  }
+
+  /** Bytes of a row's record in that form. */
+  recordSize(row: number, form: RecordForm): number {
+    return this.#state.recordSize(row, form);
+  }
+
+  /** Copies a row's record, framed, to target[offset, ...) and returns the offset after it. */
+  copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number {
+    return this.#state.copyRecord(row, form, target, offset);
+  }
+
+  /** Points `view` at the fields of a row's record, until the store is next changed or a job of it stepped. */
+  readRecord(row: number, view: RecordView): void {
+    this.#state.history.readRecord(row, view);
+  }
+
+  /** The same without the bytes of the value, which may have to come from the disk. */
+  readHead(row: number, view: RecordView): void {
+    this.#state.history.readHead(row, view);
+  }
+
+  rowMain(row: number): number {
+    return this.#state.history.mainOf(row);
+  }
+
+  rowSub(row: number): number {
+    const history = this.#state.history;
+    const position = history.get(row);
+    return history.chunk.subAt(position);
+  }
+
+  isTombstone(row: number): boolean {
+    return (this.#state.history.flagsOf(row) & TOMBSTONE) !== 0;
+  }
+
+  /** Whether the row says what its key is now. */
+  isLive(row: number): boolean {
+    const { history } = this.#state;
+    const position = history.get(row);
+    const { chunk } = history;
+    return chunk.endsAt(position) === Infinity && (chunk.flagsAt(position) & TOMBSTONE) === 0;
+  }
+
+  /** The part of `storedSize` that a row takes. */
+  storedSizeOf(row: number): number {
+    return this.#state.recordSize(row, RECORD_FULL) + DATABASE_ROW_OVERHEAD;
+  }
+
+  /** Whether the put created its key: version 1. */
+  isCreate(row: number): boolean {
+    return (this.#state.history.flagsOf(row) & CREATE) !== 0;
+  }
+
+  hasLease(row: number): boolean {
+    return (this.#state.history.flagsOf(row) & HAS_LEASE) !== 0;
+  }
+
+  /** The lease id of a row's record, 0n for none. */
+  lease(row: number): bigint {
+    if (!this.hasLease(row)) return 0n;
+    this.#state.history.readHead(row, this.#state.view);
+    return this.#state.view.lease;
+  }
+
+  /** A copy of a row's key. */
+  key(row: number): Uint8Array {
+    const history = this.#state.history;
+    history.locateKey(row);
+    return history.keyBytes.slice(history.keyStart, history.keyStart + history.keySize);
+  }
+
+  /** The row of the same key before this one, a tombstone or not; NO_ROW if there was none or it has been removed. */
+  previousRow(row: number): number {
+    const history = this.#state.history;
+    const position = history.get(row);
+    const previous = history.chunk.previousAt(position);
+    return previous !== NO_ROW && history.find(previous) >= 0 ? previous : NO_ROW;
+  }
+
+  /**
+   * The row that says what a key is at a revision, or that it was deleted there; NO_ROW where nothing of it is left.
+   */
+  newestRow(key: Uint8Array, revision: number): number {
+    const { index, history } = this.#state;
+    return this.#ifKept(history.rowAtRevision(Math.abs(index.find(key, 0, key.length)), revision));
+  }
+
+  /** As `previousRow`, passing over what a scheduled compaction will remove. */
+  previousKeptRow(row: number): number {
+    return this.#ifKept(this.previousRow(row));
+  }
+
+  #ifKept(row: number): number {
+    if (row === NO_ROW) return NO_ROW;
+    const { history, compactRevision } = this.#state;
+    const position = history.get(row);
+    const { chunk } = history;
+    const main = chunk.mainAt(position);
+    const isKept = main > compactRevision ||
+      survivesCompaction(compactRevision, main, chunk.endsAt(position), chunk.flagsAt(position));
+    return isKept ? row : NO_ROW;
+  }
+
+  /**
+   * What an event's prev_kv is: the row that was live at revision mod_revision-1, unless that is compacted; else NO_ROW.
+   * Rows of the same transaction (a key put and then deleted in it) are passed over. A put that creates its key has none,
+   * even where the same transaction deleted that key before.
+   */
+  previousKvRow(row: number): number {
+    if (this.isCreate(row)) return NO_ROW;
+    const main = this.rowMain(row);
+    if (main - 1 < this.#state.compactRevision) return NO_ROW;
+    return this.#state.liveAt(row, main - 1);
+  }
+
+  // --- ranges
+
+  /** The short way for the most common read: one key at the head, in memory, of at most `sizeMax` bytes. Undefined for any other. */
+  getAtOnce(query: RangeQuery, sizeMax: number): FoundKey | undefined {
+    if (query.revision > 0 || !isPlainGet(query)) return undefined;
+    const found = new FoundKey(this.#state, query.key);
+    if (found.size > sizeMax || !found.isInMemory) return undefined;
+    this.#state.operations.ranges++;
+    return found;
+  }
+
+  /** Opens a range; `withCount` false leaves `count` uncounted, which makes pages at old revisions cheaper. */
+  openRange(query: RangeQuery, withCount = true): RangeJob | RevisionError {
+    const current = this.#state.revision;
+    const error = this.#state.checkRevision(query.revision, current);
+    if (error !== undefined) return error;
+    this.#state.operations.ranges++;
+    return new RangeJob(this.#state, query, query.revision <= 0 ? current : query.revision, current, withCount);
+  }
+
+  /** See `liveRows`. */
+  liveRows(key: Uint8Array, rangeEnd: Uint8Array, rowsMax: number, entriesMax: number): number[] {
+    return liveRows(this.#state, key, rangeEnd, rowsMax, entriesMax);
+  }
+
+  // --- history
+
+  /** Sets the one observer. It does not hear of `restoreRow`. */
+  observe(observer: RowObserver | undefined): void {
+    this.#state.observer = observer;
+  }
+
+  /** Begins a walk over all rows of the keys with `prefix`. It pins nothing. */
+  walkRows(prefix: Uint8Array): RowWalk {
+    return new RowWalk(this.#state, prefix);
+  }
+
+  /** Rows of committed transactions have ids below this. */
+  get endRow(): number {
+    return this.#state.committedEnd;
+  }
+
+  /**
+   * The first committed row with a main revision of at least `main`, or endRow. Rows that a scheduled compaction will
+   * remove are passed over already.
+   */
+  rowAtOrAfter(main: number): number {
+    return this.#keptRow(this.#state.history.rowAtOrAfter(main));
+  }
+
+  /** The committed row after `row`, or endRow; as `rowAtOrAfter`. */
+  nextRow(row: number): number {
+    return this.#keptRow(this.#state.history.rowFrom(row + 1));
+  }
+
+  #keptRow(from: number): number {
+    const { history, committedEnd, compactRevision } = this.#state;
+    let row = from;
+    while (row < committedEnd) {
+      const position = history.get(row);
+      // A caller may ask for rows of the compacted revision itself. The compaction removes those that the same
+      // transaction has written over.
+      if (history.chunk.mainAt(position) > compactRevision || history.chunk.endsAt(position) > compactRevision) {
+        return row;
+      }
+      row = history.rowFrom(row + 1);
+    }
+    return committedEnd;
+  }
+
+  /**
+   * The rows behind `afterRevision` (0: all) and below `endRow` as etcd's database holds them, without those that a
+   * compaction at `compactRevision` takes out. The caller pins that revision meanwhile.
+   */
+  openRevisions(afterRevision: number, endRow: number, compactRevision: number): RevisionCursor {
+    return new RevisionCursor(this.#state, afterRevision, endRow, compactRevision);
+  }
+
+  // --- writing
+
+  /** Begins a transaction; there is one at a time, and it ends with `commit`. */
+  beginWrite(): WriteTransaction {
+    this.#write.begin();
+    return this.#write;
+  }
+
+  // --- compaction, hash, pins
+
+  /**
+   * Makes revisions below `revision` unreadable at once and returns the job that removes them. "compacted" where that
+   * has been done already, "future" above the head.
+   */
+  compact(revision: number, options?: CompactOptions): CompactionJob | RevisionError {
+    const state = this.#state;
+    if (revision <= state.compactRevision) return "compacted";
+    if (revision > state.revision) return "future";
+    const previousRevision = state.compactRevision;
+    // Like etcd, keep no hash while an earlier compaction is running. One that still waits for a checkpoint does not
+    // count: members wait at different times, and would have no hash in common to compare.
+    const isHashed = (options?.cacheHash ?? true) && this.#compactions[0]?.hasBegun !== true;
+    state.compactRevision = revision;
+    if (options?.force === true) state.pins.breakBelow(revision);
+    const job = new CompactionJob(state, this.#compactions, revision, previousRevision, isHashed);
+    this.#compactions.push(job);
+    return job;
+  }
+
+  /**
+   * The hash of every revision up to `revision` (0: the head). A revision that is remembered from a compaction is
+   * answered without checks, as in etcd.
+   */
+  hashKv(revision: number): HashJob | RevisionError {
+    const state = this.#state;
+    for (const hash of state.hashes) if (hash.hashRevision === revision) return new HashJob(state, revision, hash);
+    return this.#hash(revision, false);
+  }
+
+  /**
+   * The hash of all rows that can be read up to `revision` (0: the head), as they are now. `hashKv` covers less: what a key was
+   * at the last compaction counts there only while the key still is that.
+   */
+  hashRows(revision: number): HashJob | RevisionError {
+    return this.#hash(revision, true);
+  }
+
+  #hash(revision: number, isWhole: boolean): HashJob | RevisionError {
+    const state = this.#state;
+    if (revision > 0 && revision < state.compactRevision) return "compacted";
+    if (revision > state.revision) return "future";
+    return new HashJob(state, revision === 0 ? state.revision : revision, undefined, isWhole);
+  }
+
+  /** The hashes that are remembered from compactions, by ascending revision. */
+  get compactionHashes(): readonly KeyValueHash[] {
+    return this.#state.hashes;
+  }
+
+  /** Pins that are held. */
+  get pinCount(): number {
+    return this.#state.pins.count;
+  }
+
+  /** Keeps what is readable at `revision`, which must be readable now, until the pin is released. */
+  pin(revision: number): Pin {
+    assert(this.checkRevision(revision) === undefined, "a revision that is pinned can be read");
+    return this.#state.pins.add(revision <= 0 ? this.#state.revision : revision);
+  }
+
+  /**
+   * Keeps every row behind `revision`, compacted or not, until the pin is released: a compaction beyond it has to wait.
+   * Undefined where one has begun to remove such rows already.
+   */
+  retainBehind(revision: number): Pin | undefined {
+    const { finishedCompactRevision, pins } = this.#state;
+    const oldest = this.#compactions.at(0);
+    const removedUpTo = oldest?.hasBegun === true ? oldest.revision : finishedCompactRevision;
+    return removedUpTo > revision ? undefined : pins.add(revision);
+  }
+
+  // --- values outside memory
+
+  /** False while every value is in memory: then nothing has to be loaded in this turn. */
+  get hasStubs(): boolean {
+    return this.#state.hasStubs;
+  }
+
+  /** Whether a row can be copied without a load, until a job is stepped. True of a row that does not exist. */
+  isInMemory(row: number): boolean {
+    return this.#state.isInMemory(row);
+  }
+
+  /** Bytes of the values that loads hold or are reading. */
+  get loadedSize(): number {
+    return this.#state.history.loads.heldSize;
+  }
+
+  /** Whether a row can be copied without I/O, until a job is stepped or a load released. True of a row that does not exist. */
+  isResident(row: number): boolean {
+    return this.#state.history.loads.isResident(row);
+  }
+
+  /**
+   * Makes the rows resident until the load is released; see loads.ts. Small rows and those that do not exist are ignored.
+   * `onDone` is called only if the load is not done on return, and not after its release. A load pins no revision.
+   */
+  load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
+    return this.#state.load(rows, kind, onDone);
+  }
+
+  get valueCounts(): ValueCounts {
+    return this.#state.history.loads.counts;
+  }
+
+  /** Bytes of large records that stay in memory until a checkpoint has written them. */
+  get unplacedSize(): number {
+    return this.#state.history.cache.unplacedSize;
+  }
+
+  /** Rows of which a read has failed. They count until they are compacted, or a new file has them. */
+  get damagedCount(): number {
+    return this.#state.history.shelves.damaged.size;
+  }
+
+  get hasShelf(): boolean {
+    return this.#state.history.shelves.newest !== undefined;
+  }
+
+  /** The large rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
+  get places(): Places | undefined {
+    return this.#state.history.shelves.newest?.places;
+  }
+
+  hasRow(row: number): boolean {
+    return this.#state.history.find(row) >= 0;
+  }
+
+  /** The next large rows of the newest file behind `afterRow`, in file order: about `sizeMax` bytes, and none at its end. */
+  placedRows(afterRow: number, sizeMax: number): number[] {
+    const { places } = this;
+    const { history } = this.#state;
+    const rows: number[] = [];
+    if (places === undefined) return rows;
+    for (let index = places.seek(afterRow + 1), size = 0; index < places.count && size < sizeMax;) {
+      const row = places.rowAt(index);
+      if (!this.hasRow(row)) {
+        index = places.seek(Math.max(history.rowFrom(row), row + 1));
+        continue;
+      }
+      rows.push(row);
+      size += this.recordSize(row, RECORD_FULL);
+      index++;
+    }
+    return rows;
+  }
+
+  /** Bytes of a large row's stub, framed like a record. */
+  stubSize(row: number): number {
+    const { history, view } = this.#state;
+    history.readHead(row, view);
+    return framedSize(stubSize(view));
+  }
+
+  /** The rows of a cursor for `restoreBatch`, large ones as stubs for these places. */
+  openBatches(cursor: RevisionCursor, places: Places): RowBatches {
+    return new RowBatches(this.#state, cursor, places);
+  }
+
+  /** See Shelves.add. The store releases the file. */
+  addShelf(file: ShelfFile, places: Places, compactRevision: number): void {
+    const { history: { shelves, cache }, finishedCompactRevision } = this.#state;
+    shelves.add(file, places, compactRevision);
+    shelves.prune(finishedCompactRevision);
+    for (const row of shelves.damaged) if (places.indexOf(row) >= 0) shelves.damaged.delete(row);
+    cache.sizeMax = file.cacheSizeMax;
+    cache.onPlaced(places.lastRow);
+  }
+
+  extendShelf(places: Places): void {
+    const { shelves, cache } = this.#state.history;
+    shelves.extend(places);
+    cache.onPlaced(places.lastRow);
+  }
+
+  /** Whether `evict` may have something to do. */
+  get isEvictionDue(): boolean {
+    const { cache } = this.#state.history;
+    return cache.size > 0 && (cache.isFull || cache.hasManyOutdated);
+  }
+
+  /** The job that lets large values leave memory. See EvictionJob for the revision. */
+  evict(deliveredRevision: number): EvictionJob {
+    return new EvictionJob(this.#state.history, deliveredRevision);
+  }
+
+  /**
+   * For a store that another one has replaced. Call the result now and then until it returns true: it ends answers that
+   * nobody reads, and closes the shelves once no read is left.
+   */
+  retire(): () => boolean {
+    return this.#state.history.shelves.retire(this.#state.pins);
+  }
+
+  /** To read a shelved value throws CompactedError from now on. */
+  closeShelves(): void {
+    this.#state.history.shelves.close();
+  }
+
+  // --- restore
+
+  /**
+   * Appends a revision from a database, in revision order: `source[start, start + size)` is the KeyValue as etcd's key
+   * bucket holds it. Throws WireError where it is not what etcd writes. Then `finishRestore`.
+   * `position`: where the newest shelf has it, or 0. A large value that has one stays in memory only if the cache has space.
+   */
+  restoreRow(
+    main: number,
+    sub: number,
+    isTombstone: boolean,
+    source: Uint8Array,
+    start = 0,
+    size: number = source.length,
+    position = 0,
+  ): number {
+    assert(!this.#write.isOpen, "revisions are restored outside a transaction");
+    return this.#restore.addRow(main, sub, isTombstone, source, start, size, position);
+  }
+
+  /**
+   * Appends a batch (row_batch.ts) in a bulk restore; the newest shelf has the values of its stubs. The caller has verified
+   * that these are the bytes that were written. Returns the number of rows. Throws WireError, and adds none, if its
+   * parts do not fit together.
+   */
+  restoreBatch(batch: Uint8Array): number {
+    return this.#restore.addBatch(batch);
+  }
+
+  /**
+   * Until `endBulkRestore`, which builds the key index in one long step, rows are restored faster and nothing else may be
+   * done with the store. It must be empty.
+   */
+  beginBulkRestore(): void {
+    this.#restore.beginBulk();
+  }
+
+  endBulkRestore(): void {
+    this.#restore.endBulk();
+  }
+
+  /** The first row behind `row` that is its key's newest and names a lease; endRow if there is none. */
+  nextLeasedRow(row: number): number {
+    return Math.min(this.#state.history.nextLeasedRow(row + 1), this.#state.committedEnd);
+  }
+
+  /** Ends a restore. `revision` is at least the newest row's; `compactRevision` is that of the last finished compaction. */
+  finishRestore(revision: number, compactRevision: number): void {
+    const state = this.#state;
+    assert(revision >= state.history.lastMain, "the store's revision covers every row");
+    state.revision = revision;
+    state.compactRevision = compactRevision;
+    state.finishedCompactRevision = compactRevision;
+    state.committedEnd = state.history.nextRow;
+  }
+
+  /** Gives all memory back; the store must not be used afterwards. */
+  close(): void {
+    this.closeShelves();
+    this.#state.slabs.releaseAll();
+  }
+}

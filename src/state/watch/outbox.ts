@@ -1,0 +1,309 @@
+import { assert } from "../../base/assert.ts";
+import { RingBuffer } from "../../base/ring_buffer.ts";
+import { Block } from "./batch.ts";
+import { LargeResponse, type Recipient, type WatchBody } from "./large_response.ts";
+import {
+  type ControlFields,
+  controlResponse,
+  type HeaderWriter,
+  NO_WATCH_ID,
+  watchIdSize,
+  writeWatchId,
+} from "./response.ts";
+
+/** Watch: bytes waiting in one stream's outbox. Above it, the watchers of the stream fall behind and catch up from history. */
+export const WATCH_OUTBOX_SIZE_MAX = 1 << 20;
+/** Watch: bytes waiting in all outboxes. Above it, every stream is given one response at a time. */
+export const WATCH_QUEUED_SIZE_MAX = 64 << 20;
+/**
+ * Watch: the size of an outbox whose client has fallen behind but is reading, while all outboxes hold little. Each refill
+ * takes a few turns and a read from the disk, so with the usual size large events would be sent more slowly than written.
+ */
+export const WATCH_WIDE_OUTBOX_SIZE_MAX = 4 << 20;
+const WATCH_WIDE_QUEUED_SIZE_MAX = WATCH_QUEUED_SIZE_MAX / 4;
+/** Watch: views of the assembly buffer that are kept, one for each message size below; for a larger message one is made. */
+const WATCH_VIEWS_MAX = 4096;
+/** Watch: bytes taken from outboxes in one turn, at least; other streams follow in the next one. */
+const WATCH_FLUSH_SIZE = 512 << 10;
+
+/** Takes the messages of a stream and hands them to a transport. */
+export interface WatchOwner {
+  /** Responses have been queued: take them with `next` while the transport accepts more. Must not throw. */
+  drain(): void;
+}
+
+export interface OutboxOptions {
+  readonly owner: WatchOwner;
+  readonly header: HeaderWriter;
+  /** A watcher that asked for fragments gets no larger message: max-request-bytes and 512 KiB. */
+  readonly responseSizeMax: number;
+}
+
+/** Called by an outbox for the watchers that use it. */
+export interface OutboxEvents<R> {
+  /** Half of the outbox is free again, and watchers have been waiting for that. */
+  readonly onRoom: () => void;
+  /** Compaction took the next response of a watcher. Returns the message for its client, unless it has one. */
+  readonly onCompacted: (recipient: R) => Uint8Array | undefined;
+  /** Events from `revision` on were dropped instead of being sent to a suspended watcher. */
+  readonly onWithheld: (recipient: R, revision: number) => void;
+}
+
+/** What an item counts for beside its events. */
+const ITEM_OVERHEAD = 64;
+
+const SCRATCH_SIZE = 4096;
+
+/** What the outboxes of a hub share: their bound, the list of those with something to send, and the buffer for messages. */
+export class Output {
+  /** Bytes queued in all outboxes. */
+  queuedSize = 0;
+  /** Bytes taken from all of them so far. */
+  takenSize = 0;
+  /** Events given to transports so far, and events that wait in the outboxes. */
+  sentEventCount = 0;
+  queuedEventCount = 0;
+  readonly #ready = new RingBuffer<{ readonly owner: WatchOwner; isReady: boolean }>();
+  #scratch = new Uint8Array(SCRATCH_SIZE);
+  // Of the scratch buffer, by size.
+  #views: (Uint8Array | undefined)[] = [];
+  /** What the message in that buffer was made of, and its size. */
+  #header: Uint8Array | undefined = undefined;
+  #events: Uint8Array | undefined = undefined;
+  #size = 0;
+
+  get isOverfull(): boolean {
+    return this.queuedSize >= WATCH_QUEUED_SIZE_MAX;
+  }
+
+  /** Whether any owner has messages to take. */
+  get hasReady(): boolean {
+    return this.#ready.peek() !== undefined;
+  }
+
+  addReady(outbox: { readonly owner: WatchOwner; isReady: boolean }): void {
+    outbox.isReady = true;
+    this.#ready.push(outbox);
+  }
+
+  /** Lets owners take about WATCH_FLUSH_SIZE bytes. Returns whether others still have messages to take. */
+  flush(): boolean {
+    const end = this.takenSize + WATCH_FLUSH_SIZE;
+    while (this.takenSize < end) {
+      const outbox = this.#ready.shift();
+      if (outbox === undefined) return false;
+      outbox.isReady = false;
+      outbox.owner.drain();
+    }
+    return this.hasReady;
+  }
+
+  /** Puts a watcher's message together in the buffer that the transport reads. */
+  assemble(header: Uint8Array, id: number | bigint, events: Uint8Array): Uint8Array {
+    const size = header.length + watchIdSize(id) + events.length;
+    // Watchers of one key follow each other, and their messages differ only in the id.
+    const isSame = events === this.#events && header === this.#header && size === this.#size;
+    if (size > this.#scratch.length) {
+      this.#scratch = new Uint8Array(Math.max(size, this.#scratch.length * 2));
+      this.#views = [];
+    }
+    const scratch = this.#scratch;
+    const eventsStart = writeWatchId(id, scratch, header.length);
+    if (!isSame) {
+      scratch.set(this.#header = header);
+      scratch.set(this.#events = events, eventsStart);
+      this.#size = size;
+    }
+    if (size >= WATCH_VIEWS_MAX) return scratch.subarray(0, size);
+    return this.#views[size] ??= scratch.subarray(0, size);
+  }
+}
+
+/** The responses that wait for one client, in order. */
+export class Outbox<R extends Recipient> {
+  readonly owner: WatchOwner;
+  /** Watchers found it full: it takes nothing more until half of it is free. */
+  isWaitedFor = false;
+  /** In the list of those that have something to send. */
+  isReady = false;
+  readonly #output: Output;
+  readonly #options: OutboxOptions;
+  readonly #events: OutboxEvents<R>;
+  /** Items, and beside each the watcher that it is for. A message is as it will be sent. */
+  readonly #items = new RingBuffer<Block | LargeResponse | Uint8Array>();
+  readonly #recipients = new RingBuffer<R | undefined>();
+  #size = 0;
+  #eventCount = 0;
+  #isClosed = false;
+  /** The oldest response waits for values from the disk. */
+  #isLoading = false;
+  /** Its client has made room for watchers that found it full. */
+  #isWide = false;
+  #withheldCount = 0;
+  /** Queued progress notifications for the whole stream, each with `#withheldCount` as it was then. */
+  #progress: Map<Uint8Array, number> | undefined = undefined;
+
+  constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {
+    this.owner = options.owner;
+    this.#output = output;
+    this.#options = options;
+    this.#events = events;
+  }
+
+  /** Bytes waiting, nearly. */
+  get size(): number {
+    return this.#size;
+  }
+
+  get isFull(): boolean {
+    return this.#size >= this.#sizeMax;
+  }
+
+  get #sizeMax(): number {
+    const isWide = this.#isWide && this.#output.queuedSize < WATCH_WIDE_QUEUED_SIZE_MAX;
+    return isWide ? WATCH_WIDE_OUTBOX_SIZE_MAX : WATCH_OUTBOX_SIZE_MAX;
+  }
+
+  /** A value of the oldest response could not be read. Nothing more is sent, since the client would miss an event. */
+  get hasFailed(): boolean {
+    const item = this.#items.peek();
+    return item instanceof Block && item.copy?.error !== undefined;
+  }
+
+  /** Whether events may be queued. A closed outbox takes all of them, and keeps none. */
+  get hasRoom(): boolean {
+    if (this.isFull || this.isWaitedFor) return false;
+    // Above the common bound, an empty outbox still takes one response. So clients that keep up go on.
+    return this.#size === 0 || !this.#output.isOverfull;
+  }
+
+  push(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): void {
+    if (this.#isClosed) return;
+    this.#items.push(item);
+    this.#recipients.push(recipient);
+    const size = sizeOf(item);
+    this.#size += size;
+    this.#output.queuedSize += size;
+    this.#countEvents(item, 1);
+    if (!this.isReady) this.#output.addReady(this);
+  }
+
+  /** A response without events. */
+  controlMessage(id: number | bigint, revision: number, fields: ControlFields): Uint8Array {
+    return controlResponse(this.#options.header(revision), id, fields);
+  }
+
+  /** Queues a response without events. It is sent even if the watcher is cancelled or aborted meanwhile. */
+  control(id: number | bigint, revision: number, fields: ControlFields): void {
+    this.push(this.controlMessage(id, revision, fields), undefined);
+  }
+
+  /** Queues the notification that all watchers have every event up to `revision`. It is dropped if that becomes untrue. */
+  progress(revision: number): void {
+    const message = this.controlMessage(NO_WATCH_ID, revision, {});
+    if (!this.#isClosed) (this.#progress ??= new Map()).set(message, this.#withheldCount);
+    this.push(message, undefined);
+  }
+
+  /** Takes the oldest response: a message, valid until the next call on any outbox, or the body of a large one. */
+  next(): Uint8Array | WatchBody | undefined {
+    for (;;) {
+      const item = this.#items.peek();
+      if (item === undefined) return undefined;
+      if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);
+      const recipient = this.#recipients.peek();
+      const message = recipient !== undefined && recipient.isAborted ? this.#take() : this.#give(item, recipient);
+      if (message !== undefined) return message;
+    }
+  }
+
+  /** The client is gone. The outbox drops its messages and takes no more. */
+  close(): void {
+    this.#isClosed = true;
+    this.isWaitedFor = false;
+    this.#items.clear();
+    this.#recipients.clear();
+    this.#output.queuedSize -= this.#size;
+    this.#output.queuedEventCount -= this.#eventCount;
+    this.#size = this.#eventCount = 0;
+  }
+
+  /** Later responses stay behind the one that waits, progress notifications too. */
+  #await(wait: Promise<void> | undefined): undefined {
+    if (wait === undefined || this.#isLoading) return;
+    this.#isLoading = true;
+    void wait.then(() => {
+      this.#isLoading = false;
+      if (!this.#isClosed) this.owner.drain();
+    });
+  }
+
+  #give(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): Uint8Array | WatchBody | undefined {
+    // A client cannot discard the fragments that it has, so a response that has begun is completed.
+    if (recipient?.isSuspended === true && !(item instanceof LargeResponse && item.hasBegun)) {
+      return this.#withhold(item, recipient);
+    }
+    if (item instanceof Block) {
+      this.#take();
+      this.#output.sentEventCount += item.eventCount;
+      return this.#output.assemble(this.#options.header(item.revision), recipient!.id, item.events);
+    }
+    if (item instanceof LargeResponse) return this.#giveLarge(item, recipient!);
+    this.#take();
+    const withheldCount = this.#progress?.get(item) ?? this.#withheldCount;
+    this.#progress?.delete(item);
+    return withheldCount === this.#withheldCount ? item : undefined;
+  }
+
+  #withhold(item: Block | LargeResponse | Uint8Array, recipient: R): undefined {
+    this.#take();
+    if (item instanceof Uint8Array) return;
+    this.#withheldCount++;
+    this.#events.onWithheld(recipient, item.firstRevision);
+  }
+
+  #giveLarge(large: LargeResponse, recipient: R): Uint8Array | WatchBody | undefined {
+    if (!large.checkIntact()) {
+      this.#take();
+      // Later responses to this watcher are dropped, because an earlier one is missing.
+      recipient.isAborted = true;
+      return this.#events.onCompacted(recipient);
+    }
+    const header = this.#options.header(large.revision);
+    const { responseSizeMax } = this.#options;
+    const message = large.isFragmented(header, responseSizeMax)
+      ? large.nextFragment(header, responseSizeMax)
+      : large.body(header);
+    if (large.isDone) {
+      this.#take();
+      this.#output.sentEventCount += large.eventCount;
+    }
+    return message;
+  }
+
+  #countEvents(item: Block | LargeResponse | Uint8Array, sign: 1 | -1): void {
+    if (item instanceof Uint8Array) return;
+    this.#eventCount += sign * item.eventCount;
+    this.#output.queuedEventCount += sign * item.eventCount;
+  }
+
+  #take(): undefined {
+    this.#recipients.shift();
+    const item = this.#items.shift()!;
+    const size = sizeOf(item);
+    this.#countEvents(item, -1);
+    this.#size -= size;
+    assert(this.#size >= 0, "an outbox counts each response once");
+    this.#output.queuedSize -= size;
+    this.#output.takenSize += size;
+    if (!this.isWaitedFor || this.#size > this.#sizeMax / 2) return;
+    this.isWaitedFor = false;
+    this.#isWide = true;
+    this.#events.onRoom();
+  }
+}
+
+function sizeOf(item: Block | LargeResponse | Uint8Array): number {
+  if (item instanceof Block) return item.events.length + ITEM_OVERHEAD;
+  return (item instanceof LargeResponse ? item.size : item.length) + ITEM_OVERHEAD;
+}

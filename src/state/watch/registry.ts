@@ -1,0 +1,104 @@
+import { assert } from "../../base/assert.ts";
+import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
+import type { Batch, EventCache } from "./batch.ts";
+import type { History } from "./history.ts";
+import { InterestIndex } from "./interest_index.ts";
+import { LargeResponse } from "./large_response.ts";
+import { SELECT_PREVIOUS } from "./selection.ts";
+import { type Watcher, WatcherState } from "./watcher.ts";
+
+/** While loads hold this many bytes, further events on disk are read only when their clients take them. */
+const WATCH_LOADED_SIZE_MAX = 64 << 20;
+
+/** All watchers, counted and indexed by key, and the changes from one of their states to another. */
+export class Registry {
+  history: History;
+  readonly index: InterestIndex;
+  /** Watchers that still get events. */
+  watcherCount = 0;
+  /** Those of them that are behind. */
+  slowCount = 0;
+
+  constructor(history: History, hashSeed: number) {
+    this.history = history;
+    this.index = new InterestIndex(hashSeed);
+  }
+
+  /** A new watcher, in no list yet. Until it is synced it counts as slow. */
+  add(watcher: Watcher): void {
+    if ((watcher.selection & SELECT_PREVIOUS) !== 0) watcher.interest.previousCount++;
+    this.watcherCount++;
+    this.slowCount++;
+    watcher.client.behindCount++;
+  }
+
+  /** A watcher that is in no list gets no more events. */
+  forget(watcher: Watcher): void {
+    if ((watcher.selection & SELECT_PREVIOUS) !== 0) watcher.interest.previousCount--;
+    this.index.release(watcher.interest);
+    this.watcherCount--;
+    this.slowCount--;
+    assert(this.slowCount >= 0, "a watcher is forgotten once");
+  }
+
+  /** A watcher that is in no list has everything up to the head. */
+  sync(watcher: Watcher): void {
+    watcher.state = WatcherState.SYNCED;
+    watcher.interest.synced.add(watcher);
+    watcher.client.behindCount--;
+    this.slowCount--;
+  }
+
+  /** Takes a synced watcher out of its list. */
+  unsync(watcher: Watcher): void {
+    assert(watcher.state === WatcherState.SYNCED, "only a synced watcher falls behind");
+    watcher.interest.synced.remove(watcher);
+    watcher.client.behindCount++;
+    this.slowCount++;
+  }
+
+  /**
+   * Parks a watcher that is in no list, because its client's outbox is full. It is resumed once the client has taken
+   * half of that.
+   */
+  park(watcher: Watcher): void {
+    watcher.state = WatcherState.PARKED;
+    watcher.client.parked.add(watcher);
+    watcher.client.outbox.isWaitedFor = true;
+  }
+
+  unpark(watcher: Watcher): void {
+    assert(watcher.state === WatcherState.PARKED, "only a parked watcher is resumed");
+    const { parked, resuming } = watcher.client;
+    (resuming.first === watcher ? resuming : parked).remove(watcher);
+  }
+
+  /** Compaction passed a watcher that is in no list: its client is told. */
+  cancelCompacted(watcher: Watcher): void {
+    const { compactRevision } = this.history;
+    watcher.client.outbox.control(watcher.id, 0, { canceled: true, compactRevision });
+    this.forget(watcher);
+    watcher.state = WatcherState.COMPACTED;
+  }
+
+  /**
+   * Queues what a watcher wants of a batch, if anything. False: its client has no room; nothing was queued. `cache` holds
+   * the events of the revision being published.
+   */
+  deliver(watcher: Watcher, batch: Batch, revision: number, cache: EventCache | undefined): boolean {
+    assert(watcher.state < WatcherState.COMPACTED, "a watcher that has ended gets no event");
+    const { selection, client } = watcher;
+    if (watcher.minRevision > batch.lastMain) return true;
+    const mark = batch.markAt(this.history, watcher.minRevision);
+    if (batch.eventCount(selection, mark) === 0) return true;
+    if (!client.outbox.hasRoom) return false;
+    watcher.isProgressDue = false;
+    const isLarge = batch.size(selection, mark) > WATCH_BLOCK_SIZE_MAX ||
+      (this.history.loadedSize > WATCH_LOADED_SIZE_MAX && !batch.isInMemory(this.history, selection));
+    const response = isLarge
+      ? new LargeResponse(this.history, watcher, batch, mark, revision)
+      : batch.block(this.history, selection, mark, revision, cache);
+    client.outbox.push(response, watcher);
+    return true;
+  }
+}

@@ -1,0 +1,227 @@
+import { compareBytes, isFromKey } from "../../base/bytes.ts";
+import { WATCH_CHORE_WATCHERS } from "./limits.ts";
+import type { WatchHub } from "./hub.ts";
+import type { WatchBody } from "./large_response.ts";
+import type { OutboxOptions } from "./outbox.ts";
+import { NO_WATCH_ID } from "./response.ts";
+import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS } from "./selection.ts";
+import type { Client, Watcher } from "./watcher.ts";
+
+/** The fields of a WatchCreateRequest. */
+export interface WatchCreateRequest {
+  /** Empty: one zero byte. */
+  readonly key: Uint8Array;
+  /** Empty: the single key. One zero byte: every key from `key` on. */
+  readonly rangeEnd: Uint8Array;
+  /** Clamped to the safe integers. 0: from now on. */
+  readonly startRevision: number;
+  readonly progressNotify: boolean;
+  /** Filters. */
+  readonly noPut: boolean;
+  readonly noDelete: boolean;
+  readonly prevKv: boolean;
+  /** 0: the stream chooses. */
+  readonly watchId: bigint;
+  readonly fragment: boolean;
+}
+
+export interface WatchStreamOptions extends OutboxOptions {
+  /** Between automatic progress notifications, the stream's own jitter (up to a tenth) included. */
+  readonly progressIntervalMs: number;
+  /** Monotonic milliseconds. */
+  readonly now: number;
+}
+
+/** What becomes of a watcher: it is sent its events, they are withheld for now, or it ends. */
+export type Verdict = "allow" | "suspend" | { readonly cancelReason: string };
+
+/** `suspendedMs`: for how long the watcher has been suspended; 0 if it is not. */
+export type Judge = (key: Uint8Array, rangeEnd: Uint8Array, suspendedMs: number) => Verdict;
+
+const EMPTY_RANGE = "mvcc: watcher range is empty";
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
+
+/**
+ * One client's stream of watchers: its requests, and the responses, which wait in an outbox, in order, until `next` takes
+ * them. While the outbox is full its watchers fall behind and catch up later from the history.
+ */
+export class WatchStream {
+  readonly #hub: WatchHub;
+  readonly #client: Client;
+  #nextId = 0;
+  #isClosed = false;
+
+  constructor(hub: WatchHub, options: WatchStreamOptions) {
+    this.#hub = hub;
+    this.#client = hub.addClient(options, options.progressIntervalMs, options.now);
+  }
+
+  get watcherCount(): number {
+    return this.#client.watchers.size;
+  }
+
+  /** Bytes that the watchers take, nearly. */
+  get watchersCost(): number {
+    return this.#client.watchersCost;
+  }
+
+  /** Watchers that are not synced. */
+  get behindCount(): number {
+    return this.#client.behindCount;
+  }
+
+  /** Events given to the transports of all streams so far. */
+  get sentEventCount(): number {
+    return this.#hub.sentEventCount;
+  }
+
+  /** Bytes waiting in the outbox, nearly. */
+  get queuedSize(): number {
+    return this.#client.outbox.size;
+  }
+
+  /** The outbox is over its bound. The owner reads no further requests while it is, as those are always answered. */
+  get isFull(): boolean {
+    return this.#client.outbox.isFull;
+  }
+
+  /** An event could not be read from the disk. The owner ends the stream, so that the client resumes at another member. */
+  get hasFailed(): boolean {
+    return this.#client.outbox.hasFailed;
+  }
+
+  /**
+   * Creates a watcher and answers with its id, or with the reason why not. `denied`: why the client may not watch this.
+   * It is judged after the start revision and before the range, as in etcd.
+   */
+  create(request: WatchCreateRequest, denied?: string): void {
+    if (this.#isClosed) return;
+    const { startRevision } = request;
+    if (startRevision < 0) return this.#reject(COMPACTED);
+    if (denied !== undefined) return this.#reject(denied);
+    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
+    const { rangeEnd } = request;
+    const isOpen = isFromKey(rangeEnd);
+    if (rangeEnd.length > 0 && !isOpen && compareBytes(key, rangeEnd) >= 0) return this.#reject(EMPTY_RANGE);
+    const id = request.watchId === 0n ? this.#chooseId() : watcherId(request.watchId);
+    if (this.#client.watchers.has(id)) return this.#reject(DUPLICATE_ID);
+
+    // Answered before the watcher is added, which may cancel it at once because of a compaction.
+    this.#client.outbox.control(id, this.#hub.revision, { created: true });
+    this.#hub.addWatcher(
+      this.#client,
+      key,
+      hubRange(rangeEnd),
+      id,
+      (request.prevKv ? SELECT_PREVIOUS : 0) + (request.noPut ? SELECT_NO_PUTS : 0) +
+        (request.noDelete ? SELECT_NO_DELETES : 0),
+      request.fragment,
+      request.progressNotify,
+      startRevision,
+    );
+  }
+
+  /** Cancels a watcher. An unknown id gets no answer. */
+  cancel(watchId: bigint): void {
+    const id = watcherId(watchId);
+    const watcher = this.#client.watchers.get(id);
+    if (watcher === undefined || this.#isClosed) return;
+    this.#hub.dropWatcher(watcher);
+    this.#client.outbox.control(id, this.#hub.revision, { canceled: true });
+  }
+
+  /**
+   * Applies a verdict to every watcher, in steps. What is queued for a watcher that is suspended or cancelled is not sent.
+   * A suspended watcher that is allowed again gets everything that was withheld, from the history.
+   */
+  *review(judge: Judge, nowMs: number): Generator<undefined, void> {
+    const client = this.#client;
+    let count = 0;
+    for (const watcher of client.watchers.values()) {
+      if (this.#isClosed) return;
+      const range = this.#hub.rangeOf(watcher);
+      const sinceMs = client.suspended?.get(watcher)?.sinceMs ?? nowMs;
+      const verdict = range && judge(range.key, range.rangeEnd, nowMs - sinceMs);
+      if (range === undefined) client.suspended?.delete(watcher);
+      else if (verdict === "allow") this.#resume(watcher, range.key, range.rangeEnd);
+      else if (verdict === "suspend") this.#suspend(watcher, nowMs);
+      else {
+        watcher.isAborted = true;
+        this.#hub.dropWatcher(watcher);
+        client.outbox.control(watcher.id, this.#hub.revision, { canceled: true, ...verdict });
+      }
+      if (++count % WATCH_CHORE_WATCHERS === 0) yield;
+    }
+  }
+
+  #suspend(watcher: Watcher, sinceMs: number): void {
+    if (watcher.isSuspended) return;
+    watcher.isSuspended = true;
+    (this.#client.suspended ??= new Map()).set(watcher, { sinceMs, missedFrom: undefined });
+  }
+
+  #resume(watcher: Watcher, key: Uint8Array, rangeEnd: Uint8Array): void {
+    if (!watcher.isSuspended) return;
+    const client = this.#client;
+    const { missedFrom } = client.suspended!.get(watcher)!;
+    client.suspended!.delete(watcher);
+    watcher.isSuspended = false;
+    if (missedFrom === undefined) return;
+    // Another watcher with the same ID starts at the gap. The keys are copied first: they are the index's.
+    const { id, selection, wantsFragments, wantsProgress } = watcher;
+    const start = key.slice(), range = hubRange(rangeEnd.slice());
+    watcher.isAborted = true;
+    this.#hub.dropWatcher(watcher);
+    this.#hub.addWatcher(client, start, range, id, selection, wantsFragments, wantsProgress, missedFrom);
+  }
+
+  /**
+   * Answers with the published revision, under watch id -1, if all watchers are synced and none is suspended.
+   * Otherwise there is no answer.
+   */
+  requestProgress(): void {
+    const { watchers, behindCount, outbox, suspended } = this.#client;
+    const revision = this.#hub.progressRevision;
+    if (revision === undefined || watchers.size === 0 || behindCount > 0 || outbox.isFull) return;
+    if ((suspended?.size ?? 0) === 0 && this.#client.haveAllStarted(revision)) outbox.progress(revision);
+  }
+
+  /**
+   * Takes the oldest response: a message, valid until the next call on any stream, or the body of a large one; undefined
+   * when there is none. To be called while the transport accepts more. Watchers that found the outbox full go on once
+   * half of it was taken; `hub.hasWork` says that a step is to be made for them.
+   */
+  next(): Uint8Array | WatchBody | undefined {
+    return this.#client.outbox.next();
+  }
+
+  /** The client is gone: nothing more is queued or given. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#hub.removeClient(this.#client);
+  }
+
+  #reject(reason: string): void {
+    this.#client.outbox.control(NO_WATCH_ID, this.#hub.revision, {
+      created: true,
+      canceled: true,
+      cancelReason: reason,
+    });
+  }
+
+  #chooseId(): number {
+    while (this.#client.watchers.has(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+}
+
+function hubRange(rangeEnd: Uint8Array): "key" | "from_key" | Uint8Array {
+  return rangeEnd.length === 0 ? "key" : isFromKey(rangeEnd) ? "from_key" : rangeEnd;
+}
+
+/** Watch ids in the form in which they are map keys. */
+function watcherId(id: bigint): number | bigint {
+  return id >= 0n && id <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(id) : id;
+}

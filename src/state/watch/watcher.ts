@@ -1,0 +1,279 @@
+/** The watchers, and what they refer to: the client that gets the events, and the key or range that is watched. */
+
+import { assert } from "../../base/assert.ts";
+import type { Batch } from "./batch.ts";
+import type { Outbox } from "./outbox.ts";
+import { WatcherIds } from "./watcher_ids.ts";
+
+/** What a watcher counts against its client's share of the buffered bytes, beside its keys; one for which there is no room is refused. */
+export const WATCHER_COST = 512;
+
+/** Where a watcher stands. */
+export const WatcherState = {
+  /** Served as revisions are published. */
+  SYNCED: 0,
+  /** Behind: waits for a sweep through the history. */
+  LATE: 1,
+  /** Behind: served by a sweep. */
+  SWEPT: 2,
+  /** Behind, and its client's outbox is full: waits for room. */
+  PARKED: 3,
+  /** Told that compaction passed it. It stays known to its client until it is cancelled, as in etcd. */
+  COMPACTED: 4,
+  /** Cancelled, or its stream is closed. */
+  CLOSED: 5,
+} as const;
+export type WatcherState = typeof WatcherState[keyof typeof WatcherState];
+
+/** The bits of a watcher: five flags, then its state, its level and its selection, a byte each. */
+const WANTS_FRAGMENTS = 1, WANTS_PROGRESS = 2, IS_PROGRESS_DUE = 4, IS_ABORTED = 8, IS_SUSPENDED = 16;
+const STATE_SHIFT = 5, LEVEL_SHIFT = 13, SELECTION_SHIFT = 21;
+
+/**
+ * One watcher. There may be very many: nothing here is per event, and no field is an object of its own. It takes 80 bytes
+ * instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes room inside
+ * an object for what the constructor assigns, and puts class fields beyond the sixth into a second allocation.
+ */
+export class Watcher {
+  declare readonly client: Client;
+  declare readonly interest: Interest;
+  /** A number where that is exact and not negative, else a bigint. */
+  declare readonly id: number | bigint;
+  /** Bytes that it takes, its key included, nearly. */
+  declare readonly cost: number;
+  /**
+   * The watcher has had, or does not want, all events below this revision. The publication or sweep that serves it
+   * knows how much further it has come.
+   */
+  declare minRevision: number;
+  // Neighbours in the one list it is in.
+  declare next: Watcher | undefined;
+  declare previous: Watcher | undefined;
+  declare private bits: number;
+
+  constructor(
+    client: Client,
+    interest: Interest,
+    id: number | bigint,
+    selection: number,
+    wantsFragments: boolean,
+    wantsProgress: boolean,
+    cost: number,
+    minRevision: number,
+  ) {
+    this.client = client;
+    this.interest = interest;
+    this.id = id;
+    this.cost = cost;
+    this.minRevision = minRevision;
+    this.next = undefined;
+    this.previous = undefined;
+    this.bits = (wantsFragments ? WANTS_FRAGMENTS : 0) | (wantsProgress ? WANTS_PROGRESS : 0) | IS_PROGRESS_DUE |
+      WatcherState.CLOSED << STATE_SHIFT | selection << SELECTION_SHIFT;
+  }
+
+  get selection(): number {
+    return this.bits >> SELECTION_SHIFT;
+  }
+
+  get wantsFragments(): boolean {
+    return (this.bits & WANTS_FRAGMENTS) !== 0;
+  }
+
+  get wantsProgress(): boolean {
+    return (this.bits & WANTS_PROGRESS) !== 0;
+  }
+
+  /** Nothing was sent since the last tick of the progress interval. */
+  get isProgressDue(): boolean {
+    return (this.bits & IS_PROGRESS_DUE) !== 0;
+  }
+  set isProgressDue(isDue: boolean) {
+    this.bits = this.bits & ~IS_PROGRESS_DUE | (isDue ? IS_PROGRESS_DUE : 0);
+  }
+
+  /** What is queued for it must not be sent: compaction has taken a response, or its client may not watch this any more. */
+  get isAborted(): boolean {
+    return (this.bits & IS_ABORTED) !== 0;
+  }
+  set isAborted(isAborted: boolean) {
+    this.bits = this.bits & ~IS_ABORTED | (isAborted ? IS_ABORTED : 0);
+  }
+
+  /** See `Recipient`. It is served as before; the outbox drops what it gets. */
+  get isSuspended(): boolean {
+    return (this.bits & IS_SUSPENDED) !== 0;
+  }
+  set isSuspended(isSuspended: boolean) {
+    this.bits = this.bits & ~IS_SUSPENDED | (isSuspended ? IS_SUSPENDED : 0);
+  }
+
+  get state(): WatcherState {
+    return (this.bits >> STATE_SHIFT & 0xff) as WatcherState;
+  }
+  set state(state: WatcherState) {
+    this.bits = this.bits & ~(0xff << STATE_SHIFT) | state << STATE_SHIFT;
+  }
+
+  /** While it is late or swept: by which sweep (see CatchUp). */
+  get level(): number {
+    return this.bits >> LEVEL_SHIFT & 0xff;
+  }
+  set level(level: number) {
+    this.bits = this.bits & ~(0xff << LEVEL_SHIFT) | level << LEVEL_SHIFT;
+  }
+}
+
+/** Bytes that a watcher takes, nearly. */
+export function watcherCost(key: Uint8Array, rangeEnd: Uint8Array): number {
+  return WATCHER_COST + key.length + rangeEnd.length;
+}
+
+/** A list threaded through the watchers themselves. A watcher is in at most one. */
+export class WatcherList {
+  first: Watcher | undefined = undefined;
+
+  get isEmpty(): boolean {
+    return this.first === undefined;
+  }
+
+  add(watcher: Watcher): void {
+    const first = this.first;
+    assert(
+      watcher.next === undefined && watcher.previous === undefined && watcher !== first,
+      "a watcher is in one list",
+    );
+    watcher.next = first;
+    if (first !== undefined) first.previous = watcher;
+    this.first = watcher;
+  }
+
+  remove(watcher: Watcher): void {
+    const { next, previous } = watcher;
+    assert(previous !== undefined || this.first === watcher, "a watcher leaves the list that it is in");
+    if (previous === undefined) this.first = next;
+    else previous.next = next;
+    if (next !== undefined) next.previous = previous;
+    watcher.next = undefined;
+    watcher.previous = undefined;
+  }
+
+  /** Gives all watchers to an empty list, at once. */
+  moveTo(list: WatcherList): void {
+    assert(list.isEmpty, "no watcher is lost by a move");
+    list.first = this.first;
+    this.first = undefined;
+  }
+}
+
+export interface Suspension {
+  /** Monotonic milliseconds. */
+  readonly sinceMs: number;
+  /** The first revision that was withheld; undefined: none so far. */
+  missedFrom: number | undefined;
+}
+
+/** One stream's watchers and the outbox that they share. */
+export class Client {
+  readonly outbox: Outbox<Watcher>;
+  readonly watchers = new WatcherIds<Watcher>();
+  /** Bytes that they take, nearly. */
+  watchersCost = 0;
+  /** Watchers that found the outbox full. */
+  readonly parked = new WatcherList();
+  /** Watchers that were parked and are going back to a sweep. */
+  readonly resuming = new WatcherList();
+  /** Watchers that are not synced. */
+  behindCount = 0;
+  /** Watchers that asked for progress notifications. */
+  progressCount = 0;
+  readonly progressIntervalMs: number;
+  progressDueMs: number;
+  /** The suspended watchers. Most streams never have one. */
+  suspended: Map<Watcher, Suspension> | undefined = undefined;
+  /** Watchers that were created for a revision to come, with that revision. */
+  #waiting: Map<Watcher, number> | undefined = undefined;
+
+  constructor(outbox: Outbox<Watcher>, progressIntervalMs: number, now: number) {
+    this.outbox = outbox;
+    this.progressIntervalMs = progressIntervalMs;
+    this.progressDueMs = now + progressIntervalMs;
+  }
+
+  addWaiting(watcher: Watcher, startRevision: number): void {
+    this.#waiting ??= new Map();
+    this.#waiting.set(watcher, startRevision);
+  }
+
+  remove(watcher: Watcher): void {
+    this.watchers.delete(watcher.id);
+    this.watchersCost -= watcher.cost;
+    this.#waiting?.delete(watcher);
+    this.suspended?.delete(watcher);
+    if (watcher.wantsProgress) this.progressCount--;
+  }
+
+  /** Whether the revision that a watcher begins with has been reached. */
+  hasStarted(watcher: Watcher, revision: number): boolean {
+    return (this.#waiting?.get(watcher) ?? 0) <= revision;
+  }
+
+  /** The same for all watchers. Watchers that have started are forgotten here, so that each is looked at once. */
+  haveAllStarted(revision: number): boolean {
+    if (this.#waiting === undefined) return true;
+    for (const [watcher, startRevision] of this.#waiting) {
+      if (startRevision > revision) return false;
+      this.#waiting.delete(watcher);
+    }
+    return true;
+  }
+}
+
+/** What is watched: a key or a range, once, however many watchers it has and wherever they stand. */
+export class Interest {
+  /** The watchers that are served as revisions are published. */
+  readonly synced = new WatcherList();
+  /** Watchers of this interest in any state that still gets events. */
+  watcherCount = 0;
+  /** How many of them want prev_kv. */
+  previousCount = 0;
+  /** Events of the revision that is being published. */
+  published: Batch | undefined = undefined;
+  /** One for each sweep that serves a watcher of this interest. */
+  swept: SweptInterest | undefined = undefined;
+  /** Of a single key: its entry in the index. */
+  entry = -1;
+  /** Of a range: its bounds. No end: to the end of all keys. */
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+
+  constructor(start: Uint8Array | undefined, end: Uint8Array | undefined) {
+    this.start = start;
+    this.end = end;
+  }
+}
+
+/** An interest in one sweep. */
+export class SweptInterest {
+  readonly interest: Interest;
+  /** The sweep's. */
+  readonly level: number;
+  readonly watchers = new WatcherList();
+  /** Events found and not yet given to the watchers. */
+  batch: Batch | undefined = undefined;
+  /** No watcher wants events below this revision. */
+  minRevision: number;
+  /** Place among the interests of the sweep, -1 once it has left. */
+  position: number;
+  /** The same interest in another sweep. */
+  next: SweptInterest | undefined;
+
+  constructor(interest: Interest, level: number, minRevision: number, position: number) {
+    this.interest = interest;
+    this.level = level;
+    this.minRevision = minRevision;
+    this.position = position;
+    this.next = interest.swept;
+    interest.swept = this;
+  }
+}

@@ -1,0 +1,283 @@
+/**
+ * Divides the time of one thread. An event-loop iteration runs three classes of work:
+ *
+ * 1. Consensus (ticks, peers, WAL, apply) runs from callbacks of its own and never waits here.
+ * 2. Client work runs inline while its account has credit. The rest is queued and gets one time slice per iteration, by
+ *    deficit round robin over the accounts.
+ * 3. Background work gets at least one step per iteration.
+ *
+ * Time is measured, not estimated: it is charged to the account that entered last, until another one enters or the
+ * iteration ends. Each queued step has its own callback, so the promises that it settles are charged to it too.
+ * Only applying a write is estimated (`beginWrite`), because it happens later, in the consensus class.
+ */
+import { RingBuffer } from "../../base/ring_buffer.ts";
+import type { Job } from "../../base/steps.ts";
+import type { Clock } from "../../io/clock.ts";
+import { CREDIT_MS_MAX, QUANTUM_MS, TimeAccount } from "./time_account.ts";
+
+/** Client time in one iteration after which nothing more runs inline, however many accounts have credit. */
+export const INLINE_MS_MAX = 10;
+/**
+ * A backlog's time slice is at least as long as the time since its last one, up to this limit. Applying more writes
+ * makes iterations longer and queues more events, so with a fixed slice watchers would fall further and further behind.
+ */
+export const SLICE_MS_MAX = 3;
+/** Steps in one iteration. */
+export const STEPS_MAX = 128;
+/** Estimated apply time that a contended account may have in flight. Every other client's write waits behind it. */
+export const PENDING_MS_MAX = 2;
+/** Input is held for pending writes no longer than this at a time: without a quorum, pings and reads must still arrive. */
+export const HOLD_MS_MAX = 50;
+/** `forEach` runs this many tasks at once, which covers the calls of most lost connections. */
+const TASKS_AT_ONCE_MAX = 16;
+
+export interface ClientJob extends Job {
+  /** It reads requests, so it waits while its account has too many writes in flight. */
+  readonly isInput?: true;
+}
+
+/** `Scheduler.wait` and `Scheduler.pace` for one account. */
+export interface Pacing {
+  wait(): Promise<void>;
+  pace(): Promise<void> | undefined;
+}
+
+const schedulers = new WeakMap<Clock, Scheduler>();
+
+export class Scheduler {
+  readonly #clock: Clock;
+  readonly #root = new TimeAccount();
+  readonly #background = new RingBuffer<Job>();
+  #held: { readonly account: TimeAccount; readonly job: Job }[] = [];
+  #isHoldTimerSet = false;
+  #isApplyBehind = false;
+
+  /** The account that entered last, whether it is being charged, since when, and when it has to yield. */
+  #current: TimeAccount | undefined = undefined;
+  #isCharging = false;
+  #enteredMs = 0;
+  #deadlineMs = 0;
+  /** Whether the account that entered last competes with another. Time slices are short then. */
+  #isContended = false;
+
+  // The present iteration.
+  #iteration = 0;
+  #chargedMs = 0;
+  /** Deferred callbacks that have not run. The last one ends the iteration. */
+  #callbackCount = 0;
+  #stepCount = 0;
+  #clientStartMs: number | undefined = undefined;
+  #backgroundStartMs: number | undefined = undefined;
+  /** When the last iteration ended, if it left client work queued. */
+  #backlogSinceMs: number | undefined = undefined;
+
+  /** A thread has one clock, and so has a simulated process. All code that shares a clock shares its scheduler. */
+  static of(clock: Clock): Scheduler {
+    let scheduler = schedulers.get(clock);
+    if (scheduler === undefined) schedulers.set(clock, scheduler = new Scheduler(clock));
+    return scheduler;
+  }
+
+  private constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** True: the account may work inline until `isTimeUp`, and is charged from now on. False: submit a job instead. */
+  tryRun(account: TimeAccount): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const isReentry = account === this.#current;
+    if (isReentry && nowMs < this.#deadlineMs) return true;
+    if (isReentry && this.#isCharging) return false;
+    const creditMs = this.#activate(account, nowMs);
+    if (creditMs <= 0 || this.#chargedMs >= INLINE_MS_MAX) return false;
+    // Charging needs a callback that ends the iteration. An account that is alone is spared it until its time is up.
+    if (this.#callbackCount === 0 && (this.#isContended || isReentry)) this.#defer(1);
+    this.#enter(account, nowMs, creditMs);
+    return true;
+  }
+
+  /** As `tryRun`, for reading requests. */
+  tryRead(account: TimeAccount): boolean {
+    return this.tryRun(account) && !this.#hasTooManyWrites(account, this.#enteredMs);
+  }
+
+  /** Whether the work at hand has to yield. */
+  isTimeUp(nowMs: number = this.#clock.monotonicMs()): boolean {
+    return nowMs >= this.#deadlineMs;
+  }
+
+  /**
+   * Runs steps of `job` later, for as long as it is "running". The jobs of one account begin in the order submitted and
+   * take turns. Without an account it is background work.
+   */
+  submit(account: TimeAccount | undefined, job: ClientJob): void {
+    if (account === undefined) this.#background.push(job);
+    else account.enqueue(job, job.isInput === true, this.#root);
+    if (this.#stepCount === 0 && this.#callbackCount <= STEPS_MAX) this.#defer(this.#callbackCount === 0 ? 2 : 1);
+  }
+
+  /** Runs `task` as a job of one step. */
+  later(account: TimeAccount | undefined, task: () => void): void {
+    this.submit(account, { step: () => (task(), "done") });
+  }
+
+  /** Resolves in the account's next turn: the way for an async function to yield. */
+  wait(account: TimeAccount | undefined): Promise<void> {
+    return new Promise((resolve) => this.later(account, resolve));
+  }
+
+  /** As `wait`, but only if the account has used up its credit. */
+  pace(account: TimeAccount | undefined): Promise<void> | undefined {
+    return account !== undefined && this.tryRun(account) ? undefined : this.wait(account);
+  }
+
+  pacingOf(account: TimeAccount | undefined): Pacing {
+    return { wait: () => this.wait(account), pace: () => this.pace(account) };
+  }
+
+  /** Runs `task` for each item in order: at once if there are few. */
+  forEach<Item>(account: TimeAccount, items: readonly Item[], task: (item: Item) => void): void {
+    if (items.length <= TASKS_AT_ONCE_MAX) return items.forEach(task);
+    let next = 0;
+    this.submit(account, { step: () => (task(items[next++]), next < items.length ? "running" : "done") });
+  }
+
+  /** Charges the estimated time for applying a write, and counts it as in flight until `endWrite`. */
+  beginWrite(account: TimeAccount, estimatedMs: number): void {
+    account.charge(estimatedMs);
+    account.addPending(estimatedMs);
+    if (account === this.#current && this.#hasTooManyWrites(account, this.#enteredMs)) this.#deadlineMs = -Infinity;
+  }
+
+  endWrite(account: TimeAccount, estimatedMs: number): void {
+    account.addPending(-estimatedMs);
+    this.#reviewHeld();
+  }
+
+  /** While committed entries wait to be applied, queued input of accounts with writes in flight is held back. */
+  setApplyBehind(isBehind: boolean): void {
+    this.#isApplyBehind = isBehind;
+    this.#reviewHeld();
+  }
+
+  /** Stops charging: what runs from `nowMs` on is no client's work. */
+  leave(nowMs: number): void {
+    this.#chargeUntil(nowMs);
+    this.#current = undefined;
+    this.#isCharging = false;
+  }
+
+  #chargeUntil(nowMs: number): void {
+    if (!this.#isCharging) return;
+    this.#current!.charge(nowMs - this.#enteredMs);
+    this.#chargedMs += nowMs - this.#enteredMs;
+    this.#enteredMs = nowMs;
+  }
+
+  /** Returns the least credit on the path to the root. */
+  #activate(leaf: TimeAccount, nowMs: number): number {
+    // The running account may share a parent with this one.
+    this.#chargeUntil(nowMs);
+    let creditMs = CREDIT_MS_MAX;
+    this.#isContended = false;
+    for (let account: TimeAccount | undefined = leaf; account !== undefined; account = account.parent) {
+      const parent = account.parent ?? this.#root;
+      creditMs = Math.min(creditMs, parent.activate(account, nowMs, this.#iteration));
+      this.#isContended ||= parent.isContended(nowMs);
+    }
+    return creditMs;
+  }
+
+  #enter(account: TimeAccount, nowMs: number, creditMs: number): void {
+    this.#current = account;
+    this.#isCharging = this.#callbackCount > 0;
+    this.#enteredMs = nowMs;
+    this.#deadlineMs = nowMs + creditMs;
+  }
+
+  #hasTooManyWrites(leaf: TimeAccount, nowMs: number): boolean {
+    for (let account: TimeAccount | undefined = leaf; account !== undefined; account = account.parent) {
+      if (account.pendingMs > PENDING_MS_MAX && (account.parent ?? this.#root).isContended(nowMs)) return true;
+    }
+    return false;
+  }
+
+  #mustHold(account: TimeAccount, nowMs: number): boolean {
+    if (nowMs - (account.heldSinceMs ?? nowMs) >= HOLD_MS_MAX) return false;
+    return this.#hasTooManyWrites(account, nowMs) || (this.#isApplyBehind && account.pendingMs > 0);
+  }
+
+  #hold(account: TimeAccount, job: Job, nowMs: number): void {
+    account.heldSinceMs ??= nowMs;
+    this.#held.push({ account, job });
+  }
+
+  /** Held input is reviewed at the end of each iteration. This makes sure that there is one. */
+  #reviewHeld(): void {
+    if (this.#held.length > 0 && this.#callbackCount === 0) this.#defer(1);
+  }
+
+  #releaseHeld(nowMs: number): void {
+    this.#held = this.#held.filter(({ account, job }) => {
+      if (this.#mustHold(account, nowMs)) return true;
+      account.enqueue(job, false, this.#root);
+      return false;
+    });
+    if (this.#held.length === 0 || this.#isHoldTimerSet) return;
+    this.#isHoldTimerSet = true;
+    this.#clock.after(this.#held[0].account.heldSinceMs! + HOLD_MS_MAX - nowMs, () => {
+      this.#isHoldTimerSet = false;
+      this.#reviewHeld();
+    });
+  }
+
+  #defer(count: number): void {
+    this.#callbackCount += count;
+    for (let i = 0; i < count; i++) this.#clock.defer(this.#onCallback);
+  }
+
+  readonly #onCallback = (): void => {
+    const nowMs = this.#clock.monotonicMs();
+    this.leave(nowMs);
+    if (--this.#callbackCount === 0) return this.#endIteration(nowMs);
+    const hasBackground = this.#background.size > 0;
+    const isBackgroundDue = hasBackground && this.#callbackCount === 1 && this.#backgroundStartMs === undefined;
+    if (this.#root.isBacklogged && !isBackgroundDue && this.#isInSlice(nowMs)) {
+      this.#stepClient(nowMs);
+    } else if (hasBackground && nowMs - (this.#backgroundStartMs ??= nowMs) < QUANTUM_MS) {
+      this.#stepCount++;
+      const job = this.#background.shift()!;
+      if (job.step() === "running") this.#background.push(job);
+    }
+  };
+
+  #isInSlice(nowMs: number): boolean {
+    const startMs = this.#clientStartMs ??= nowMs;
+    const earnedMs = Math.min(startMs - (this.#backlogSinceMs ?? startMs), SLICE_MS_MAX);
+    return nowMs - startMs < Math.max(earnedMs, this.#isContended ? QUANTUM_MS : CREDIT_MS_MAX);
+  }
+
+  #stepClient(nowMs: number): void {
+    this.#stepCount++;
+    const account = this.#root.nextLeaf();
+    const job: ClientJob = account.take();
+    this.#enter(account, nowMs, this.#activate(account, nowMs));
+    if (job.isInput && this.#mustHold(account, nowMs)) this.#hold(account, job, nowMs);
+    else {
+      if (job.isInput) account.heldSinceMs = undefined;
+      if (job.step() === "running") account.enqueue(job, false, this.#root);
+    }
+    account.retireIfIdle();
+  }
+
+  /** How many steps fit into the next slice is unknown, so the number of callbacks follows the last one's. */
+  #endIteration(nowMs: number): void {
+    const callbackCount = Math.min(2 * this.#stepCount + 2, STEPS_MAX) + 1;
+    this.#iteration++;
+    this.#chargedMs = this.#stepCount = 0;
+    this.#clientStartMs = this.#backgroundStartMs = undefined;
+    if (this.#held.length > 0) this.#releaseHeld(nowMs);
+    this.#backlogSinceMs = this.#root.isBacklogged ? nowMs : undefined;
+    if (this.#root.isBacklogged || this.#background.size > 0) this.#defer(callbackCount);
+  }
+}

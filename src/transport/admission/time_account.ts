@@ -1,0 +1,167 @@
+import { RingBuffer } from "../../base/ring_buffer.ts";
+import type { Job } from "../../base/steps.ts";
+
+/** Credit that an account earns per round. */
+export const QUANTUM_MS = 0.5;
+/** The most credit that an account can save up. */
+export const CREDIT_MS_MAX = 2;
+/** The most that an account can owe. A garbage collection is charged to whichever account it interrupts. */
+export const DEBT_MS_MAX = 16;
+/** An account competes with its siblings for this long after one of them was active. */
+export const CONTENTION_MS = 100;
+
+/**
+ * A node in the tree that divides a thread's time: connections are the leaves, and their parents are clients. The tree
+ * may have any depth. Each node shares its time among its children by deficit round robin (Shreedhar and Varghese, 1995).
+ *
+ * Only the scheduler calls the methods, except for `moveTo`.
+ */
+export class TimeAccount {
+  /** Undefined: a top-level account. */
+  parent: TimeAccount | undefined;
+  /** Negative: debt. */
+  creditMs = QUANTUM_MS;
+  /** Estimated time for applying the writes that this account has in flight. */
+  pendingMs = 0;
+  /** Since when its input has been held back for those writes. */
+  heldSinceMs: number | undefined = undefined;
+  /** The parent's round up to which credit was added. */
+  #creditedRound = Infinity;
+
+  // As a leaf.
+  readonly jobs = new RingBuffer<Job>();
+  /** New input overtakes the jobs, so that a small request does not wait for every long one on its connection. */
+  #input: Job | undefined = undefined;
+  #tookInput = false;
+
+  // As a backlogged child: its place in a circular list.
+  #owner: TimeAccount | undefined = undefined;
+  #next: TimeAccount = this;
+  #previous: TimeAccount = this;
+
+  // As a parent.
+  #head: TimeAccount | undefined = undefined;
+  #isHeadCredited = false;
+  #backlogCount = 0;
+  /** Advances by 1 while each backlogged child is visited once, or per iteration if there is none. */
+  #round = 0;
+  #iteration = -1;
+  #lastActive: TimeAccount | undefined = undefined;
+  #lastActiveMs = -Infinity;
+  #contendedUntilMs = -Infinity;
+
+  constructor(parent?: TimeAccount) {
+    this.parent = parent;
+  }
+
+  /** Whether this account or one below it has queued work. */
+  get isBacklogged(): boolean {
+    return this.#head !== undefined || this.#input !== undefined || this.jobs.size > 0;
+  }
+
+  /** Moves a leaf, with its queued work, to another parent. */
+  moveTo(parent: TimeAccount): void {
+    let root = this.#owner;
+    while (root !== undefined && root.#owner !== undefined) root = root.#owner;
+    const { pendingMs } = this;
+    this.#unlink();
+    this.addPending(-pendingMs);
+    this.parent = parent;
+    this.#creditedRound = Infinity;
+    this.addPending(pendingMs);
+    if (root !== undefined) this.#link(root);
+  }
+
+  charge(ms: number): void {
+    this.creditMs = Math.max(this.creditMs - ms, -DEBT_MS_MAX);
+    this.parent?.charge(ms);
+  }
+
+  addPending(ms: number): void {
+    this.pendingMs += ms;
+    this.parent?.addPending(ms);
+  }
+
+  /** Whether more than one child wants time. */
+  isContended(nowMs: number): boolean {
+    return this.#backlogCount > 1 || nowMs < this.#contendedUntilMs;
+  }
+
+  /** Records that `child` wants time now, and returns its credit. A child without competition always has full credit. */
+  activate(child: TimeAccount, nowMs: number, iteration: number): number {
+    if (child !== this.#lastActive) this.#contendedUntilMs = this.#lastActiveMs + CONTENTION_MS;
+    this.#lastActive = child;
+    this.#lastActiveMs = nowMs;
+    if (this.#head === undefined && this.#iteration !== iteration) this.#round++;
+    this.#iteration = iteration;
+    // A backlogged child earns credit only when it is visited. Otherwise its inline work could starve its queue.
+    if (child.#owner === undefined) this.#credit(child);
+    if (!this.isContended(nowMs)) child.creditMs = CREDIT_MS_MAX;
+    return child.creditMs;
+  }
+
+  /** The backlogged leaf whose turn it is. This account must be backlogged. */
+  nextLeaf(): TimeAccount {
+    for (let head = this.#head; head !== undefined; head = this.#head = head.#next) {
+      if (!this.#isHeadCredited) {
+        this.#round += 1 / this.#backlogCount;
+        this.#credit(head);
+      }
+      this.#isHeadCredited = head.creditMs > 0;
+      if (this.#isHeadCredited) return head.nextLeaf();
+    }
+    return this;
+  }
+
+  enqueue(job: Job, isNewInput: boolean, root: TimeAccount): void {
+    if (isNewInput && this.#input === undefined) this.#input = job;
+    else this.jobs.push(job);
+    this.#link(root);
+  }
+
+  /** Takes the next job. New input and the other jobs alternate, so neither starves. */
+  take(): Job {
+    const input = this.#input;
+    this.#tookInput = input !== undefined && (!this.#tookInput || this.jobs.size === 0);
+    if (!this.#tookInput) return this.jobs.shift()!;
+    this.#input = undefined;
+    return input!;
+  }
+
+  /** Leaves the round robin if nothing is queued. */
+  retireIfIdle(): void {
+    if (!this.isBacklogged) this.#unlink();
+  }
+
+  #credit(child: TimeAccount): void {
+    const earnedMs = Math.max(0, this.#round - child.#creditedRound) * QUANTUM_MS;
+    child.creditMs = Math.min(child.creditMs + earnedMs, child.#owner === undefined ? CREDIT_MS_MAX : QUANTUM_MS);
+    child.#creditedRound = this.#round;
+  }
+
+  #link(root: TimeAccount): void {
+    if (this.#owner !== undefined || this === root) return;
+    const owner = this.#owner = this.parent ?? root;
+    const head = owner.#head ??= this;
+    this.#next = head;
+    this.#previous = head.#previous;
+    head.#previous = this.#previous.#next = this;
+    owner.#backlogCount++;
+    owner.#link(root);
+  }
+
+  #unlink(): void {
+    const owner = this.#owner;
+    if (owner === undefined) return;
+    owner.#backlogCount--;
+    if (owner.#head === this) {
+      owner.#head = this.#next === this ? undefined : this.#next;
+      owner.#isHeadCredited = false;
+    }
+    this.#previous.#next = this.#next;
+    this.#next.#previous = this.#previous;
+    this.#next = this.#previous = this;
+    this.#owner = undefined;
+    owner.retireIfIdle();
+  }
+}

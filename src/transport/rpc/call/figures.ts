@@ -1,0 +1,54 @@
+/** What became of the calls of a method, in plain numbers: a call pays for a few additions, and the metrics page reads them. */
+
+import { Histogram } from "../../../base/histogram.ts";
+import type { Clock } from "../../../io/clock.ts";
+
+/** From OK to UNAUTHENTICATED. */
+const CODE_COUNT = 17;
+
+/** Upper bounds in seconds: those of the library that etcd counts its calls with. */
+const CALL_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+
+export class CallFigures {
+  startedCount = 0;
+  /** Messages, and the bytes in them. */
+  receivedCount = 0;
+  receivedSize = 0;
+  sentCount = 0;
+  sentSize = 0;
+  /** Calls that have ended, by their status code. */
+  readonly endedCounts: number[] = new Array<number>(CODE_COUNT).fill(0);
+  /** Durations of these, where they are measured. */
+  readonly seconds: Histogram | undefined;
+  readonly #clock: Clock | undefined;
+
+  /** With a clock, durations are measured. */
+  constructor(clock?: Clock) {
+    this.#clock = clock;
+    this.seconds = clock && new Histogram(CALL_SECONDS);
+  }
+
+  /** A call has started. Returns what `end` needs to know of it, a number that is not negative. */
+  begin(): number {
+    this.startedCount++;
+    return this.#clock === undefined ? 0 : this.#clock.monotonicMs();
+  }
+
+  end(code: number, begun: number): void {
+    this.endedCounts[code]++;
+    if (this.#clock !== undefined) this.seconds!.observe((this.#clock.monotonicMs() - begun) / 1000);
+  }
+
+  received(size: number): void {
+    this.receivedCount++;
+    this.receivedSize += size;
+  }
+
+  sent(size: number): void {
+    this.sentCount++;
+    this.sentSize += size;
+  }
+}
+
+/** For calls that nobody counts. */
+export const UNCOUNTED = new CallFigures();

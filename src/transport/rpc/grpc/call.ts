@@ -1,0 +1,344 @@
+import { AssertionError } from "../../../base/assert.ts";
+import type { MemoryBudget } from "../../admission/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { type Call, Code, type MessageBody, RpcError, statusOf, tryLater } from "../call/mod.ts";
+import { type AbortCause, ErrorCode, type Http2Stream, type StreamHandler } from "../http2/mod.ts";
+import type { DeadlineEntry } from "./deadlines.ts";
+import { gunzip, gzip } from "./gzip.ts";
+import type { GrpcRequest, RequestMetadata } from "./request.ts";
+import type { Shared } from "./shared.ts";
+import { OK_TRAILERS, statusFields } from "./status.ts";
+
+/** Size up to which a message is compressed in one go; larger ones are sent as they are, which gRPC allows for each message. */
+const GRPC_COMPRESSED_MESSAGE_MAX = 1024 * 1024;
+/** Messages of one stream that are taken in one turn; the rest follows in later turns. */
+export const GRPC_MESSAGES_PER_TURN = 256;
+/** First allocation for a message that spans frames; it doubles as bytes really arrive, whatever size the client announced. */
+export const GRPC_MESSAGE_BUFFER_FIRST = 1024;
+
+/** The prefix of a message: one byte of flags, four of size. */
+const PREFIX_SIZE = 5;
+const IS_COMPRESSED = 1;
+
+/** The prefix being written; streams copy it before they return. */
+const prefix = new Uint8Array(PREFIX_SIZE);
+
+function setPrefix(flags: number, size: number): void {
+  prefix[0] = flags;
+  prefix[1] = size >>> 24;
+  prefix[2] = size >>> 16;
+  prefix[3] = size >>> 8;
+  prefix[4] = size;
+}
+
+const NO_BUFFER_SPACE = tryLater("server has no buffer space left for this call");
+
+/**
+ * The common part of all calls: it cuts messages out of the request's bytes, and makes sure that a call ends exactly
+ * once, by its handler or by cancellation.
+ */
+export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
+  readonly deadlineMs: number;
+  isClosed = false;
+  deadlineNext: DeadlineEntry | undefined = undefined;
+  deadlinePrevious: DeadlineEntry | undefined = undefined;
+  deadlineSlot = -1;
+
+  protected readonly shared: Shared;
+  protected readonly stream: Http2Stream;
+  protected readonly request: GrpcRequest;
+  /** Whether further messages are ignored. */
+  protected ignoresMessages = false;
+
+  /** The beginning of a message that is not complete. */
+  #partial: Uint8Array = EMPTY_BYTES;
+  #partialSize = 0;
+  /** Counted for as long as the call is open: its handler may keep the request until it answers. */
+  #keptSize = 0;
+  /** What its figures know the call by; negative: it has not started, and is not counted. */
+  #begun = -1;
+
+  #cancelListener: ((cause: RpcError) => void) | undefined = undefined;
+  #moreCancelListeners: ((cause: RpcError) => void)[] | undefined = undefined;
+  #cancelCause: RpcError | undefined = undefined;
+
+  constructor(shared: Shared, stream: Http2Stream, request: GrpcRequest, deadlineMs: number) {
+    this.shared = shared;
+    this.stream = stream;
+    this.request = request;
+    this.deadlineMs = deadlineMs;
+  }
+
+  get path(): string {
+    return this.request.path;
+  }
+
+  get metadata(): RequestMetadata {
+    return this.request.metadata;
+  }
+
+  get peer(): string {
+    return this.stream.remoteAddress;
+  }
+
+  get certificate(): Uint8Array | undefined {
+    return this.stream.security?.certificates[0];
+  }
+
+  get budget(): MemoryBudget {
+    return this.stream.budget;
+  }
+
+  onCancel(listener: (cause: RpcError) => void): void {
+    if (this.#cancelCause !== undefined) listener(this.#cancelCause);
+    else if (this.#cancelListener === undefined) this.#cancelListener = listener;
+    else (this.#moreCancelListeners ??= []).push(listener);
+  }
+
+  /** The call counts from now on. */
+  protected begin(): void {
+    this.#begun = this.request.figures.begin();
+  }
+
+  /** A whole message, valid until this returns. */
+  protected abstract takeMessage(message: Uint8Array): void;
+  /** The client has sent its last message. `isPartial`: the last one is not whole. */
+  protected abstract takeEnd(isPartial: boolean): void;
+
+  // --- From the stream.
+
+  onData(source: Uint8Array, start: number, end: number): number {
+    if (this.#partialSize > 0) {
+      start = this.#completePartial(source, start, end);
+      if (this.#partialSize > 0) return end;
+    }
+    for (let taken = 0; start < end; taken++) {
+      if (this.isClosed || this.ignoresMessages) return end;
+      if (this.stream.isPaused || taken === GRPC_MESSAGES_PER_TURN) return start;
+      const left = end - start;
+      if (left < PREFIX_SIZE) break;
+      const size = this.#messageSize(source, start);
+      if (size < 0) return end;
+      if (left < PREFIX_SIZE + size) break;
+      const messageStart = start + PREFIX_SIZE;
+      start = messageStart + size;
+      this.#takeFramed(source[messageStart - PREFIX_SIZE], source.subarray(messageStart, start));
+    }
+    if (start < end && !this.isClosed && !this.ignoresMessages) this.#completePartial(source, start, end);
+    return end;
+  }
+
+  onEnd(): void {
+    // As Go reads it: an end inside the prefix is an end, one inside the message is unexpected.
+    if (!this.isClosed) this.takeEnd(this.#partialSize >= PREFIX_SIZE);
+  }
+
+  onDrain(): void {}
+
+  onAbort(cause: AbortCause): void {
+    if (this.isClosed) return;
+    if (cause === "stopping") this.cancel(new RpcError(Code.UNAVAILABLE, this.shared.stopMessage), true);
+    else if (cause === "exhausted") this.cancel(NO_BUFFER_SPACE, true);
+    else this.cancel(new RpcError(Code.CANCELED, "context canceled"), false);
+  }
+
+  onDeadline(): void {
+    this.cancel(new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded"), true);
+  }
+
+  // --- Receiving.
+
+  /**
+   * Returns the size of the next message, or -1 if it is too large. The call has then ended, and nothing of the message
+   * was kept.
+   */
+  #messageSize(source: Uint8Array, start: number): number {
+    const size = (source[start + 1] << 24 | source[start + 2] << 16 | source[start + 3] << 8 | source[start + 4]) >>> 0;
+    const sizeMax = this.shared.receiveMessageSizeMax;
+    if (size <= sizeMax) return size;
+    this.refuse(Code.RESOURCE_EXHAUSTED, `grpc: received message larger than max (${size} vs. ${sizeMax})`);
+    return -1;
+  }
+
+  /**
+   * Adds bytes to the partial message, and delivers it once it is complete. Returns the position of the first unused
+   * byte.
+   */
+  #completePartial(source: Uint8Array, start: number, end: number): number {
+    while (true) {
+      let wanted = PREFIX_SIZE;
+      if (this.#partialSize >= PREFIX_SIZE) {
+        const size = this.#messageSize(this.#partial, 0);
+        if (size < 0) return end;
+        wanted += size;
+      }
+      if (this.#partialSize >= PREFIX_SIZE && this.#partialSize === wanted) break;
+      if (start === end) return start;
+      const taken = Math.min(wanted - this.#partialSize, end - start);
+      if (!this.#reservePartial(this.#partialSize + taken, wanted)) return end;
+      this.#partial.set(source.subarray(start, start + taken), this.#partialSize);
+      this.#partialSize += taken;
+      start += taken;
+    }
+    const message = this.#partial.subarray(PREFIX_SIZE, this.#partialSize);
+    const flags = this.#partial[0];
+    // Released before the handler gets it, because the handler may end the call. Nothing else arrives meanwhile.
+    this.#releasePartial();
+    this.#takeFramed(flags, message);
+    return start;
+  }
+
+  #reservePartial(size: number, sizeMax: number): boolean {
+    const capacity = this.#partial.length;
+    if (capacity >= size) return true;
+    const grown = Math.max(size, Math.min(sizeMax, Math.max(GRPC_MESSAGE_BUFFER_FIRST, capacity * 4)));
+    if (!this.budget.tryReserve(grown - capacity)) {
+      this.cancel(NO_BUFFER_SPACE, true);
+      return false;
+    }
+    const buffer = new Uint8Array(grown);
+    buffer.set(this.#partial.subarray(0, this.#partialSize));
+    this.#partial = buffer;
+    return true;
+  }
+
+  #releasePartial(): void {
+    this.budget.release(this.#partial.length);
+    this.#partial = EMPTY_BYTES;
+    this.#partialSize = 0;
+  }
+
+  #takeFramed(flags: number, message: Uint8Array): void {
+    if (flags === 0) {
+      this.#takeWhole(message);
+    } else if (flags !== IS_COMPRESSED) {
+      this.refuse(Code.INTERNAL, `grpc: received unexpected payload format ${flags}`);
+    } else if (!this.request.isGzip) {
+      this.refuse(Code.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
+    } else {
+      let plain: Uint8Array;
+      try {
+        plain = gunzip(message, this.shared.receiveMessageSizeMax);
+      } catch (error) {
+        if (!(error instanceof RpcError)) throw error;
+        this.refuse(error.code, error.message);
+        return;
+      }
+      this.#takeWhole(plain);
+    }
+  }
+
+  #takeWhole(message: Uint8Array): void {
+    this.request.figures.received(message.length);
+    this.takeMessage(message);
+  }
+
+  /** Counts memory that is kept until the call ends. Returns false if there is no room, and the call has ended. */
+  protected keep(size: number): boolean {
+    if (this.budget.tryReserve(size)) {
+      this.#keptSize += size;
+      return true;
+    }
+    this.cancel(NO_BUFFER_SPACE, true);
+    return false;
+  }
+
+  // --- Answering.
+
+  protected sendMessage(message: Uint8Array): boolean | undefined {
+    this.request.figures.sent(message.length);
+    if (this.request.compressesReplies && message.length > 0 && message.length <= GRPC_COMPRESSED_MESSAGE_MAX) {
+      const packed = gzip(message);
+      setPrefix(IS_COMPRESSED, packed.length);
+      return this.stream.write(prefix, packed);
+    }
+    setPrefix(0, message.length);
+    return this.stream.write(prefix, message);
+  }
+
+  protected sendMessageBody(body: MessageBody): boolean {
+    this.request.figures.sent(body.size);
+    setPrefix(0, body.size);
+    return this.stream.writeBody(prefix, body);
+  }
+
+  protected endOk(): void {
+    this.#close(Code.OK);
+    this.stream.mayStall = false;
+    this.stream.end(OK_TRAILERS);
+  }
+
+  fail(code: Code, message: string, details?: Uint8Array): void {
+    if (this.isClosed) return;
+    this.#close(code);
+    this.stream.mayStall = false;
+    const fields = statusFields(code, message, details);
+    if (this.stream.areHeadersSent) this.stream.end(fields);
+    else this.stream.end([...this.request.responseHeaders.fields.slice(0, 2), ...fields]);
+  }
+
+  /** Ends the call with an error of the transport, and tells the handler if it has started. */
+  protected refuse(code: Code, message: string): void {
+    this.cancel(new RpcError(code, message), true);
+  }
+
+  abort(cause: RpcError): void {
+    if (this.isClosed) return;
+    this.fail(cause.code, cause.message, cause.details);
+    this.#tellCancelled(cause);
+  }
+
+  protected cancel(cause: RpcError, isHeard: boolean): void {
+    if (this.isClosed) return;
+    if (isHeard && this.stream.queuedSize === 0) {
+      this.fail(cause.code, cause.message, cause.details);
+    } else {
+      // Trailers would have to wait behind the queue, or cut a message in two.
+      this.#close(cause.code);
+      this.stream.reset(ErrorCode.CANCEL);
+    }
+    this.#tellCancelled(cause);
+  }
+
+  #tellCancelled(cause: RpcError): void {
+    this.#cancelCause = cause;
+    if (this.#cancelListener !== undefined) notify(this.#cancelListener, cause);
+    if (this.#moreCancelListeners !== undefined) {
+      for (const listener of this.#moreCancelListeners) notify(listener, cause);
+    }
+  }
+
+  /** Ends the call with the exception of a handler. */
+  protected threw(error: unknown): void {
+    if (error instanceof AssertionError) throw error;
+    this.fault(statusOf(error));
+  }
+
+  /** Ends the call with what a handler threw. */
+  protected fault({ code, message, details }: RpcError): void {
+    this.fail(code, message, details);
+  }
+
+  #close(code: Code): void {
+    this.isClosed = true;
+    if (this.#begun >= 0) this.request.figures.end(code, this.#begun);
+    if (this.deadlineSlot >= 0) this.shared.deadlines.remove(this);
+    if (this.#partial.length > 0) this.#releasePartial();
+    if (this.#keptSize > 0) this.budget.release(this.#keptSize);
+  }
+
+  protected static isPromise(value: void | Promise<void>): value is Promise<void> {
+    return value !== undefined && typeof value.then === "function";
+  }
+}
+
+/** Calls a listener. If it throws, the fault is reported as uncaught, and the engine goes on with its work. */
+function notify(listener: (cause: RpcError) => void, cause: RpcError): void {
+  try {
+    listener(cause);
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}

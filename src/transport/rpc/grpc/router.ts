@@ -1,0 +1,91 @@
+import type { Clock } from "../../../io/clock.ts";
+import type { HttpField } from "../../../io/net.ts";
+import { Code, type Method } from "../call/mod.ts";
+import {
+  ANSWERED,
+  type Application,
+  ErrorCode,
+  exchangeApplication,
+  type Http2Stream,
+  type OnExchange,
+} from "../http2/mod.ts";
+import { goQuote } from "./go_quote.ts";
+import { contentSubtype, GrpcRequest, type Rejection, resemblesGrpc } from "./request.ts";
+import { type GrpcOptions, Shared } from "./shared.ts";
+import { statusFields } from "./status.ts";
+import { GrpcStreamCall } from "./stream_call.ts";
+import { GrpcUnaryCall } from "./unary_call.ts";
+
+export interface GrpcRouterOptions extends GrpcOptions {
+  /** Takes requests that are not gRPC. Without it they are answered 415, as grpc-go does, and so are those that only resemble gRPC. */
+  readonly onRequest?: OnExchange;
+  /** While it is false, every call is refused in the way that lets clients repeat it elsewhere, writes too. Default: always true. */
+  readonly isServing?: () => boolean;
+}
+
+/** Finds the method of each gRPC call and starts it; the application of an Http2Server. */
+export class GrpcRouter implements Application {
+  readonly shared: Shared;
+  readonly #clock: Clock;
+  readonly #methods = new Map<string, Method>();
+  readonly #services = new Set<string>();
+  readonly #others: Application | undefined;
+  readonly #isServing: () => boolean;
+
+  constructor(methods: Iterable<Method>, options: GrpcRouterOptions) {
+    for (const method of methods) {
+      this.#methods.set(method.path, method);
+      this.#services.add(method.path.slice(1, method.path.lastIndexOf("/")));
+    }
+    this.#clock = options.clock;
+    this.shared = new Shared(options);
+    this.#isServing = options.isServing ?? (() => true);
+    this.#others = options.onRequest === undefined ? undefined : exchangeApplication(options.onRequest);
+  }
+
+  accept(stream: Http2Stream): void {
+    const headers = stream.headers;
+    // An equal block was already examined.
+    let request = headers.attachment as GrpcRequest | undefined;
+    if (request === undefined) {
+      if (contentSubtype(headers.contentType) === undefined) return this.#acceptOther(stream);
+      request = new GrpcRequest(headers, this.#methods, this.#services);
+      // A rejection may quote a table entry to which the client sent only a reference, so it is not kept.
+      if (request.rejection === undefined) headers.attachment = request;
+    }
+    if (!this.#isServing()) {
+      stream.handler = ANSWERED;
+      return stream.reset(ErrorCode.REFUSED_STREAM);
+    }
+    if (request.rejection !== undefined) return this.#reject(stream, request.rejection);
+
+    const nowMs = request.timeoutMs === Infinity ? 0 : this.#clock.monotonicMs();
+    const deadlineMs = nowMs + request.timeoutMs;
+    if (request.method!.kind === "unary") {
+      const call = new GrpcUnaryCall(this.shared, stream, request, deadlineMs);
+      stream.handler = call;
+      if (deadlineMs !== Infinity) this.shared.deadlines.add(call, nowMs);
+    } else {
+      const call = new GrpcStreamCall(this.shared, stream, request, deadlineMs);
+      stream.handler = call;
+      if (deadlineMs !== Infinity) this.shared.deadlines.add(call, nowMs);
+      call.start();
+    }
+  }
+
+  #acceptOther(stream: Http2Stream): void {
+    const { contentType } = stream.headers;
+    if (this.#others !== undefined && !resemblesGrpc(contentType)) return this.#others.accept(stream);
+    this.#reject(stream, {
+      httpStatus: 415,
+      code: Code.INVALID_ARGUMENT,
+      message: `invalid gRPC request content-type ${goQuote(contentType ?? "")}`,
+    });
+  }
+
+  #reject(stream: Http2Stream, rejection: Rejection): void {
+    stream.handler = ANSWERED;
+    const fields: HttpField[] = [[":status", String(rejection.httpStatus)], ["content-type", "application/grpc"]];
+    stream.end([...fields, ...statusFields(rejection.code, rejection.message)]);
+  }
+}

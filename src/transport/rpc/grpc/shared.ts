@@ -1,0 +1,25 @@
+import type { Clock } from "../../../io/clock.ts";
+import { Deadlines } from "./deadlines.ts";
+
+const DEFAULT_RECEIVE_MESSAGE_SIZE_MAX = 4 * 1024 * 1024;
+
+export interface GrpcOptions {
+  readonly clock: Clock;
+  /** Largest message received, after decompression too. Default: grpc-go's 4 MiB. */
+  readonly receiveMessageSizeMax?: number;
+  /** Text of the UNAVAILABLE with which calls end that outlive a drain. Default: grpc-go's. */
+  readonly stopMessage?: string;
+}
+
+/** Objects that all calls of a server share. */
+export class Shared {
+  readonly deadlines: Deadlines;
+  readonly receiveMessageSizeMax: number;
+  readonly stopMessage: string;
+
+  constructor(options: GrpcOptions) {
+    this.deadlines = new Deadlines(options.clock);
+    this.receiveMessageSizeMax = options.receiveMessageSizeMax ?? DEFAULT_RECEIVE_MESSAGE_SIZE_MAX;
+    this.stopMessage = options.stopMessage ?? "transport is closing";
+  }
+}

@@ -1,0 +1,351 @@
+import {
+  HTTP2_CONNECTION_WINDOW_SIZE,
+  HTTP2_CONTROL_CREDIT_MAX,
+  HTTP2_CONTROL_CREDIT_PER_SECOND,
+  HTTP2_STREAM_WINDOW_SIZE,
+} from "./limits.ts";
+import type { BudgetShare, ClientJob } from "../../admission/mod.ts";
+import type { Job } from "../../../base/steps.ts";
+import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
+import { ConnectionError } from "./connection_error.ts";
+import { CreditBucket } from "./credit.ts";
+import { FrameHandler } from "./frame_handler.ts";
+import { FrameReader } from "./frame_reader.ts";
+import { FrameWriter } from "./frame_writer.ts";
+import { HpackError } from "./hpack.ts";
+import { Pings } from "./pings.ts";
+import { DEFAULT_WINDOW_SIZE, ErrorCode, MAX_STREAM_ID, Setting } from "../common/mod.ts";
+import { SendTurns } from "./send_turns.ts";
+import type { Shared } from "./shared.ts";
+import { StreamTable } from "./stream.ts";
+
+/** Output waiting for the socket above which a connection is no longer read: a client that does not read may not ask either. */
+export const HTTP2_OUTPUT_BACKLOG_MAX = 256 * 1024;
+/** A connection without preface and SETTINGS after so long is dropped. */
+export const HTTP2_PREFACE_TIMEOUT_MS = 20_000;
+/** From the first GOAWAY of a drain to the second, if the client does not answer the ping between them. */
+const HTTP2_DRAIN_PING_TIMEOUT_MS = 1000;
+/**
+ * How long a connection that we ended stays open for the client to read our last frames, unless the client ends it
+ * first.
+ */
+const HTTP2_LINGER_MS = 1000;
+/** One output buffer that the client's socket does not take for so long: the connection is dropped (grpc-go: TCP_USER_TIMEOUT, 20 s). */
+export const HTTP2_WRITE_STALL_MS = 60_000;
+/** A queue that the client's window has not let move for so long is dropped with its stream (CANCEL), unless both sides of that stay open. */
+export const HTTP2_REPLY_STALL_MS = 5 * 60_000;
+
+/** The stages of a connection's end. */
+const OPEN = 0;
+/** First GOAWAY sent: the client has been told to go elsewhere, and what it has already sent is served. */
+const DRAINING = 1;
+/** Last GOAWAY sent: the streams of now are served, later ones ignored. */
+const FINISHING = 2;
+/** Nothing is read any more; the last output is on its way. */
+const ENDED = 3;
+
+/** The life of one connection, from its first byte to its last: when it is read, flushed, pinged, drained and dropped. */
+export class Http2Connection implements ByteStreamListener {
+  readonly #shared: Shared;
+  readonly #socket: ByteStream;
+  readonly #onClosed: (connection: Http2Connection) => void;
+  readonly #budget: BudgetShare;
+  readonly #writer: FrameWriter;
+  readonly #turns: SendTurns;
+  readonly #streams: StreamTable;
+  readonly #pings: Pings;
+  readonly #handler: FrameHandler;
+  readonly #reader: FrameReader;
+  #state = OPEN;
+  #stateSinceMs: number;
+  /** False once the socket has gone. */
+  #isConnected = true;
+  /** The client has sent its last byte, behind input that waits for a later turn. */
+  #isEndDeferred = false;
+  /** Whether reading from the client has stopped because the client does not read. */
+  #isBacklogged = false;
+  #isSendQueued = false;
+
+  constructor(shared: Shared, socket: ByteStream, share: BudgetShare, onClosed: (connection: Http2Connection) => void) {
+    const { clock } = shared;
+    this.#shared = shared;
+    this.#socket = socket;
+    this.#onClosed = onClosed;
+    this.#budget = share;
+    const credit = new CreditBucket(
+      HTTP2_CONTROL_CREDIT_MAX,
+      HTTP2_CONTROL_CREDIT_PER_SECOND,
+      clock,
+      "too many frames that serve no call",
+    );
+    this.#writer = new FrameWriter(socket, shared.buffers, this.#budget, clock, shared.flushes, () => this.#flush());
+    this.#turns = new SendTurns(this.#writer, credit);
+    this.#streams = new StreamTable(this.#writer, this.#turns, this.#budget, shared, socket);
+    this.#pings = new Pings(this.#writer, clock, shared, shared.probes);
+    this.#handler = new FrameHandler(shared, this.#streams, this.#pings, credit, () => this.#finishDrain());
+    this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler);
+    this.#stateSinceMs = clock.monotonicMs();
+  }
+
+  /** `initialBytes` were read from the socket already. */
+  start(initialBytes: Uint8Array): void {
+    const { headerListSizeMax, concurrentStreamsMax } = this.#shared;
+    const settings: [number, number][] = [
+      [Setting.INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW_SIZE],
+      [Setting.MAX_HEADER_LIST_SIZE, headerListSizeMax],
+    ];
+    if (concurrentStreamsMax < 0xffff_ffff) settings.push([Setting.MAX_CONCURRENT_STREAMS, concurrentStreamsMax]);
+    this.#writer.settings(settings);
+    this.#writer.windowUpdate(0, HTTP2_CONNECTION_WINDOW_SIZE - DEFAULT_WINDOW_SIZE);
+    this.#socket.listen(this);
+    if (initialBytes.length > 0) this.onData(initialBytes);
+  }
+
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
+  // --- From the socket.
+
+  onData(bytes: Uint8Array): void {
+    if (this.#state === ENDED) return;
+    this.#pings.hasRead = true;
+    const reader = this.#reader, wasDeferred = reader.isDeferred;
+    if (!wasDeferred && this.#shared.scheduler.tryRead(this.#budget.time)) this.#read(bytes);
+    else {
+      reader.keep(bytes, 0);
+      reader.isDeferred = true;
+    }
+    if (!reader.isDeferred) return;
+    if (reader.isFull) this.#socket.pause();
+    if (!wasDeferred) this.#readLater();
+  }
+
+  onEnd(): void {
+    // A client that has half-closed its socket cannot grant window or reset anything, so it is taken as gone.
+    if (this.#reader.isDeferred) this.#isEndDeferred = true;
+    else this.#drop();
+  }
+
+  onDrain(): void {
+    if (!this.#writer.isBlocked) return;
+    this.#writer.taken();
+    this.#flush();
+    if (this.#state === ENDED && !this.#writer.isBlocked) this.#socket.end();
+  }
+
+  onClose(): void {
+    if (!this.#isConnected) return;
+    this.#isConnected = false;
+    this.#enter(ENDED);
+    this.#loseStreams();
+    this.#writer.close();
+    this.#budget.close();
+    this.#onClosed(this);
+  }
+
+  /** Reads `bytes`, or the rest of the last turn if there are none. */
+  #read(bytes: Uint8Array | undefined): void {
+    this.#writer.isFlushCertain = true;
+    try {
+      if (bytes === undefined) this.#reader.readRest();
+      else this.#reader.read(bytes);
+    } catch (error) {
+      if (error instanceof ConnectionError) this.#fail(error.code, error.message);
+      else if (error instanceof HpackError) this.#fail(ErrorCode.COMPRESSION_ERROR, error.message);
+      else throw error;
+    } finally {
+      this.#writer.isFlushCertain = false;
+    }
+    this.#flush();
+  }
+
+  #readLater(): void {
+    this.#shared.scheduler.submit(this.#budget.time, this.#input);
+  }
+
+  readonly #input: ClientJob = {
+    isInput: true,
+    step: () => {
+      if (this.#state === ENDED) return "done";
+      if (this.#socket.isHeldUntil?.(() => this.#readLater())) return "waiting";
+      // The response to a keepalive ping may be behind the input that waits.
+      this.#pings.hasRead = true;
+      this.#read(undefined);
+      if (this.#reader.isDeferred) return "running";
+      if (this.#isEndDeferred) this.onEnd();
+      else if (!this.#isBacklogged) this.#socket.resume();
+      return "done";
+    },
+  };
+
+  /** Sends what is ready, as far as windows, the socket and the client's credit allow. */
+  #flush(): void {
+    if (!this.#isConnected) return;
+    if (this.#turns.isWaiting && !this.#isSendQueued) this.#takeTurns();
+    if (this.#writer.waitingSize > 0) {
+      this.#pings.answerProbe();
+      this.#writer.write();
+    }
+    if (this.#writer.isBlocked) {
+      if (this.#writer.waitingSize > HTTP2_OUTPUT_BACKLOG_MAX && !this.#isBacklogged) {
+        this.#isBacklogged = true;
+        this.#socket.pause();
+      }
+      return;
+    }
+    if (this.#isBacklogged) {
+      this.#isBacklogged = false;
+      if (!this.#reader.isDeferred) this.#socket.resume();
+    }
+    if (this.#state === FINISHING && this.#streams.size === 0) this.#endOutput();
+  }
+
+  #takeTurns(): void {
+    const { scheduler } = this.#shared;
+    if (scheduler.tryRun(this.#budget.time)) this.#turns.take();
+    this.#isSendQueued = this.#turns.isWaiting;
+    if (this.#isSendQueued) scheduler.submit(this.#budget.time, this.#output);
+  }
+
+  readonly #output: Job = {
+    step: () => {
+      this.#sendQueued();
+      this.#isSendQueued = this.#turns.isWaiting;
+      return this.#isSendQueued ? "running" : "done";
+    },
+  };
+
+  /** Also before a drain or a stop: a stream that ends with a queue is reset, and its client learns no reason. */
+  #sendQueued(): void {
+    if (!this.#isSendQueued) return;
+    this.#turns.take();
+    this.#flush();
+  }
+
+  // --- Life and death.
+
+  /** Once a second. */
+  tick(nowMs: number, sweepsStalls: boolean): void {
+    const inStateMs = nowMs - this.#stateSinceMs;
+    if (this.#state === ENDED) {
+      if (inStateMs >= HTTP2_LINGER_MS) this.#socket.destroy();
+      return;
+    }
+    if (!this.#handler.hasSettings) {
+      if (inStateMs >= HTTP2_PREFACE_TIMEOUT_MS) this.#drop();
+      return;
+    }
+    if (this.#state === DRAINING && inStateMs >= HTTP2_DRAIN_PING_TIMEOUT_MS) this.#finishDrain();
+    if (this.#writer.blockedMs(nowMs) >= HTTP2_WRITE_STALL_MS || !this.#pings.keepAlive(nowMs)) this.#drop();
+    else if (sweepsStalls) this.#sweepStalls(nowMs);
+  }
+
+  #sweepStalls(nowMs: number): void {
+    for (const stream of this.#streams.values()) {
+      if (!stream.hasQueue || stream.mayStall) continue;
+      if (stream.queuedSize !== stream.stalledSize) {
+        stream.stalledSize = stream.queuedSize;
+        stream.stalledSinceMs = nowMs;
+      } else if (nowMs - stream.stalledSinceMs >= HTTP2_REPLY_STALL_MS) {
+        stream.reset(ErrorCode.CANCEL);
+        stream.handler!.onAbort("reset");
+      }
+    }
+  }
+
+  /** Starts a graceful end: tells the client, serves what it has sent, then ends. */
+  drain(): void {
+    this.#sendQueued();
+    if (this.#state !== OPEN) return;
+    this.#enter(DRAINING);
+    this.#writer.goaway(MAX_STREAM_ID, ErrorCode.NO_ERROR, "");
+    this.#pings.sendDrainPing();
+    this.#endOpenEnded();
+  }
+
+  /** The client has learned that it should go elsewhere, or had enough time to. */
+  #finishDrain(): void {
+    if (this.#state !== DRAINING) return;
+    this.#enter(FINISHING);
+    this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");
+    // Also streams that came before the client knew.
+    this.#endOpenEnded();
+    this.#writer.scheduleFlush();
+  }
+
+  /** A watch that nobody ends would make every drain last until its deadline. */
+  #endOpenEnded(): void {
+    for (const stream of this.#streams.values()) {
+      if (stream.endsAtDrain) stream.handler!.onAbort("stopping");
+    }
+  }
+
+  /** Ends at once: calls are answered that the server stops, and the socket is closed behind these answers. */
+  stop(): void {
+    this.#sendQueued();
+    if (this.#state === ENDED) return;
+    this.#stopStreams();
+    this.#writer.goaway(this.#streams.lastId, ErrorCode.NO_ERROR, "");
+    this.#endOutput();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  #enter(state: number): void {
+    this.#state = state;
+    this.#stateSinceMs = this.#shared.clock.monotonicMs();
+    if (state >= FINISHING) this.#streams.isFinal = true;
+    if (state !== ENDED) return;
+    this.#reader.stop();
+    this.#handler.close();
+    this.#pings.close();
+  }
+
+  /** A connection error. */
+  #fail(code: ErrorCode, text: string): void {
+    if (this.#state === ENDED) return;
+    this.#writer.goaway(this.#streams.lastId, code, text);
+    this.#loseStreams();
+    this.#endOutput();
+  }
+
+  /** Sends what is left and half-closes: closing at once could make the client's system discard our last words. */
+  #endOutput(): void {
+    this.#enter(ENDED);
+    this.#writer.write();
+    if (!this.#writer.isBlocked) this.#socket.end();
+  }
+
+  #drop(): void {
+    if (this.#state !== ENDED) {
+      this.#enter(ENDED);
+      this.#loseStreams();
+    }
+    this.#socket.destroy();
+  }
+
+  #stopStreams(): void {
+    for (const stream of this.#streams.values()) {
+      stream.handler!.onAbort("stopping");
+      stream.reset(ErrorCode.CANCEL);
+    }
+    this.#turns.clear();
+  }
+
+  /** Ending thousands of calls at once would stop all other clients for a third of a second. Each counts until it ends. */
+  #loseStreams(): void {
+    const streams = this.#streams.values();
+    for (const stream of streams) {
+      this.#streams.close(stream, false);
+      this.#budget.reserve(stream.cost);
+    }
+    this.#turns.clear();
+    this.#shared.scheduler.forEach(this.#budget.time, streams, ({ handler, cost }) => {
+      handler!.onAbort("lost");
+      this.#budget.release(cost);
+    });
+  }
+}

@@ -1,0 +1,168 @@
+import { AssertionError } from "../../../base/assert.ts";
+import type { MemoryBudget } from "../../admission/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { HttpExchange, HttpField, StreamSecurity } from "../../../io/net.ts";
+import type { HeaderList } from "./field.ts";
+import { ErrorCode } from "../common/mod.ts";
+import type { AbortCause, Application, Http2Stream, StreamHandler } from "./stream.ts";
+
+/** Header block of an HTTP request that is no gRPC (etcd: 1 MiB); a larger one is answered 431. */
+export const HTTP_HEADER_SIZE_MAX = 64 * 1024;
+
+/** Takes a request that is not gRPC. What is held for it is counted in `budget`, the share of its connection. */
+export type OnExchange = (exchange: HttpExchange, budget: MemoryBudget) => void;
+
+/** Hands requests that are not gRPC to `onRequest`, as exchanges. */
+export function exchangeApplication(onRequest: OnExchange): Application {
+  return {
+    accept(stream: Http2Stream): void {
+      const exchange = new Http2Exchange(stream);
+      stream.handler = new ExchangeHandler(exchange);
+      const refusal = refusalOf(stream.headers);
+      if (refusal !== 0) {
+        exchange.respond(refusal, []);
+        exchange.end();
+      } else {
+        try {
+          onRequest(exchange, stream.budget);
+        } catch (error) {
+          if (error instanceof AssertionError) throw error;
+          exchange.abort();
+        }
+      }
+    },
+  };
+}
+
+/** The status of a request that is refused before any handler sees it; 0 for all others. */
+function refusalOf(headers: HeaderList): number {
+  if (headers.method === "CONNECT") return 501;
+  // As on HTTP/1.1. Here a few bytes may refer to a large table entry many times.
+  return headers.size > HTTP_HEADER_SIZE_MAX ? 431 : 0;
+}
+
+class Http2Exchange implements HttpExchange {
+  readonly method: string;
+  readonly scheme: string;
+  readonly authority: string;
+  readonly path: string;
+  readonly headers: readonly HttpField[];
+  readonly remoteAddress: string;
+  readonly security: StreamSecurity | undefined;
+  readonly #stream: Http2Stream;
+  isEnded = false;
+  dataListener: ((chunk: Uint8Array) => void) | undefined;
+  endListener: (() => void) | undefined;
+  drainListener: (() => void) | undefined;
+  abortListener: (() => void) | undefined;
+
+  constructor(stream: Http2Stream) {
+    const { headers } = stream;
+    this.#stream = stream;
+    this.method = headers.method!;
+    this.scheme = headers.scheme ?? "http";
+    this.path = headers.path ?? "";
+    this.remoteAddress = stream.remoteAddress;
+    this.security = stream.security;
+    const fields: HttpField[] = [];
+    let host = "";
+    for (const field of headers.fields) {
+      if (field.isPseudo) continue;
+      if (field.name === "host") host = field.value;
+      fields.push([field.name, field.value]);
+    }
+    this.headers = fields;
+    this.authority = headers.authority ?? host;
+  }
+
+  get isClosed(): boolean {
+    return this.isEnded || this.#stream.isClosed;
+  }
+
+  onData(listener: (chunk: Uint8Array) => void): void {
+    this.dataListener = listener;
+  }
+
+  onEnd(listener: () => void): void {
+    this.endListener = listener;
+  }
+
+  onDrain(listener: () => void): void {
+    this.drainListener = listener;
+  }
+
+  onAbort(listener: () => void): void {
+    this.abortListener = listener;
+  }
+
+  pause(): void {
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  respond(status: number, headers: readonly HttpField[]): void {
+    if (!this.isClosed) this.#stream.sendHeaders([[":status", String(status)], ...headers]);
+  }
+
+  write(chunk: Uint8Array): boolean {
+    if (this.isClosed || chunk.length === 0) return true;
+    const isFlowing = this.#stream.write(EMPTY_BYTES, chunk);
+    if (isFlowing !== undefined) return isFlowing;
+    // A response must never be silently incomplete.
+    this.abort();
+    this.abortListener?.();
+    return true;
+  }
+
+  get pendingSize(): number {
+    return this.isClosed ? 0 : this.#stream.queuedSize;
+  }
+
+  end(trailers?: readonly HttpField[]): void {
+    if (this.isClosed) return;
+    this.isEnded = true;
+    this.#stream.end(trailers);
+    // The answer may wait for its client for long. Nothing that made it has to wait too.
+    this.#stream.handler = ANSWERED;
+  }
+
+  abort(): void {
+    this.#stream.reset(ErrorCode.INTERNAL_ERROR);
+  }
+}
+
+/** Takes the place of whoever has answered a stream, and drops the rest of its request. */
+export const ANSWERED: StreamHandler = {
+  onData: (_source, _start, end) => end,
+  onEnd() {},
+  onDrain() {},
+  onAbort() {},
+};
+
+class ExchangeHandler implements StreamHandler {
+  readonly #exchange: Http2Exchange;
+
+  constructor(exchange: Http2Exchange) {
+    this.#exchange = exchange;
+  }
+
+  onData(source: Uint8Array, start: number, end: number): number {
+    this.#exchange.dataListener?.(source.subarray(start, end));
+    return end;
+  }
+
+  onEnd(): void {
+    this.#exchange.endListener?.();
+  }
+
+  onDrain(): void {
+    this.#exchange.drainListener?.();
+  }
+
+  onAbort(_cause: AbortCause): void {
+    if (!this.#exchange.isEnded) this.#exchange.abortListener?.();
+  }
+}

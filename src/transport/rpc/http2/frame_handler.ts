@@ -1,0 +1,383 @@
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HTTP2_CONNECTION_WINDOW_SIZE, HTTP2_CONTROL_CREDIT_PER_CALL, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
+import { ConnectionError } from "./connection_error.ts";
+import { CreditBucket } from "./credit.ts";
+import type { HeaderList } from "./field.ts";
+import { HeaderBlock } from "./header_block.ts";
+import { HpackDecoder } from "./hpack.ts";
+import type { Pings } from "./pings.ts";
+import {
+  DEFAULT_FRAME_SIZE,
+  DEFAULT_HEADER_TABLE_SIZE,
+  DEFAULT_WINDOW_SIZE,
+  ErrorCode,
+  Flag,
+  FrameType,
+  MAX_FRAME_SIZE,
+  MAX_WINDOW_SIZE,
+  readId,
+  readUint32,
+  Setting,
+} from "../common/mod.ts";
+import type { Shared } from "./shared.ts";
+import { Http2Stream, type StreamTable } from "./stream.ts";
+
+/** What an open stream counts in that budget beside its buffers (its header list's size, if that is more): bounds streams too. */
+export const HTTP2_STREAM_COST = 1024;
+/** What each header field counts that was made for this stream alone, and is in no header table: five short ones take 1 KB. */
+export const HTTP2_FIELD_COST = 224;
+/** DATA for a stream that we have ended costs credit up to this size; a larger frame costs its sender more than us. */
+const HTTP2_LATE_DATA_FREE_MIN = 1024;
+/** What a SETTINGS frame or an error costs of it; the others cost 1. */
+const HTTP2_CONTROL_COST_HIGH = 10;
+/** Streams that the client reset before any answer: credit and regain a second; without credit the connection ends (ENHANCE_YOUR_CALM). */
+export const HTTP2_RESET_CREDIT_MAX = 10_000;
+const HTTP2_RESET_CREDIT_PER_SECOND = 1000;
+
+/**
+ * Handles each frame of a client (RFC 9113, section 6): checks it and passes it on to its stream, the windows or the
+ * pings. Stream errors are answered here; connection errors are thrown.
+ */
+export class FrameHandler {
+  /** Whether the client has sent its first SETTINGS. */
+  hasSettings = false;
+  readonly #shared: Shared;
+  readonly #streams: StreamTable;
+  readonly #pings: Pings;
+  readonly #credit: CreditBucket;
+  readonly #resetCredit: CreditBucket;
+  readonly #onDrainAnswer: () => void;
+  readonly #decoder: HpackDecoder;
+  readonly #block: HeaderBlock;
+  #receiveWindow = HTTP2_CONNECTION_WINDOW_SIZE;
+  #consumedSize = 0;
+  /** SETTINGS_INITIAL_WINDOW_SIZE of the client. */
+  #streamWindow = DEFAULT_WINDOW_SIZE;
+
+  /** `credit` is spent by frames that serve no call. `onDrainAnswer`: the client has seen that it is to go elsewhere. */
+  constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainAnswer: () => void) {
+    this.#shared = shared;
+    this.#streams = streams;
+    this.#pings = pings;
+    this.#credit = credit;
+    this.#onDrainAnswer = onDrainAnswer;
+    this.#resetCredit = new CreditBucket(
+      HTTP2_RESET_CREDIT_MAX,
+      HTTP2_RESET_CREDIT_PER_SECOND,
+      shared.clock,
+      "too many resets",
+    );
+    this.#decoder = new HpackDecoder(DEFAULT_HEADER_TABLE_SIZE, shared.headerListSizeMax);
+    this.#block = new HeaderBlock(streams.budget);
+  }
+
+  /** No more frames will come. */
+  close(): void {
+    this.#block.clear();
+  }
+
+  /** One frame, whose content is `bytes[start, start + length)`. */
+  take(bytes: Uint8Array, start: number, length: number, type: number, flags: number, id: number): void {
+    if (!this.hasSettings) {
+      if (type !== FrameType.SETTINGS || (flags & Flag.ACK) !== 0) {
+        throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "the first frame is not SETTINGS");
+      }
+      this.hasSettings = true;
+    }
+    if (this.#block.streamId !== 0 && (type !== FrameType.CONTINUATION || id !== this.#block.streamId)) {
+      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "a header block is not complete");
+    }
+    switch (type) {
+      case FrameType.DATA:
+        return this.#takeData(bytes, start, length, flags, id);
+      case FrameType.HEADERS:
+        return this.#takeHeaders(bytes, start, length, flags, id);
+      case FrameType.PRIORITY:
+        return this.#takePriority(bytes, start, length, id);
+      case FrameType.RST_STREAM:
+        return this.#takeReset(length, id);
+      case FrameType.SETTINGS:
+        return this.#takeSettings(bytes, start, length, flags, id);
+      case FrameType.PUSH_PROMISE:
+        throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PUSH_PROMISE from a client");
+      case FrameType.PING:
+        return this.#takePing(bytes, start, length, flags, id);
+      case FrameType.GOAWAY:
+        if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "GOAWAY on a stream");
+        if (length < 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "GOAWAY too short");
+        return this.#credit.spend(1);
+      case FrameType.WINDOW_UPDATE:
+        return this.#takeWindowUpdate(bytes, start, length, id);
+      case FrameType.CONTINUATION:
+        return this.#takeContinuation(bytes, start, length, flags);
+      default:
+        // Section 4.1: unknown types are ignored.
+        return this.#credit.spend(1);
+    }
+  }
+
+  // --- Requests.
+
+  #takeData(bytes: Uint8Array, start: number, length: number, flags: number, id: number): void {
+    if (id === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "DATA on stream 0");
+    let end = start + length;
+    let dataStart = start;
+    if (flags & Flag.PADDED) {
+      end -= paddingSize(bytes, start, length);
+      dataStart++;
+    }
+    this.#receiveWindow -= length;
+    if (this.#receiveWindow < 0) throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
+    // The connection's window is given back at once, as grpc-go does, so that a stream that stands still does not hold
+    // up the others: what it may send is bounded by its own window, and what is buffered by the budget.
+    this.#consumedSize += length;
+    if (this.#consumedSize >= HTTP2_CONNECTION_WINDOW_SIZE / 4) {
+      this.#streams.writer.windowUpdate(0, this.#consumedSize);
+      this.#receiveWindow += this.#consumedSize;
+      this.#consumedSize = 0;
+    }
+
+    const stream = this.#streams.get(id);
+    if (stream === undefined) {
+      this.#takeForClosed(id, "DATA");
+      // A client with hundreds of large requests on their way is no flood if all of them are refused at their first bytes.
+      if (length >= HTTP2_LATE_DATA_FREE_MIN) this.#credit.regain(1);
+      return;
+    }
+    const isEnd = (flags & Flag.END_STREAM) !== 0;
+    const size = end - dataStart;
+    if (stream.isRemoteEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
+    stream.receiveWindow -= length;
+    if (stream.receiveWindow < 0) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
+    stream.receivedSize += size;
+    const contentLength = stream.headers.contentLength;
+    if (contentLength >= 0 && (stream.receivedSize > contentLength || (isEnd && stream.receivedSize < contentLength))) {
+      return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
+    }
+    if (size > 0) this.#credit.regain(1);
+    else if (!isEnd) this.#credit.spend(1);
+    if (isEnd) stream.isRemoteEnded = true;
+    if (size > 0) stream.deliver(bytes, dataStart, end, length);
+    else stream.consume(length);
+    if (isEnd && !stream.isClosed) stream.deliverEnd();
+  }
+
+  #takeHeaders(bytes: Uint8Array, start: number, length: number, flags: number, id: number): void {
+    if (id === 0 || (id & 1) === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "HEADERS on an invalid stream");
+    let end = start + length;
+    let dependsOn = 0;
+    if (flags & Flag.PADDED) {
+      end -= paddingSize(bytes, start, length);
+      start++;
+    }
+    if (flags & Flag.PRIORITY) {
+      if (end - start < 5) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "HEADERS too short");
+      dependsOn = readId(bytes, start);
+      start += 5;
+    }
+    if (flags & Flag.END_HEADERS) return this.#takeBlock(bytes, start, end, flags, id, dependsOn);
+    this.#block.begin(id, flags, dependsOn);
+    this.#block.add(bytes, start, end);
+  }
+
+  #takeContinuation(bytes: Uint8Array, start: number, length: number, flags: number): void {
+    const { streamId, flags: firstFlags, dependsOn } = this.#block;
+    if (streamId === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "CONTINUATION without HEADERS");
+    this.#block.add(bytes, start, start + length);
+    if ((flags & Flag.END_HEADERS) === 0) return;
+    const block = this.#block.take();
+    this.#takeBlock(block, 0, block.length, firstFlags, streamId, dependsOn);
+  }
+
+  #takeBlock(bytes: Uint8Array, start: number, end: number, flags: number, id: number, dependsOn: number): void {
+    // The block must be decoded whatever becomes of the stream, because the header table belongs to the connection.
+    const headers = this.#decoder.decode(bytes, start, end);
+    const streams = this.#streams;
+    const isEnd = (flags & Flag.END_STREAM) !== 0;
+    if (id <= streams.lastId) {
+      const stream = streams.get(id);
+      if (stream === undefined) this.#takeForClosed(id, "HEADERS");
+      else this.#takeTrailers(stream, headers, isEnd);
+      return;
+    }
+    if (streams.isFinal) return;
+    streams.lastId = id;
+    if (dependsOn === id || headers.requestFlaw() !== "") return this.#refuse(id, isEnd, ErrorCode.PROTOCOL_ERROR);
+    if (headers.isTooLarge) return this.#refuse(id, isEnd, ErrorCode.FRAME_SIZE_ERROR);
+    if (isEnd && headers.contentLength > 0) return this.#refuse(id, isEnd, ErrorCode.PROTOCOL_ERROR);
+    // Most header lists are small and shared. A large or new one costs the client more.
+    const cost = Math.max(HTTP2_STREAM_COST, headers.size) + headers.ownFieldCount * HTTP2_FIELD_COST;
+    if (streams.size >= this.#shared.concurrentStreamsMax || !streams.budget.tryBeginCall(cost)) {
+      return this.#refuse(id, isEnd, ErrorCode.REFUSED_STREAM);
+    }
+    this.#credit.regain(HTTP2_CONTROL_CREDIT_PER_CALL);
+    const stream = new Http2Stream(streams, id, headers, cost, this.#streamWindow, isEnd);
+    streams.add(stream);
+    this.#shared.application.accept(stream);
+    if (isEnd && !stream.isClosed) stream.deliverEnd();
+  }
+
+  #takeTrailers(stream: Http2Stream, headers: HeaderList, isEnd: boolean): void {
+    if (stream.isRemoteEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
+    if (!isEnd || headers.trailersFlaw() !== "") return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
+    if (headers.isTooLarge) return this.#failStream(stream, ErrorCode.FRAME_SIZE_ERROR);
+    if (stream.headers.contentLength >= 0 && stream.receivedSize !== stream.headers.contentLength) {
+      return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
+    }
+    stream.isRemoteEnded = true;
+    stream.deliverEnd();
+  }
+
+  #takeReset(length: number, id: number): void {
+    if (id === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "RST_STREAM on stream 0");
+    if (length !== 4) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "RST_STREAM of wrong size");
+    if (id > this.#streams.lastId && !this.#streams.isFinal) {
+      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "RST_STREAM on an idle stream");
+    }
+    const stream = this.#streams.get(id);
+    if (stream === undefined) return this.#credit.spend(1);
+    if (!stream.areHeadersSent) this.#resetCredit.spend(1);
+    this.#streams.close(stream, false);
+    stream.handler!.onAbort("reset");
+  }
+
+  /** A frame for a stream that is not open: late if we ended the stream, invalid if the client itself had, or never opened it. */
+  #takeForClosed(id: number, frame: string): void {
+    if (id > this.#streams.lastId) {
+      // Streams that a drain ignores are never opened here.
+      if (this.#streams.isFinal && (id & 1) === 1) return;
+      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, `${frame} on an idle stream`);
+    }
+    const end = this.#streams.endOf(id);
+    if (end === "by_client") throw new ConnectionError(ErrorCode.STREAM_CLOSED, `${frame} on a closed stream`);
+    if (end === "forgotten" && frame === "HEADERS") {
+      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "stream id not increasing");
+    }
+    this.#credit.spend(1);
+  }
+
+  /** A stream error on a stream that has a handler. */
+  #failStream(stream: Http2Stream, code: ErrorCode): void {
+    stream.reset(code);
+    stream.handler!.onAbort("reset");
+    this.#credit.spend(HTTP2_CONTROL_COST_HIGH);
+  }
+
+  /** A stream error on a stream that has none. */
+  #refuse(id: number, isEnd: boolean, code: ErrorCode): void {
+    this.#streams.writer.reset(id, code);
+    this.#streams.rememberClosed(id, !isEnd);
+    this.#credit.spend(code === ErrorCode.REFUSED_STREAM ? 1 : HTTP2_CONTROL_COST_HIGH);
+  }
+
+  // --- Windows, settings and pings.
+
+  #takeWindowUpdate(bytes: Uint8Array, start: number, length: number, id: number): void {
+    if (length !== 4) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "WINDOW_UPDATE of wrong size");
+    const increment = readId(bytes, start);
+    const { turns } = this.#streams;
+    if (id === 0) {
+      if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE by 0");
+      turns.window += increment;
+      if (turns.window > MAX_WINDOW_SIZE) {
+        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window too large");
+      }
+      if (increment < HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.spend(1);
+      return;
+    }
+    const stream = this.#streams.get(id);
+    if (stream === undefined) {
+      if (id > this.#streams.lastId && !this.#streams.isFinal) {
+        throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE on an idle stream");
+      }
+      return this.#credit.spend(1);
+    }
+    if (increment === 0) return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
+    stream.sendWindow += increment;
+    if (stream.sendWindow > MAX_WINDOW_SIZE) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
+    if (increment < HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.spend(1);
+    if (stream.hasQueue) turns.add(stream);
+  }
+
+  #takeSettings(bytes: Uint8Array, start: number, length: number, flags: number, id: number): void {
+    if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "SETTINGS on a stream");
+    if (flags & Flag.ACK) {
+      if (length !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS acknowledgement with content");
+      return this.#credit.spend(1);
+    }
+    if (length % 6 !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS of wrong size");
+    this.#credit.spend(HTTP2_CONTROL_COST_HIGH + this.#streams.size / 100);
+    // A frame may name a window thousands of times. Only the last value counts, so the streams are gone through once.
+    let streamWindow = this.#streamWindow;
+    for (let position = start; position < start + length; position += 6) {
+      const setting = bytes[position] << 8 | bytes[position + 1];
+      const value = readUint32(bytes, position + 2);
+      if (setting === Setting.INITIAL_WINDOW_SIZE) streamWindow = checkedWindow(value);
+      else this.#applySetting(setting, value);
+    }
+    if (streamWindow !== this.#streamWindow) this.#resizeStreamWindows(streamWindow);
+    this.#streams.writer.frame(FrameType.SETTINGS, Flag.ACK, 0, EMPTY_BYTES);
+  }
+
+  #applySetting(setting: number, value: number): void {
+    const { writer } = this.#streams;
+    switch (setting) {
+      case Setting.HEADER_TABLE_SIZE:
+        writer.encoder.limitTable(value);
+        break;
+      case Setting.ENABLE_PUSH:
+        if (value > 1) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "invalid ENABLE_PUSH");
+        break;
+      case Setting.MAX_FRAME_SIZE:
+        if (value < DEFAULT_FRAME_SIZE || value > MAX_FRAME_SIZE) {
+          throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "invalid MAX_FRAME_SIZE");
+        }
+        writer.frameSizeMax = value;
+        break;
+    }
+  }
+
+  /** Section 6.9.2: open streams move by the difference, below zero if need be. */
+  #resizeStreamWindows(size: number): void {
+    const difference = size - this.#streamWindow;
+    this.#streamWindow = size;
+    for (const stream of this.#streams.values()) {
+      stream.sendWindow += difference;
+      if (stream.sendWindow > MAX_WINDOW_SIZE) {
+        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "stream window too large");
+      }
+      if (stream.hasQueue) this.#streams.turns.add(stream);
+    }
+  }
+
+  #takePing(bytes: Uint8Array, start: number, length: number, flags: number, id: number): void {
+    if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PING on a stream");
+    if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
+    this.#credit.spend(1);
+    if ((flags & Flag.ACK) === 0) this.#pings.answer(bytes, start, this.#streams.size > 0);
+    else if (this.#pings.isDrainAnswer(bytes, start)) this.#onDrainAnswer();
+  }
+
+  /** Priorities are not used (deprecated by RFC 9113), only checked. */
+  #takePriority(bytes: Uint8Array, start: number, length: number, id: number): void {
+    if (id === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PRIORITY on stream 0");
+    this.#credit.spend(1);
+    if (length === 5 && readId(bytes, start) !== id) return;
+    const code = length === 5 ? ErrorCode.PROTOCOL_ERROR : ErrorCode.FRAME_SIZE_ERROR;
+    const stream = this.#streams.get(id);
+    if (stream !== undefined) return this.#failStream(stream, code);
+    this.#credit.spend(HTTP2_CONTROL_COST_HIGH);
+    this.#streams.writer.reset(id, code);
+  }
+}
+
+/** The size of a frame's padding, which its first byte tells (section 6.1). */
+function paddingSize(bytes: Uint8Array, start: number, length: number): number {
+  if (length === 0 || bytes[start] >= length) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "padding too long");
+  return bytes[start];
+}
+
+function checkedWindow(size: number): number {
+  if (size > MAX_WINDOW_SIZE) throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "invalid INITIAL_WINDOW_SIZE");
+  return size;
+}

@@ -1,0 +1,275 @@
+import type { BudgetShare } from "../../admission/mod.ts";
+import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import type { Clock } from "../../../io/clock.ts";
+import type { ByteStream, HttpField } from "../../../io/net.ts";
+import type { BufferPool } from "../../../base/buffer_pool.ts";
+import { HTTP2_OUTPUT_BUFFER_SIZE } from "./limits.ts";
+import { HeaderTemplate, HpackEncoder } from "./encoder.ts";
+import type { FlushQueue } from "./flush_queue.ts";
+import { DEFAULT_FRAME_SIZE, type ErrorCode, Flag, FRAME_HEADER_SIZE, FrameType, writeUint32 } from "../common/mod.ts";
+
+/**
+ * The output of a connection. Frames are written into one buffer, which leaves with one write when the connection is
+ * flushed. While the socket has not taken that, the next buffer grows.
+ */
+export class FrameWriter {
+  readonly encoder: HpackEncoder = new HpackEncoder();
+  /** SETTINGS_MAX_FRAME_SIZE of the client. */
+  frameSizeMax = DEFAULT_FRAME_SIZE;
+  /** Set by frames that serve a call: pings that follow them are forgiven (see pings.ts). */
+  hasServed = false;
+  /** A flush follows whatever is written now, so that none has to be scheduled. */
+  isFlushCertain = false;
+
+  readonly #socket: ByteStream;
+  readonly #buffers: BufferPool;
+  readonly #budget: BudgetShare;
+  readonly #clock: Clock;
+  readonly #flushes: FlushQueue;
+  readonly #flush: () => void;
+  #isFlushScheduled = false;
+  #isClosed = false;
+
+  #out: Uint8Array | undefined = undefined;
+  #outSize = 0;
+  /** The buffer that the socket has not taken in full yet. */
+  #inFlight: Uint8Array | undefined = undefined;
+  #inFlightSinceMs = 0;
+  /** What the budget holds for #inFlight, and for #out where it has to wait behind that. */
+  #cost = 0;
+
+  /** `flush` is called at the end of an event that has written something. */
+  constructor(
+    socket: ByteStream,
+    buffers: BufferPool,
+    budget: BudgetShare,
+    clock: Clock,
+    flushes: FlushQueue,
+    flush: () => void,
+  ) {
+    this.#socket = socket;
+    this.#buffers = buffers;
+    this.#budget = budget;
+    this.#clock = clock;
+    this.#flushes = flushes;
+    this.#flush = () => {
+      this.#isFlushScheduled = false;
+      flush();
+    };
+  }
+
+  /** Bytes written and not yet handed to the socket. */
+  get waitingSize(): number {
+    return this.#outSize;
+  }
+
+  /** The socket has not taken the last write in full. */
+  get isBlocked(): boolean {
+    return this.#inFlight !== undefined;
+  }
+
+  /** For how long it has not. */
+  blockedMs(nowMs: number): number {
+    return this.#inFlight === undefined ? 0 : nowMs - this.#inFlightSinceMs;
+  }
+
+  // --- Frames.
+
+  headers(id: number, headers: HeaderTemplate | readonly HttpField[], isEnd: boolean): void {
+    const block = headers instanceof HeaderTemplate
+      ? this.encoder.encodeTemplate(headers)
+      : this.encoder.encode(headers);
+    this.hasServed = true;
+    const flags = isEnd ? Flag.END_STREAM : 0;
+    if (block.length <= this.frameSizeMax) {
+      this.frame(FrameType.HEADERS, flags | Flag.END_HEADERS, id, block);
+      return;
+    }
+    for (let start = 0; start < block.length; start += this.frameSizeMax) {
+      const end = Math.min(start + this.frameSizeMax, block.length);
+      this.frame(
+        start === 0 ? FrameType.HEADERS : FrameType.CONTINUATION,
+        (start === 0 ? flags : 0) | (end === block.length ? Flag.END_HEADERS : 0),
+        id,
+        block.subarray(start, end),
+      );
+    }
+  }
+
+  /** DATA frames of `head` and `body`. */
+  data(id: number, head: Uint8Array, body: Uint8Array): void {
+    this.hasServed = true;
+    const size = head.length + body.length;
+    if (size <= DEFAULT_FRAME_SIZE) {
+      const out = this.#reserve(FRAME_HEADER_SIZE + size);
+      let position = this.#frameHeader(out, size, FrameType.DATA, 0, id);
+      for (let i = 0; i < head.length; i++) out[position++] = head[i];
+      out.set(body, position);
+      this.#outSize = position + body.length;
+      return;
+    }
+    let sent = -head.length;
+    while (sent < body.length) {
+      const first = sent < 0 ? head : EMPTY_BYTES;
+      const start = sent < 0 ? 0 : sent;
+      const end = Math.min(body.length, start + DEFAULT_FRAME_SIZE - first.length);
+      const out = this.#reserve(FRAME_HEADER_SIZE + DEFAULT_FRAME_SIZE);
+      const position = this.#frameHeader(out, first.length + end - start, FrameType.DATA, 0, id);
+      out.set(first, position);
+      out.set(body.subarray(start, end), position + first.length);
+      this.#outSize = position + first.length + end - start;
+      sent = end;
+    }
+  }
+
+  /** A DATA frame whose content `fill` writes at `target[offset, offset + sizeMax)`; it returns the size. So does this. */
+  filledData(
+    id: number,
+    sizeMax: number,
+    source: { fill(target: Uint8Array, offset: number, sizeMax: number): number },
+  ): number {
+    const out = this.#reserve(FRAME_HEADER_SIZE + sizeMax);
+    const size = source.fill(out, this.#outSize + FRAME_HEADER_SIZE, sizeMax);
+    if (size === 0) {
+      this.#giveBackIfEmpty(out);
+      return 0;
+    }
+    this.hasServed = true;
+    this.#outSize = this.#frameHeader(out, size, FrameType.DATA, 0, id) + size;
+    return size;
+  }
+
+  endOfData(id: number): void {
+    this.hasServed = true;
+    this.frame(FrameType.DATA, Flag.END_STREAM, id, EMPTY_BYTES);
+  }
+
+  reset(id: number, code: ErrorCode): void {
+    this.#number(FrameType.RST_STREAM, id, code);
+  }
+
+  windowUpdate(id: number, increment: number): void {
+    this.#number(FrameType.WINDOW_UPDATE, id, increment);
+  }
+
+  settings(settings: readonly (readonly [setting: number, value: number])[]): void {
+    const payload = new Uint8Array(settings.length * 6);
+    let position = 0;
+    for (const [setting, value] of settings) {
+      payload[position + 1] = setting;
+      position = writeUint32(payload, position + 2, value);
+    }
+    this.frame(FrameType.SETTINGS, 0, 0, payload);
+  }
+
+  goaway(lastStreamId: number, code: ErrorCode, text: string): void {
+    const debug = utf8(text);
+    const payload = new Uint8Array(8 + debug.length);
+    payload.set(debug, writeUint32(payload, writeUint32(payload, 0, lastStreamId), code));
+    this.frame(FrameType.GOAWAY, 0, 0, payload);
+  }
+
+  frame(type: number, flags: number, id: number, payload: Uint8Array): void {
+    const out = this.#reserve(FRAME_HEADER_SIZE + payload.length);
+    let position = this.#frameHeader(out, payload.length, type, flags, id);
+    // Most payloads are a few bytes, for which a loop is faster than set().
+    for (let i = 0; i < payload.length; i++) out[position++] = payload[i];
+    this.#outSize = position;
+  }
+
+  #number(type: number, id: number, value: number): void {
+    const out = this.#reserve(FRAME_HEADER_SIZE + 4);
+    this.#outSize = writeUint32(out, this.#frameHeader(out, 4, type, 0, id), value);
+  }
+
+  #frameHeader(out: Uint8Array, length: number, type: number, flags: number, id: number): number {
+    const position = this.#outSize;
+    out[position] = length >> 16;
+    out[position + 1] = length >> 8;
+    out[position + 2] = length;
+    out[position + 3] = type;
+    out[position + 4] = flags;
+    out[position + 5] = id >> 24;
+    out[position + 6] = id >> 16;
+    out[position + 7] = id >> 8;
+    out[position + 8] = id;
+    return position + FRAME_HEADER_SIZE;
+  }
+
+  // --- The buffer and the socket.
+
+  /** The output buffer, with room for `size` more bytes at #outSize. */
+  #reserve(size: number): Uint8Array {
+    let out = this.#out;
+    if (out !== undefined && this.#outSize + size <= out.length) return out;
+    if (out !== undefined && this.#inFlight === undefined) {
+      this.write();
+      out = this.#out;
+    }
+    if (out === undefined) {
+      out = this.#buffers.take(Math.max(size, HTTP2_OUTPUT_BUFFER_SIZE));
+      this.#outSize = 0;
+    } else if (this.#outSize + size > out.length) {
+      const grown = this.#buffers.take(Math.max(out.length * 2, this.#outSize + size));
+      grown.set(out.subarray(0, this.#outSize));
+      this.#buffers.give(out);
+      out = grown;
+    }
+    this.#out = out;
+    if (this.#inFlight !== undefined) this.#charge(this.#inFlight.length + out.length);
+    this.scheduleFlush();
+    return out;
+  }
+
+  /** No flush would take an empty buffer, so an idle connection would keep it. */
+  #giveBackIfEmpty(out: Uint8Array): void {
+    if (this.#outSize > 0) return;
+    this.#out = undefined;
+    this.#buffers.give(out);
+  }
+
+  /** Sees to it that the connection is flushed at the end of the present event. */
+  scheduleFlush(): void {
+    if (this.isFlushCertain || this.#isFlushScheduled || this.#isClosed) return;
+    this.#isFlushScheduled = true;
+    this.#flushes.add(this.#flush);
+  }
+
+  /** Hands what waits to the socket, unless that is still busy with the last write. */
+  write(): void {
+    if (this.#inFlight !== undefined || this.#out === undefined || this.#outSize === 0) return;
+    const out = this.#out;
+    const size = this.#outSize;
+    this.#out = undefined;
+    this.#outSize = 0;
+    if (this.#socket.write(out.subarray(0, size))) {
+      this.#buffers.give(out);
+    } else {
+      this.#inFlight = out;
+      this.#inFlightSinceMs = this.#clock.monotonicMs();
+      this.#charge(out.length);
+    }
+  }
+
+  /** The socket has taken the last write. */
+  taken(): void {
+    if (this.#inFlight === undefined) return;
+    this.#buffers.give(this.#inFlight);
+    this.#inFlight = undefined;
+    this.#charge(0);
+  }
+
+  /** The socket is gone. */
+  close(): void {
+    this.#isClosed = true;
+    this.#inFlight = undefined;
+    this.#out = undefined;
+    this.#outSize = 0;
+    this.#charge(0);
+  }
+
+  #charge(cost: number): void {
+    this.#budget.reserve(cost - this.#cost);
+    this.#cost = cost;
+  }
+}

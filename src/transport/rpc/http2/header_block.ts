@@ -1,0 +1,68 @@
+import type { BudgetShare } from "../../admission/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { ConnectionError } from "./connection_error.ts";
+import { ErrorCode } from "../common/mod.ts";
+
+/** Size of a header block as it arrives, coded; above it the connection ends (ENHANCE_YOUR_CALM), as its header table is lost. */
+const HTTP2_HEADER_BLOCK_SIZE_MAX = 256 * 1024;
+/** CONTINUATION frames of one header block; one more ends the connection (ENHANCE_YOUR_CALM). */
+const HTTP2_CONTINUATION_FRAMES_MAX = 64;
+
+/** A header block whose CONTINUATION frames are still to come. No other frame may come between. */
+export class HeaderBlock {
+  /** The stream it belongs to; 0 while there is none. */
+  streamId = 0;
+  /** Flags of its HEADERS frame, and the stream that this one is to depend on. */
+  flags = 0;
+  dependsOn = 0;
+  readonly #budget: BudgetShare;
+  #bytes: Uint8Array = EMPTY_BYTES;
+  #size = 0;
+  #frameCount = 0;
+
+  constructor(budget: BudgetShare) {
+    this.#budget = budget;
+  }
+
+  begin(streamId: number, flags: number, dependsOn: number): void {
+    this.streamId = streamId;
+    this.flags = flags;
+    this.dependsOn = dependsOn;
+    this.#frameCount = 0;
+    this.#size = 0;
+  }
+
+  /** Adds the content of one frame. */
+  add(bytes: Uint8Array, start: number, end: number): void {
+    if (this.#frameCount++ > HTTP2_CONTINUATION_FRAMES_MAX) {
+      throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many CONTINUATION frames");
+    }
+    const size = this.#size + end - start;
+    if (size > HTTP2_HEADER_BLOCK_SIZE_MAX) {
+      throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "header block too large");
+    }
+    if (this.#bytes.length < size) {
+      const grown = new Uint8Array(Math.max(size, this.#bytes.length * 2));
+      if (!this.#budget.tryReserve(grown.length - this.#bytes.length)) {
+        throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "no buffer space left for a header block");
+      }
+      grown.set(this.#bytes.subarray(0, this.#size));
+      this.#bytes = grown;
+    }
+    this.#bytes.set(bytes.subarray(start, end), this.#size);
+    this.#size = size;
+  }
+
+  /** The whole block; it is forgotten here. */
+  take(): Uint8Array {
+    const block = this.#bytes.subarray(0, this.#size);
+    this.clear();
+    return block;
+  }
+
+  clear(): void {
+    this.streamId = 0;
+    this.#budget.release(this.#bytes.length);
+    this.#bytes = EMPTY_BYTES;
+  }
+}

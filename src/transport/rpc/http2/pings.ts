@@ -1,0 +1,168 @@
+import type { Clock, Timer } from "../../../io/clock.ts";
+import { ConnectionError } from "./connection_error.ts";
+import type { FrameWriter } from "./frame_writer.ts";
+import { ErrorCode, Flag, FrameType } from "../common/mod.ts";
+
+/** The answer to a bandwidth probe that no data takes along is sent after one to two of these. */
+export const HTTP2_PROBE_TICK_MS = 10;
+
+/**
+ * The ping that grpc-go sends behind the first data of a round trip, to find out how large its windows should be (frozen:
+ * grpc-go's). Answered at once it would double the writes of a watch, so the answer goes with the next data; until it has
+ * come the client sends no other probe. Every other ping is answered at once.
+ */
+const BANDWIDTH_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
+/** The ping between the two GOAWAYs of a drain; its answer tells that the client has seen the first. */
+const DRAIN_PING = Uint8Array.of(0x64, 0x72, 0x61, 0x69, 0x6e, 0x69, 0x6e, 0x67);
+const KEEPALIVE_PING = new Uint8Array(8);
+
+/** grpc-go forgives two pings that come too soon and ends the connection at the third. */
+const PING_STRIKES_MAX = 2;
+/** Between pings of a client without calls, whatever the operator allows others. */
+const IDLE_PING_INTERVAL_MS = 2 * 60 * 60 * 1000;
+
+export interface PingOptions {
+  /** A connection on which nothing was read for so long is pinged; 0 never. */
+  readonly keepaliveIntervalMs: number;
+  /** ... and dropped if nothing is read for so long after it; 0 never. */
+  readonly keepaliveTimeoutMs: number;
+  /** Pings that come sooner than this are strikes. */
+  readonly pingIntervalMinMs: number;
+  /** Whether that interval holds for clients without calls, too. */
+  readonly permitsPingWithoutStream: boolean;
+}
+
+/** Pings in both directions: the client's are answered, and judged as grpc-go does; ours find out whether it lives. */
+export class Pings {
+  /** Set by whatever arrives. */
+  hasRead = false;
+  readonly #writer: FrameWriter;
+  readonly #clock: Clock;
+  readonly #options: PingOptions;
+  readonly #probes: ProbeTimer;
+  #lastReadMs: number;
+  #keepaliveSentMs = -1;
+  #lastPingMs = -Infinity;
+  #strikes = 0;
+  /** A bandwidth probe waits for its answer, for so many ticks by now. */
+  #isProbeHeld = false;
+  #probeTicks = 0;
+  /** The timer's ticks concern this connection. */
+  #isTicking = false;
+
+  constructor(writer: FrameWriter, clock: Clock, options: PingOptions, probes: ProbeTimer) {
+    this.#writer = writer;
+    this.#clock = clock;
+    this.#options = options;
+    this.#probes = probes;
+    this.#lastReadMs = clock.monotonicMs();
+  }
+
+  /** Answers the client's ping in `bytes[start, start + 8)`. Pings are forgiven where a call was served since the last one. */
+  answer(bytes: Uint8Array, start: number, hasStreams: boolean): void {
+    if (this.#isProbeHeld || !isSame(BANDWIDTH_PROBE, bytes, start)) {
+      this.#writer.frame(FrameType.PING, Flag.ACK, 0, bytes.subarray(start, start + 8));
+    } else {
+      this.#isProbeHeld = true;
+      this.#probeTicks = 0;
+      if (!this.#isTicking) this.#probes.add(this);
+      this.#isTicking = true;
+    }
+
+    const nowMs = this.#clock.monotonicMs();
+    const sinceMs = nowMs - this.#lastPingMs;
+    this.#lastPingMs = nowMs;
+    if (this.#writer.hasServed) {
+      this.#writer.hasServed = false;
+      this.#strikes = 0;
+      return;
+    }
+    const { pingIntervalMinMs, permitsPingWithoutStream } = this.#options;
+    if (sinceMs < (hasStreams || permitsPingWithoutStream ? pingIntervalMinMs : IDLE_PING_INTERVAL_MS)) this.#strikes++;
+    if (this.#strikes > PING_STRIKES_MAX) {
+      throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too_many_pings");
+    }
+  }
+
+  /** Answers the probe that waits, if one does: something else is about to be sent. */
+  answerProbe(): void {
+    if (!this.#isProbeHeld) return;
+    this.#isProbeHeld = false;
+    this.#writer.frame(FrameType.PING, Flag.ACK, 0, BANDWIDTH_PROBE);
+  }
+
+  /** For the timer, every tick while it returns true: nothing else may have been sent since the probe came. */
+  tickProbe(): boolean {
+    if (this.#isProbeHeld) {
+      // The first tick may come at once.
+      if (this.#probeTicks++ === 0) return true;
+      this.answerProbe();
+    }
+    this.#isTicking = false;
+    return false;
+  }
+
+  sendDrainPing(): void {
+    this.#writer.frame(FrameType.PING, 0, 0, DRAIN_PING);
+  }
+
+  isDrainAnswer(bytes: Uint8Array, start: number): boolean {
+    return isSame(DRAIN_PING, bytes, start);
+  }
+
+  /** Once a second. False: the client is silent and has not answered a ping in time. */
+  keepAlive(nowMs: number): boolean {
+    if (this.hasRead) {
+      this.hasRead = false;
+      this.#lastReadMs = nowMs;
+      this.#keepaliveSentMs = -1;
+    }
+    const { keepaliveIntervalMs, keepaliveTimeoutMs } = this.#options;
+    if (keepaliveIntervalMs <= 0) return true;
+    if (this.#keepaliveSentMs >= 0) {
+      return keepaliveTimeoutMs <= 0 || nowMs - this.#keepaliveSentMs < keepaliveTimeoutMs;
+    }
+    if (nowMs - this.#lastReadMs >= keepaliveIntervalMs) {
+      this.#keepaliveSentMs = nowMs;
+      this.#writer.frame(FrameType.PING, 0, 0, KEEPALIVE_PING);
+    }
+    return true;
+  }
+
+  /** The connection has ended. */
+  close(): void {
+    this.#isProbeHeld = false;
+  }
+}
+
+/** One timer for the probes of all connections, as long as any waits for its answer. */
+export class ProbeTimer {
+  readonly #clock: Clock;
+  readonly #waiting: Pings[] = [];
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** `tickProbe` is called from now on, until it returns false. */
+  add(pings: Pings): void {
+    this.#waiting.push(pings);
+    this.#timer ??= this.#clock.every(HTTP2_PROBE_TICK_MS, () => this.#tick());
+  }
+
+  #tick(): void {
+    const waiting = this.#waiting;
+    let kept = 0;
+    for (let i = 0; i < waiting.length; i++) if (waiting[i].tickProbe()) waiting[kept++] = waiting[i];
+    waiting.length = kept;
+    if (kept > 0) return;
+    this.#timer!.cancel();
+    this.#timer = undefined;
+  }
+}
+
+function isSame(ping: Uint8Array, bytes: Uint8Array, start: number): boolean {
+  for (let i = 0; i < ping.length; i++) if (bytes[start + i] !== ping[i]) return false;
+  return true;
+}

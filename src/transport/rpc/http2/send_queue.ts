@@ -1,0 +1,159 @@
+import { assert } from "../../../base/assert.ts";
+import { BufferPool } from "../../../base/buffer_pool.ts";
+import type { BudgetShare } from "../../admission/mod.ts";
+import { HTTP2_BLOCK_SIZE } from "./limits.ts";
+import type { MessageBody } from "../call/mod.ts";
+import { Block } from "./block.ts";
+
+/** A part of a queue: copied bytes, or a body read as it is sent. */
+class QueueItem {
+  readonly block: Block | undefined;
+  readonly body: MessageBody | undefined;
+  /** What is left of the body. */
+  bodySize: number;
+  next: QueueItem | undefined = undefined;
+
+  constructor(block: Block | undefined, body: MessageBody | undefined) {
+    this.block = block;
+    this.body = body;
+    this.bodySize = body === undefined ? 0 : body.size;
+  }
+}
+
+/** The sending half of a stream: what waits for the client's window, and for the stream's turn (see send_turns.ts). */
+export abstract class SendQueue {
+  readonly id: number;
+  readonly budget: BudgetShare;
+  /** What the client allows the stream to send. */
+  sendWindow: number;
+  /** Streams with something to send, in the order of their turns. */
+  nextInTurn: SendQueue | undefined = undefined;
+  isInTurn = false;
+  /** The first item is a body whose next bytes have not come yet. */
+  isAwaitingBody = false;
+  /** Nothing more is sent or received. */
+  isClosed = false;
+  /** All has been written: the stream ends behind what is queued. */
+  protected isEnding = false;
+  readonly #buffers: BufferPool;
+  #first: QueueItem | undefined = undefined;
+  #last: QueueItem | undefined = undefined;
+  #size = 0;
+
+  constructor(id: number, budget: BudgetShare, buffers: BufferPool, sendWindow: number) {
+    this.#buffers = buffers;
+    this.id = id;
+    this.budget = budget;
+    this.sendWindow = sendWindow;
+  }
+
+  /** Bytes that wait. */
+  get queuedSize(): number {
+    return this.#size;
+  }
+
+  get isQueueEmpty(): boolean {
+    return this.#first === undefined;
+  }
+
+  /** Something waits, if only the end. */
+  get hasQueue(): boolean {
+    return this.#first !== undefined || this.isEnding;
+  }
+
+  /** A slice of the queue was sent. */
+  abstract onSent(): void;
+
+  /** The bytes have come that a body was waiting for. */
+  protected abstract onBodyReadable(): void;
+
+  /** A body failed amid its message. */
+  abstract onBodyFailed(): void;
+
+  /** Queues copies of both. False: the budget has no room for them, and nothing was taken. */
+  protected enqueue(head: Uint8Array, body: Uint8Array): boolean {
+    const size = head.length + body.length;
+    let block = this.#last?.block;
+    if (block === undefined || block.room < size) {
+      // Most queues are a single answer, whose block need not be larger.
+      const isAlone = this.#first === undefined;
+      const capacity = isAlone ? size : BufferPool.capacityFor(Math.max(size, HTTP2_BLOCK_SIZE));
+      if (!this.budget.tryReserve(capacity)) return false;
+      block = new Block(isAlone ? new Uint8Array(capacity) : this.#buffers.take(capacity));
+      this.#add(new QueueItem(block, undefined));
+    }
+    block.add(head);
+    block.add(body);
+    this.#size += size;
+    return true;
+  }
+
+  /** Queues a copy of `head`, and a body that is read when its turn comes. */
+  protected enqueueBody(head: Uint8Array, body: MessageBody): void {
+    const block = new Block(new Uint8Array(head.length));
+    this.budget.reserve(head.length);
+    block.add(head);
+    this.#add(new QueueItem(block, undefined));
+    this.#size += head.length + body.size;
+    if (body.size === 0) body.close();
+    else this.#add(new QueueItem(undefined, body));
+  }
+
+  #add(item: QueueItem): void {
+    if (this.#last === undefined) this.#first = item;
+    else this.#last.next = item;
+    this.#last = item;
+  }
+
+  /** Fills `target[offset, offset + sizeMax)` from the queue; returns the size, 0 only if `isAwaitingBody`. */
+  fill(target: Uint8Array, offset: number, sizeMax: number): number {
+    let size = 0;
+    while (size < sizeMax && this.#first !== undefined) {
+      const { block, body } = this.#first;
+      if (block !== undefined) {
+        const taken = Math.min(sizeMax - size, block.size);
+        target.set(block.bytes.subarray(block.start, block.start + taken), offset + size);
+        block.start += taken;
+        size += taken;
+        if (block.size === 0) this.#shift();
+      } else {
+        const wanted = Math.min(sizeMax - size, this.#first.bodySize);
+        const taken = body!.read(target.subarray(offset + size, offset + size + wanted));
+        if (taken === 0 && body!.whenReadable !== undefined) {
+          this.#awaitBody(body!.whenReadable());
+          break;
+        }
+        assert(taken > 0 && taken <= wanted, "a body must produce what is left of it");
+        this.#first.bodySize -= taken;
+        size += taken;
+        if (this.#first.bodySize === 0) this.#shift();
+      }
+    }
+    this.#size -= size;
+    return size;
+  }
+
+  #awaitBody(readable: Promise<void>): void {
+    this.isAwaitingBody = true;
+    readable.then(() => {
+      this.isAwaitingBody = false;
+      if (!this.isClosed) this.onBodyReadable();
+    });
+  }
+
+  #shift(): void {
+    const item = this.#first!;
+    this.#first = item.next;
+    if (item.next === undefined) this.#last = undefined;
+    if (item.block === undefined) return item.body!.close();
+    this.budget.release(item.block.bytes.length);
+    this.#buffers.give(item.block.bytes);
+  }
+
+  /** Drops what waits. */
+  protected clearQueue(): void {
+    while (this.#first !== undefined) this.#shift();
+    this.#size = 0;
+    this.isEnding = false;
+  }
+}

@@ -1,0 +1,103 @@
+import { AssertionError } from "../../../base/assert.ts";
+import { HTTP2_OUTPUT_BUFFER_SIZE, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
+import type { CreditBucket } from "./credit.ts";
+import type { FrameWriter } from "./frame_writer.ts";
+import { DEFAULT_WINDOW_SIZE, FRAME_HEADER_SIZE } from "../common/mod.ts";
+import type { SendQueue } from "./send_queue.ts";
+
+/** Bytes written to one connection in one step. */
+export const HTTP2_TURN_WRITE_MAX = 256 * 1024;
+/** One stream's share of a connection before the next stream's turn comes. */
+const HTTP2_SLICE_SIZE = 16 * 1024;
+
+/**
+ * What a connection may send, and who sends next. A small message on a stream without a queue goes straight to the output;
+ * streams with a queue take turns, a slice each, so that a large answer does not hold up the others.
+ */
+export class SendTurns {
+  /** What the client allows all streams together. */
+  window = DEFAULT_WINDOW_SIZE;
+  readonly #writer: FrameWriter;
+  readonly #credit: CreditBucket;
+  #first: SendQueue | undefined = undefined;
+  #last: SendQueue | undefined = undefined;
+
+  constructor(writer: FrameWriter, credit: CreditBucket) {
+    this.#writer = writer;
+    this.#credit = credit;
+  }
+
+  /** A stream could send at once if it were its turn. */
+  get isWaiting(): boolean {
+    return this.#first !== undefined && this.window > 0 && !this.#writer.isBlocked;
+  }
+
+  /** Whether a message of `size` may go to the output ahead of the streams that wait for their turn. */
+  hasRoomFor(size: number): boolean {
+    if (size > this.window) return false;
+    if (this.#writer.isBlocked && this.#writer.waitingSize + size > HTTP2_OUTPUT_BUFFER_SIZE) return false;
+    // While others wait and window is scarce, everybody waits for a turn: nobody starves.
+    return this.#first === undefined || this.window - size >= HTTP2_OUTPUT_BUFFER_SIZE;
+  }
+
+  /** Sends a message at once. Only after `hasRoomFor`, and within the stream's own window. */
+  send(stream: SendQueue, head: Uint8Array, body: Uint8Array): void {
+    const size = head.length + body.length;
+    this.window -= size;
+    stream.sendWindow -= size;
+    this.#credit.regain(1);
+    this.#writer.data(stream.id, head, body);
+  }
+
+  /** Gives a stream with a queue its place among those that wait for a turn. */
+  add(stream: SendQueue): void {
+    if (stream.isInTurn || stream.isAwaitingBody || stream.sendWindow <= 0) return;
+    stream.isInTurn = true;
+    stream.nextInTurn = undefined;
+    if (this.#last === undefined) this.#first = stream;
+    else this.#last.nextInTurn = stream;
+    this.#last = stream;
+    this.#writer.scheduleFlush();
+  }
+
+  clear(): void {
+    this.#first = this.#last = undefined;
+  }
+
+  /** Each stream in turn puts one slice into the output, up to the limit of one step. */
+  take(): void {
+    const writer = this.#writer;
+    const wasFlushCertain = writer.isFlushCertain;
+    writer.isFlushCertain = true;
+    for (let left = HTTP2_TURN_WRITE_MAX; left > 0 && this.isWaiting;) {
+      const stream = this.#first!;
+      this.#first = stream.nextInTurn;
+      if (this.#first === undefined) this.#last = undefined;
+      stream.isInTurn = false;
+      stream.nextInTurn = undefined;
+      if (!stream.isClosed && stream.hasQueue && stream.sendWindow > 0) left -= this.#sendSlice(stream);
+    }
+    writer.isFlushCertain = wasFlushCertain;
+  }
+
+  #sendSlice(stream: SendQueue): number {
+    const writer = this.#writer;
+    const sizeMax = Math.min(HTTP2_SLICE_SIZE, writer.frameSizeMax, this.window, stream.sendWindow);
+    let size: number;
+    try {
+      size = writer.filledData(stream.id, sizeMax, stream);
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      stream.onBodyFailed();
+      return 0;
+    }
+    // A client that grants a few bytes at a time makes work for nothing, and gets no credit for it.
+    if (size < sizeMax || size >= HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.regain(1);
+    this.window -= size;
+    stream.sendWindow -= size;
+    if (stream.queuedSize > 0) this.add(stream);
+    stream.onSent();
+    if (writer.waitingSize >= HTTP2_OUTPUT_BUFFER_SIZE - FRAME_HEADER_SIZE - HTTP2_SLICE_SIZE) writer.write();
+    return size;
+  }
+}

@@ -1,0 +1,107 @@
+import type { Budget, BudgetShare } from "../../admission/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { Timer } from "../../../io/clock.ts";
+import type { ByteStream } from "../../../io/net.ts";
+import { Http2Connection } from "./connection.ts";
+import { type Http2ServerOptions, Shared } from "./shared.ts";
+
+const TICK_MS = 1000;
+/** Ticks from one search for stalled answers to the next. */
+const STALL_SWEEP_TICKS = 15;
+
+/** Serves HTTP/2 on byte streams that were accepted, and sniffed, elsewhere. */
+export class Http2Server {
+  readonly #shared: Shared;
+  readonly #connections = new Set<Http2Connection>();
+  readonly #forget: (connection: Http2Connection) => void;
+  #ticker: Timer | undefined;
+  #tickCount = 0;
+  #isDraining = false;
+  #onEmpty: (() => void)[] = [];
+
+  constructor(options: Http2ServerOptions) {
+    this.#shared = new Shared(options);
+    this.#forget = (connection) => {
+      this.#connections.delete(connection);
+      if (this.#connections.size > 0) return;
+      this.#ticker?.cancel();
+      this.#ticker = undefined;
+      this.#checkEmpty();
+    };
+  }
+
+  get budget(): Budget {
+    return this.#shared.budget;
+  }
+
+  get connectionCount(): number {
+    return this.#connections.size;
+  }
+
+  /** Calls and exchanges in progress. */
+  get streamCount(): number {
+    let count = 0;
+    for (const connection of this.#connections) count += connection.streamCount;
+    return count;
+  }
+
+  /** Takes over a connection, and its share of the budget. `initialBytes` were read from it already, from the preface on. */
+  serve(
+    stream: ByteStream,
+    initialBytes: Uint8Array = EMPTY_BYTES,
+    share: BudgetShare = this.budget.share(stream.remoteAddress),
+  ): void {
+    if (this.#isDraining) {
+      share.close();
+      stream.destroy();
+      return;
+    }
+    const connection = new Http2Connection(this.#shared, stream, share, this.#forget);
+    this.#connections.add(connection);
+    this.#ticker ??= this.#shared.clock.every(TICK_MS, () => this.#tick());
+    connection.start(initialBytes);
+  }
+
+  /**
+   * Ends gracefully: tells every client to go elsewhere and resolves once what is in progress is done. After `deadlineMs`
+   * the rest is answered that the server stops, and dropped.
+   */
+  drain(deadlineMs: number): Promise<void> {
+    this.#isDraining = true;
+    for (const connection of [...this.#connections]) connection.drain();
+    const timer = this.#shared.clock.after(deadlineMs, () => {
+      for (const connection of [...this.#connections]) connection.stop();
+    });
+    return new Promise<void>((resolve) => {
+      this.#onEmpty.push(() => {
+        timer.cancel();
+        resolve();
+      });
+      this.#checkEmpty();
+    });
+  }
+
+  /** Tells every client of now to go elsewhere; what is in progress is done. New connections are served as ever. */
+  sendAway(): void {
+    for (const connection of [...this.#connections]) connection.drain();
+  }
+
+  /** Drops everything at once. */
+  destroy(): void {
+    this.#isDraining = true;
+    for (const connection of [...this.#connections]) connection.destroy();
+  }
+
+  #tick(): void {
+    const nowMs = this.#shared.clock.monotonicMs();
+    const sweepsStalls = ++this.#tickCount % STALL_SWEEP_TICKS === 0;
+    for (const connection of [...this.#connections]) connection.tick(nowMs, sweepsStalls);
+  }
+
+  #checkEmpty(): void {
+    if (this.#connections.size > 0) return;
+    const waiting = this.#onEmpty;
+    this.#onEmpty = [];
+    for (const resolve of waiting) resolve();
+  }
+}

@@ -1,0 +1,53 @@
+import { Budget, Scheduler } from "../../admission/mod.ts";
+import type { Clock } from "../../../io/clock.ts";
+import { BufferPool } from "../../../base/buffer_pool.ts";
+import { FlushQueue } from "./flush_queue.ts";
+import { type PingOptions, ProbeTimer } from "./pings.ts";
+import type { Application } from "./stream.ts";
+
+/** Streams open at once on a connection unless the operator says otherwise; one more is refused (REFUSED_STREAM). */
+const HTTP2_CONCURRENT_STREAMS_MAX = 0xffff_ffff;
+/** Size of a request's header list (grpc-go: 16 MiB); above it the stream is reset (FRAME_SIZE_ERROR, as grpc-go does). */
+const HTTP2_HEADER_LIST_SIZE_MAX = 256 * 1024;
+
+export interface Http2ServerOptions extends Partial<PingOptions> {
+  readonly application: Application;
+  readonly clock: Clock;
+  /** Shared with whatever else buffers for clients. Default: one of its own, of RPC_BUFFERED_BYTES_MAX. */
+  readonly budget?: Budget;
+  /** SETTINGS_MAX_CONCURRENT_STREAMS; advertised where it is below 2^32 - 1, the default. */
+  readonly concurrentStreamsMax?: number;
+  readonly headerListSizeMax?: number;
+}
+
+/** What the connections of a server have in common. */
+export class Shared implements PingOptions {
+  readonly application: Application;
+  readonly clock: Clock;
+  readonly budget: Budget;
+  readonly concurrentStreamsMax: number;
+  readonly headerListSizeMax: number;
+  readonly keepaliveIntervalMs: number;
+  readonly keepaliveTimeoutMs: number;
+  readonly pingIntervalMinMs: number;
+  readonly permitsPingWithoutStream: boolean;
+  readonly buffers: BufferPool = new BufferPool();
+  readonly flushes: FlushQueue = new FlushQueue();
+  readonly probes: ProbeTimer;
+  readonly scheduler: Scheduler;
+
+  /** Unless an option says otherwise: grpc-go's defaults. */
+  constructor(options: Http2ServerOptions) {
+    this.application = options.application;
+    this.clock = options.clock;
+    this.budget = options.budget ?? new Budget();
+    this.concurrentStreamsMax = options.concurrentStreamsMax ?? HTTP2_CONCURRENT_STREAMS_MAX;
+    this.headerListSizeMax = options.headerListSizeMax ?? HTTP2_HEADER_LIST_SIZE_MAX;
+    this.keepaliveIntervalMs = options.keepaliveIntervalMs ?? 2 * 60 * 60 * 1000;
+    this.keepaliveTimeoutMs = options.keepaliveTimeoutMs ?? 20_000;
+    this.pingIntervalMinMs = options.pingIntervalMinMs ?? 5000;
+    this.permitsPingWithoutStream = options.permitsPingWithoutStream ?? false;
+    this.probes = new ProbeTimer(options.clock);
+    this.scheduler = Scheduler.of(options.clock);
+  }
+}

@@ -1,0 +1,390 @@
+import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
+import type { BufferPool } from "../../../base/buffer_pool.ts";
+import { IdMap } from "../../../base/id_map.ts";
+import { HTTP2_BLOCK_SIZE, HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
+import type { ByteStream, HttpField, StreamSecurity } from "../../../io/net.ts";
+import type { MessageBody } from "../call/mod.ts";
+import { Block } from "./block.ts";
+import type { HeaderTemplate } from "./encoder.ts";
+import type { HeaderList } from "./field.ts";
+import type { FrameWriter } from "./frame_writer.ts";
+import { ErrorCode } from "../common/mod.ts";
+import { SendQueue } from "./send_queue.ts";
+import type { SendTurns } from "./send_turns.ts";
+
+/** A message up to this size goes straight to an idle connection's output; larger ones take their turns. */
+const HTTP2_DIRECT_WRITE_MAX = 64 * 1024;
+/** Closed streams remembered, to tell late frames from invalid ones; frames for older ones count as late. */
+const HTTP2_CLOSED_STREAMS_KEPT = 128;
+/** A stream's queue above which `send` asks the sender to hold back, and the size at which it may go on. */
+export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
+const HTTP2_SEND_LOW_WATER = 64 * 1024;
+
+/**
+ * Why a stream ended before its handler was done: the client reset it, the connection went away, the server stops, or
+ * there is no room left for what the client sends.
+ */
+export type AbortCause = "reset" | "lost" | "stopping" | "exhausted";
+
+/**
+ * What takes a request: one per stream. Calls come one at a time; none comes after `onAbort` or after the handler ended the
+ * stream. Only "lost" may come some turns late: until then the stream ignores what the handler does, its end included.
+ */
+export interface StreamHandler {
+  /**
+   * Body bytes `source[start, end)`, valid until this returns. Returns up to where it took them: short of `end` where it has
+   * paused the stream, or has done enough for one turn. The rest comes again, after `resume` or in a later turn.
+   */
+  onData(source: Uint8Array, start: number, end: number): number;
+  /** The request is complete. */
+  onEnd(): void;
+  /** The queue has fallen below the low-water mark after a write returned false. */
+  onDrain(): void;
+  /** On "stopping" and "exhausted" the handler may still end the stream with an answer; else nobody is there to hear it. */
+  onAbort(cause: AbortCause): void;
+}
+
+/** Decides who takes a request. */
+export interface Application {
+  /** Called for each well-formed header block: sets `stream.handler`, before it answers if it does so at once. */
+  accept(stream: Http2Stream): void;
+}
+
+/** Shared by all streams that hold nothing, which is nearly always all of them. Never changed. */
+const NOTHING_HELD: Block[] = [];
+
+/** One request and its response. */
+export class Http2Stream extends SendQueue {
+  readonly headers: HeaderList;
+  handler: StreamHandler | undefined = undefined;
+  /** What it takes of the budget by being open. */
+  readonly cost: number;
+
+  /** The client has sent END_STREAM. */
+  isRemoteEnded: boolean;
+  areHeadersSent = false;
+  receiveWindow = HTTP2_STREAM_WINDOW_SIZE;
+  /** Body bytes received, to be compared with content-length. */
+  receivedSize = 0;
+
+  /** Since when the queue has been seen at `stalledSize`. */
+  stalledSinceMs = 0;
+  stalledSize = 0;
+  /**
+   * A stream that goes on until its client ends it, such as a watch, may stand still as long as the client likes: all that
+   * it has queued is a bounded number of bytes. An answer may not: it may hold much more.
+   */
+  mayStall = false;
+  /** Its client keeps it open for as long as it can: a drain tells the handler that the server stops, and does not wait. */
+  endsAtDrain = false;
+
+  readonly #table: StreamTable;
+  #needsDrain = false;
+  #trailers: HeaderTemplate | readonly HttpField[] | undefined = undefined;
+
+  /** Bytes taken by the handler and not yet given back to the client as window. */
+  #consumedSize = 0;
+  #isPaused = false;
+  /** What the handler has not taken yet. */
+  #held: Block[] = NOTHING_HELD;
+  #isEndHeld = false;
+  #isDelivering = false;
+  /** What is held is delivered in a later turn. */
+  #isDeliveryDeferred = false;
+
+  constructor(
+    table: StreamTable,
+    id: number,
+    headers: HeaderList,
+    cost: number,
+    sendWindow: number,
+    isRemoteEnded: boolean,
+  ) {
+    super(id, table.budget, table.buffers, sendWindow);
+    this.#table = table;
+    this.headers = headers;
+    this.cost = cost;
+    this.isRemoteEnded = isRemoteEnded;
+  }
+
+  /** As those of the connection's ByteStream. */
+  get remoteAddress(): string {
+    return this.#table.remoteAddress;
+  }
+
+  get security(): StreamSecurity | undefined {
+    return this.#table.security;
+  }
+
+  // Sending.
+
+  /** Response headers, at most once, before anything else. */
+  sendHeaders(headers: HeaderTemplate | readonly HttpField[]): void {
+    if (this.isClosed) return;
+    this.areHeadersSent = true;
+    this.#table.writer.headers(this.id, headers, false);
+  }
+
+  /**
+   * Sends `head` and `body` as one piece, copied before this returns; `head` may be empty. False: hold back until
+   * `onDrain`. Undefined: the server's budget for buffered bytes is used up and nothing was taken.
+   */
+  write(head: Uint8Array, body: Uint8Array): boolean | undefined {
+    if (this.isClosed) return true;
+    const { turns } = this.#table;
+    const size = head.length + body.length;
+    if (
+      this.isQueueEmpty && size <= HTTP2_DIRECT_WRITE_MAX && size <= this.sendWindow && turns.hasRoomFor(size)
+    ) {
+      turns.send(this, head, body);
+      return true;
+    }
+    return this.enqueue(head, body) ? this.#awaitTurn() : undefined;
+  }
+
+  /** Sends `head` and then `body`, which is read as the client's window opens. False: hold back until `onDrain`. */
+  writeBody(head: Uint8Array, body: MessageBody): boolean {
+    if (this.isClosed) {
+      body.close();
+      return true;
+    }
+    this.enqueueBody(head, body);
+    return this.#awaitTurn();
+  }
+
+  #awaitTurn(): boolean {
+    this.#table.turns.add(this);
+    if (this.queuedSize >= HTTP2_SEND_HIGH_WATER) this.#needsDrain = true;
+    return !this.#needsDrain;
+  }
+
+  /** Completes the response after what is queued, with trailers or without. Nothing may be written after it. */
+  end(trailers: HeaderTemplate | readonly HttpField[] | undefined): void {
+    if (this.isClosed || this.isEnding) return;
+    this.#trailers = trailers;
+    if (this.isQueueEmpty) this.#finish();
+    else this.isEnding = true;
+  }
+
+  /** Ends the stream with an error. The handler hears nothing. */
+  reset(code: ErrorCode): void {
+    if (this.isClosed) return;
+    this.#table.writer.reset(this.id, code);
+    this.#table.close(this, !this.isRemoteEnded);
+  }
+
+  #finish(): void {
+    const { writer } = this.#table;
+    if (this.#trailers === undefined) writer.endOfData(this.id);
+    else writer.headers(this.id, this.#trailers, true);
+    // RFC 9113, section 8.1: an answer may come before the request is complete; NO_ERROR asks the client to stop sending.
+    const isAhead = !this.isRemoteEnded;
+    if (isAhead) writer.reset(this.id, ErrorCode.NO_ERROR);
+    this.#table.close(this, isAhead);
+  }
+
+  /** For the turns: completes the stream, or tells the handler that there is room again. */
+  onSent(): void {
+    if (this.isQueueEmpty && this.isEnding) {
+      this.#finish();
+    } else if (this.#needsDrain && this.queuedSize <= HTTP2_SEND_LOW_WATER) {
+      this.#needsDrain = false;
+      this.handler!.onDrain();
+    }
+  }
+
+  protected onBodyReadable(): void {
+    this.#table.turns.add(this);
+  }
+
+  /** For the turns: nothing is left but to reset the stream, as a part of a message may have been sent. */
+  onBodyFailed(): void {
+    this.reset(ErrorCode.INTERNAL_ERROR);
+    this.handler!.onAbort("reset");
+  }
+
+  // Receiving.
+
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** Stops and restarts the delivery of data; what still arrives within the window is held. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    if (!this.#isPaused || this.isClosed) return;
+    this.#isPaused = false;
+    if (!this.#isDelivering) this.#deliverHeld();
+  }
+
+  /** For the connection: body bytes arrived, `windowSize` counts their padding too. */
+  deliver(source: Uint8Array, start: number, end: number, windowSize: number): void {
+    const taken = this.#isPaused || this.#held.length > 0 ? start : this.#pass(source, start, end);
+    if (this.isClosed) return;
+    this.consume(windowSize - (end - taken));
+    if (taken === end) return;
+    if (!this.#hold(source, taken, end)) {
+      this.handler!.onAbort("exhausted");
+      this.reset(ErrorCode.ENHANCE_YOUR_CALM);
+    } else if (!this.#isPaused) this.#deferDelivery();
+  }
+
+  /** `size` bytes were taken: gives them back to the client as window, a quarter at a time. */
+  consume(size: number): void {
+    if (this.isRemoteEnded || this.isClosed) return;
+    this.#consumedSize += size;
+    if (this.#consumedSize < HTTP2_STREAM_WINDOW_SIZE / 4) return;
+    this.#table.writer.windowUpdate(this.id, this.#consumedSize);
+    this.receiveWindow += this.#consumedSize;
+    this.#consumedSize = 0;
+  }
+
+  /** For the connection: END_STREAM arrived. */
+  deliverEnd(): void {
+    if (this.#isPaused || this.#held.length > 0) this.#isEndHeld = true;
+    else this.handler!.onEnd();
+  }
+
+  #pass(source: Uint8Array, start: number, end: number): number {
+    this.#isDelivering = true;
+    const taken = this.handler!.onData(source, start, end);
+    this.#isDelivering = false;
+    return taken;
+  }
+
+  #hold(source: Uint8Array, start: number, end: number): boolean {
+    const last = this.#held.at(-1);
+    if (last !== undefined && last.room > 0) {
+      const part = Math.min(last.room, end - start);
+      last.add(source.subarray(start, start + part));
+      start += part;
+      if (start === end) return true;
+    }
+    const capacity = last === undefined ? end - start : Math.max(end - start, HTTP2_BLOCK_SIZE);
+    if (!this.budget.tryReserve(capacity)) return false;
+    const block = new Block(new Uint8Array(capacity));
+    block.add(source.subarray(start, end));
+    if (last === undefined) this.#held = [block];
+    else this.#held.push(block);
+    return true;
+  }
+
+  #deliverHeld(): void {
+    while (this.#held.length > 0 && !this.#isPaused) {
+      const block = this.#held[0];
+      const taken = this.#pass(block.bytes, block.start, block.end);
+      if (this.isClosed) return;
+      this.consume(taken - block.start);
+      block.start = taken;
+      if (block.size > 0) {
+        if (!this.#isPaused) this.#deferDelivery();
+        return;
+      }
+      this.#held.shift();
+      this.budget.release(block.bytes.length);
+      if (this.#held.length > 0 && !this.#table.scheduler.tryRun(this.budget.time)) return this.#deferDelivery();
+    }
+    if (this.#isEndHeld && this.#held.length === 0 && !this.#isPaused) {
+      this.#isEndHeld = false;
+      this.handler!.onEnd();
+    }
+  }
+
+  #deferDelivery(): void {
+    if (this.#isDeliveryDeferred) return;
+    this.#isDeliveryDeferred = true;
+    this.#table.scheduler.later(this.budget.time, () => {
+      this.#isDeliveryDeferred = false;
+      if (!this.isClosed) this.#deliverHeld();
+    });
+  }
+
+  /** For the table, once: gives back what the stream holds. */
+  release(): void {
+    for (const block of this.#held) this.budget.release(block.bytes.length);
+    this.#held = NOTHING_HELD;
+    this.clearQueue();
+  }
+}
+
+/** How a stream that is not open came to its end, as far as it is known. */
+export type StreamEnd = "here" | "by_client" | "forgotten";
+
+/** The streams of a connection, with what they share. */
+export class StreamTable {
+  readonly writer: FrameWriter;
+  readonly turns: SendTurns;
+  readonly budget: BudgetShare;
+  readonly buffers: BufferPool;
+  readonly scheduler: Scheduler;
+  readonly remoteAddress: string;
+  readonly security: StreamSecurity | undefined;
+  /** The highest id that the client has used. */
+  lastId = 0;
+  /** The client was told that no stream beyond `lastId` is served. */
+  isFinal = false;
+  readonly #open = new IdMap<Http2Stream>();
+  /** Ids of closed streams, negative where the client may not have known yet that it is closed. */
+  readonly #closedIds = new Int32Array(HTTP2_CLOSED_STREAMS_KEPT);
+  #closedNext = 0;
+
+  constructor(
+    writer: FrameWriter,
+    turns: SendTurns,
+    budget: BudgetShare,
+    { buffers, scheduler }: Pick<StreamTable, "buffers" | "scheduler">,
+    socket: ByteStream,
+  ) {
+    this.writer = writer;
+    this.turns = turns;
+    this.budget = budget;
+    this.buffers = buffers;
+    this.scheduler = scheduler;
+    this.remoteAddress = socket.remoteAddress;
+    this.security = socket.security;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  get(id: number): Http2Stream | undefined {
+    return this.#open.get(id);
+  }
+
+  values(): Http2Stream[] {
+    return this.#open.values();
+  }
+
+  add(stream: Http2Stream): void {
+    this.#open.add(stream);
+  }
+
+  /** Forgets a stream. `isAhead`: the client may still send on it, not knowing. */
+  close(stream: Http2Stream, isAhead: boolean): void {
+    if (stream.isClosed) return;
+    stream.isClosed = true;
+    stream.release();
+    this.#open.delete(stream.id);
+    this.budget.endCall(stream.cost);
+    this.rememberClosed(stream.id, isAhead);
+    // The connection ends with its last stream.
+    if (this.isFinal && this.#open.size === 0) this.writer.scheduleFlush();
+  }
+
+  rememberClosed(id: number, isAhead: boolean): void {
+    this.#closedIds[this.#closedNext] = isAhead ? -id : id;
+    this.#closedNext = (this.#closedNext + 1) % this.#closedIds.length;
+  }
+
+  endOf(id: number): StreamEnd {
+    for (let i = 0; i < this.#closedIds.length; i++) {
+      if (this.#closedIds[i] === -id) return "here";
+      if (this.#closedIds[i] === id) return "by_client";
+    }
+    return "forgotten";
+  }
+}

@@ -1,0 +1,57 @@
+import type { BudgetShare } from "../../admission/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+
+const EMPTY_VIEW: DataView = new DataView(EMPTY_BYTES.buffer);
+
+/** Bytes that wait for their turn, `bytes[start, end)`. The buffer counts in the client's share, and an empty queue has none. */
+export class ByteQueue {
+  bytes = EMPTY_BYTES;
+  view = EMPTY_VIEW;
+  start = 0;
+  end = 0;
+  readonly #share: BudgetShare;
+
+  constructor(share: BudgetShare) {
+    this.#share = share;
+  }
+
+  get size(): number {
+    return this.end - this.start;
+  }
+
+  /** Whether the client's share allows for `size` more bytes. */
+  hasRoomFor(size: number): boolean {
+    const growth = this.size + size - this.bytes.length;
+    if (growth <= 0) return true;
+    if (!this.#share.tryReserve(growth)) return false;
+    this.#share.release(growth);
+    return true;
+  }
+
+  /** Adds `size` bytes, and returns where in `bytes` the caller has to write them. */
+  claim(size: number): number {
+    if (this.end + size > this.bytes.length) {
+      const kept = this.bytes.subarray(this.start, this.end);
+      this.#replace(new Uint8Array(kept.length + Math.max(size, kept.length)), kept.length);
+      this.bytes.set(kept);
+    }
+    this.end += size;
+    return this.end - size;
+  }
+
+  /** Removes the first `size` bytes. */
+  drop(size: number): void {
+    this.start += size;
+    if (this.size === 0) this.#replace(EMPTY_BYTES, 0);
+  }
+
+  #replace(bytes: Uint8Array, size: number): void {
+    if (bytes === this.bytes) return;
+    this.#share.reserve(bytes.length);
+    this.#share.release(this.bytes.length);
+    this.bytes = bytes;
+    this.view = bytes === EMPTY_BYTES ? EMPTY_VIEW : new DataView(bytes.buffer);
+    this.start = 0;
+    this.end = size;
+  }
+}

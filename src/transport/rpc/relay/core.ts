@@ -1,0 +1,248 @@
+/** The relay on the core thread: it calls the methods for the clients of one front. */
+import { type Budget, type ClientJob, Scheduler } from "../../admission/mod.ts";
+import { utf8, utf8Text } from "../../../base/bytes.ts";
+import { IdMap } from "../../../base/id_map.ts";
+import { RELAY_PIECES_SIZE, RELAY_REQUESTS_SIZE_MAX, RELAY_SLICE_SIZE } from "./limits.ts";
+import { assert } from "../../../base/assert.ts";
+import { RingBuffer } from "../../../base/ring_buffer.ts";
+import type { Clock } from "../../../io/clock.ts";
+import { type MessageBody, metadataFromPairs, type Method, NO_METADATA, RpcError } from "../call/mod.ts";
+import type { Waker } from "../../../io/threads.ts";
+import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall, statusOfFault } from "./core_calls.ts";
+import { Lane } from "./lane.ts";
+import { Link, type LinkEnd } from "./link.ts";
+import {
+  CONNECTION_LOST,
+  decodeStatus,
+  encodeStatus,
+  nextId,
+  NO_BUFFER_SPACE,
+  RECORD_HEAD_SIZE,
+  REPORTED_FRACTION,
+  ToCore,
+  ToFront,
+} from "./records.ts";
+
+/** Bytes of a connection's answers that may wait for the ring. Beyond them the core thread takes none of its requests. */
+const RELAY_ANSWERS_SIZE_MAX = 64 * 1024;
+
+export interface CoreRelayParts {
+  readonly end: LinkEnd;
+  readonly waker: Waker;
+  readonly clock: Clock;
+  readonly methods: readonly Method[];
+  /** The same for all fronts. */
+  readonly budget: Budget;
+}
+
+/** The piece of a body that is being sent. */
+const piece = new Uint8Array(RELAY_PIECES_SIZE);
+
+export class CoreRelay {
+  readonly parts: CoreRelayParts;
+  readonly link: Link;
+  readonly scheduler: Scheduler;
+  callCount = 0;
+  /** Lanes with streams that wait for room. */
+  readonly waiting = new RingBuffer<CoreLane>();
+  readonly #lanes = new IdMap<CoreLane>();
+
+  constructor(parts: CoreRelayParts) {
+    this.parts = parts;
+    this.scheduler = Scheduler.of(parts.clock);
+    this.link = new Link({ ...parts, later: (flush) => queueMicrotask(flush), onFrame: this.#onFrame });
+  }
+
+  get connectionCount(): number {
+    return this.#lanes.size;
+  }
+
+  /** A lane has sent all it had. The next one goes on in any case: else other clients could keep it waiting for ever. */
+  readonly drain = (): void => {
+    for (let left = this.waiting.size; left > 0; left--) {
+      const lane = this.waiting.shift()!;
+      if (lane.drain()) this.waiting.push(lane);
+      if (this.link.isCrowded) return;
+    }
+  };
+
+  readonly #onFrame = (id: number, bytes: Uint8Array, view: DataView, start: number, end: number): void => {
+    const lane = this.#lanes.get(id);
+    if (lane === undefined) return this.#lanes.add(new CoreLane(this, id, utf8Text(bytes.subarray(start, end))));
+    if (start < end) return lane.receive(bytes, view, start, end);
+    this.#lanes.delete(id);
+    lane.close();
+  };
+}
+
+/** Whether a lane's records are handled as they come, wait for a later turn, or wait until its answers have left. */
+type Reading = "at once" | "in turn" | "after answers";
+
+/** A lane is a connection to the scheduler of the core thread, with an account of its own. */
+class CoreLane extends Lane implements CallLane {
+  readonly peer: string;
+  readonly calls = new IdMap<CoreCall>();
+  metadata = NO_METADATA;
+  certificate: Uint8Array | undefined = undefined;
+  nowMs = 0;
+  readonly #relay: CoreRelay;
+  readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody; readonly isCall: boolean }>();
+  /** Streams that wait for room in the ring. */
+  readonly #waiting = new RingBuffer<CoreStreamCall>();
+  #hasTurn = false;
+
+  #lastBodyId = 0;
+  #metadataCost = 0;
+  /** Bytes of handled records that the front has not been told of. */
+  #takenSize = 0;
+  #reading: Reading = "at once";
+
+  constructor(relay: CoreRelay, id: number, peer: string) {
+    super(relay.link, id, relay.parts.budget.share(peer));
+    this.#relay = relay;
+    this.peer = peer;
+    this.share.onUser = (name = "") => this.send(ToFront.USER, 0, 0, utf8(name));
+    this.share.onTenant = (id = "") => this.send(ToFront.TENANT, 0, 0, utf8(id));
+  }
+
+  override receive(bytes: Uint8Array, view: DataView, start: number, end: number): void {
+    const { scheduler, parts: { clock } } = this.#relay;
+    if (this.#reading === "at once" && !scheduler.tryRead(this.share.time)) this.#readInTurn();
+    if (this.#reading !== "at once") return this.keepUnread(bytes, start, end);
+    this.nowMs = clock.monotonicMs();
+    super.receive(bytes, view, start, end);
+    if (this.#isOutOfTime) this.#readInTurn();
+  }
+
+  sendBody(callId: number, body: MessageBody, isCall: boolean): void {
+    if (this.isClosed) return body.close();
+    const id = this.#lastBodyId = nextId(this.#lastBodyId, this.#bodies);
+    this.#bodies.add({ id, body, isCall });
+    if (isCall) this.share.tryBeginCall(0);
+    this.send(ToFront.BODY, callId, body.size, utf8(String(id)));
+  }
+
+  /** One event for thousands of streams fills any ring. Their copies would use up the budget, and end the streams. */
+  mustWait(call: CoreStreamCall): boolean {
+    if (this.unsent.size < RELAY_SLICE_SIZE && (this.#hasTurn || !this.link.isCrowded)) return false;
+    if (this.#waiting.size === 0 && !this.#hasTurn) this.#relay.waiting.push(this);
+    this.#waiting.push(call);
+    return true;
+  }
+
+  /** Lets waiting streams send. Returns whether some still wait. */
+  drain(): boolean {
+    this.#hasTurn = true;
+    while (this.#waiting.size > 0 && this.unsent.size < RELAY_SLICE_SIZE) this.#waiting.shift()!.drain();
+    this.#hasTurn = false;
+    return this.#waiting.size > 0;
+  }
+
+  override close(): void {
+    super.close();
+    this.#relay.scheduler.forEach(this.share.time, this.calls.values(), (call) => call.cancel(CONNECTION_LOST));
+    for (const { id } of this.#bodies.values()) this.#closeBody(id);
+    this.share.release(this.#metadataCost);
+    this.share.close();
+  }
+
+  protected override sendUnsent(sizeMax: number): boolean {
+    const hasMore = super.sendUnsent(sizeMax);
+    if (this.#reading === "after answers" && !hasMore) this.#readInTurn();
+    if (this.#relay.waiting.size > 0 && !hasMore) queueMicrotask(this.#relay.drain);
+    return hasMore;
+  }
+
+  #closeBody(id: number): void {
+    const { body, isCall } = this.#bodies.get(id)!;
+    this.#bodies.delete(id);
+    body.close();
+    if (isCall) this.share.endCall(0);
+  }
+
+  get #isOutOfTime(): boolean {
+    return this.#reading === "in turn";
+  }
+
+  #readInTurn(): void {
+    this.#reading = "in turn";
+    this.#relay.scheduler.submit(this.share.time, this.#input);
+  }
+
+  readonly #input: ClientJob = {
+    isInput: true,
+    step: () => {
+      this.#reading = "at once";
+      this.nowMs = this.#relay.parts.clock.monotonicMs();
+      this.takeUnread();
+      return this.#isOutOfTime ? "running" : "done";
+    },
+  };
+
+  protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
+    const { clock, methods } = this.#relay.parts;
+    if (kind >= ToCore.CALL) this.#call(methods[kind - ToCore.CALL], id, this.nowMs + number, bytes);
+    else this.#takeOther(kind, id, number, bytes);
+    this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
+    if (this.#takenSize >= RELAY_REQUESTS_SIZE_MAX * REPORTED_FRACTION) {
+      this.send(ToFront.TAKEN, 0, this.#takenSize);
+      this.#takenSize = 0;
+    }
+    this.nowMs = clock.monotonicMs();
+    if (this.unsent.size > RELAY_ANSWERS_SIZE_MAX) this.#reading = "after answers";
+    else if (this.#relay.scheduler.isTimeUp(this.nowMs)) this.#reading = "in turn";
+    return this.#reading === "at once";
+  }
+
+  #call(method: Method, id: number, deadlineMs: number, request: Uint8Array): void {
+    this.#relay.callCount++;
+    // The front counts what the call itself takes.
+    const cost = this.#metadataCost;
+    if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(NO_BUFFER_SPACE));
+    if (method.kind === "unary") new CoreUnaryCall(this, id, method, deadlineMs, cost).start(method, request);
+    else new CoreStreamCall(this, id, method, deadlineMs, cost).start(method, request);
+  }
+
+  #takeOther(kind: number, id: number, number: number, bytes: Uint8Array): void {
+    switch (kind) {
+      case ToCore.METADATA:
+        this.metadata = metadataFromPairs(JSON.parse(utf8Text(bytes)));
+        this.share.release(this.#metadataCost);
+        return this.share.reserve(this.#metadataCost = number);
+      case ToCore.CERTIFICATE:
+        this.certificate = bytes.length === 0 ? undefined : bytes.slice();
+        return;
+      case ToCore.FETCH:
+        return this.#sendPiece(id, piece.subarray(0, number), 0);
+      case ToCore.CLOSE_BODY:
+        return this.#closeBody(id);
+      case ToCore.CANCEL:
+        return this.calls.get(id)?.cancel(new RpcError(...decodeStatus(number, bytes)));
+      default:
+        // The call is gone if its handler has ended it meanwhile.
+        return (this.calls.get(id) as CoreStreamCall | undefined)?.take(kind, number, bytes);
+    }
+  }
+
+  /** `target[0, filled)` has been read already. */
+  #sendPiece(id: number, target: Uint8Array, filled: number): void {
+    const entry = this.#bodies.get(id)!;
+    const { body } = entry;
+    try {
+      while (filled < target.length) {
+        const read = body.read(target.subarray(filled));
+        filled += read;
+        if (read > 0) continue;
+        assert(body.whenReadable !== undefined, "a body must produce what is left of it");
+        // Other bodies use the shared buffer meanwhile. The front has counted this much for the client.
+        const own = target.buffer === piece.buffer ? target.slice() : target;
+        return void body.whenReadable().then(() => {
+          if (this.#bodies.get(id) === entry) this.#sendPiece(id, own, filled);
+        });
+      }
+    } catch (fault) {
+      return this.send(ToFront.PIECE_FAILED, id, ...encodeStatus(statusOfFault(fault)));
+    }
+    this.send(ToFront.PIECE, id, 0, target);
+  }
+}

@@ -1,0 +1,293 @@
+/** The calls of a front's clients, as handlers on the core thread see them. */
+import { AssertionError } from "../../../base/assert.ts";
+import type { BudgetShare } from "../../admission/mod.ts";
+import type { IdMap } from "../../../base/id_map.ts";
+import { RELAY_ANSWER_WINDOW_SIZE, RELAY_REQUEST_WINDOW_SIZE } from "./limits.ts";
+import {
+  type Call,
+  type CallFigures,
+  Code,
+  type MessageBody,
+  type Metadata,
+  type Method,
+  type RpcError,
+  statusOf,
+  type StreamCall,
+  type StreamMethod,
+  type UnaryCall,
+  type UnaryMethod,
+  UNCOUNTED,
+} from "../call/mod.ts";
+import type { Lane } from "./lane.ts";
+import { costOf, encodeStatus, NO_BUFFER_SPACE, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
+
+/** A lane, with what it knows of the caller of its next call. */
+export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate"> {
+  readonly calls: IdMap<CoreCall>;
+  /** The monotonic clock, as it was read before the present record. */
+  readonly nowMs: number;
+  /** `isCall`: the body counts as an open call until it is closed. */
+  sendBody(callId: number, body: MessageBody, isCall: boolean): void;
+  /** As `StreamCall.mustWait`. */
+  mustWait(call: CoreStreamCall): boolean;
+}
+
+/** What a client is told of an exception. An assertion is thrown again: it ends the process. */
+export function statusOfFault(fault: unknown): RpcError {
+  if (fault instanceof AssertionError) throw fault;
+  return statusOf(fault);
+}
+
+export abstract class CoreCall implements Call {
+  readonly id: number;
+  readonly path: string;
+  readonly metadata: Metadata;
+  readonly certificate: Uint8Array | undefined;
+  readonly deadlineMs: number;
+  readonly startMs: number;
+  isClosed = false;
+  protected readonly lane: CallLane;
+  protected readonly figures: CallFigures;
+  /** What the call holds of its budget. */
+  protected cost: number;
+  readonly #begun: number;
+  #cancelListeners: ((cause: RpcError) => void)[] | undefined = undefined;
+  #cancelCause: RpcError | undefined = undefined;
+
+  constructor(lane: CallLane, id: number, method: Method, deadlineMs: number, cost: number) {
+    this.lane = lane;
+    this.id = id;
+    this.path = method.path;
+    this.metadata = lane.metadata;
+    this.certificate = lane.certificate;
+    this.deadlineMs = deadlineMs;
+    this.startMs = lane.nowMs;
+    this.cost = cost;
+    this.figures = method.figures ?? UNCOUNTED;
+    this.#begun = this.figures.begin();
+    lane.calls.add(this);
+  }
+
+  get peer(): string {
+    return this.lane.peer;
+  }
+
+  get budget(): BudgetShare {
+    return this.lane.share;
+  }
+
+  onCancel(listener: (cause: RpcError) => void): void {
+    if (this.#cancelCause !== undefined) listener(this.#cancelCause);
+    else (this.#cancelListeners ??= []).push(listener);
+  }
+
+  fail(code: Code, message: string, details?: Uint8Array): void {
+    if (this.isClosed) return;
+    this.close(code);
+    this.lane.send(ToFront.FAIL, this.id, ...encodeStatus({ code, message, details }));
+  }
+
+  abort(cause: RpcError): void {
+    if (this.isClosed) return;
+    this.lane.send(ToFront.FAIL, this.id, ...encodeStatus(cause));
+    this.cancel(cause);
+  }
+
+  /** The call has ended for its client: the handler is told. */
+  cancel(cause: RpcError): void {
+    if (this.isClosed) return;
+    this.close(cause.code);
+    this.#cancelCause = cause;
+    for (const listener of this.#cancelListeners ?? []) listener(cause);
+  }
+
+  protected close(code: Code): void {
+    this.isClosed = true;
+    this.figures.end(code, this.#begun);
+    this.lane.calls.delete(this.id);
+    this.budget.endCall(this.cost);
+  }
+}
+
+export class CoreUnaryCall extends CoreCall implements UnaryCall {
+  start(method: UnaryMethod, request: Uint8Array): void {
+    this.figures.received(request.length);
+    try {
+      const pending = method.handle(this, request);
+      if (pending instanceof Promise) pending.catch(this.#threw.bind(this));
+    } catch (fault) {
+      this.#threw(fault);
+    }
+  }
+
+  reply(message: Uint8Array): void {
+    if (this.isClosed) return;
+    this.figures.sent(message.length);
+    if (this.lane.trySend(ToFront.MESSAGE, this.id, 0, message)) this.close(Code.OK);
+    // The request was carried out, so the client is not asked to try again.
+    else this.fail(Code.RESOURCE_EXHAUSTED, "server has no buffer space left for this reply");
+  }
+
+  replyBody(body: MessageBody): void {
+    if (this.isClosed) return body.close();
+    this.figures.sent(body.size);
+    this.close(Code.OK);
+    this.lane.sendBody(this.id, body, true);
+  }
+
+  #threw(fault: unknown): void {
+    const { code, message, details } = statusOfFault(fault);
+    this.fail(code, message, details);
+  }
+}
+
+export class CoreStreamCall extends CoreCall implements StreamCall {
+  // From the client.
+  #messageListener: ((message: Uint8Array) => void) | undefined = undefined;
+  #halfCloseListener: (() => void) | undefined = undefined;
+  #isPaused = false;
+  #isDelivering = false;
+  /** What was on its way when the handler paused the call, a window at most. */
+  readonly #held: Uint8Array[] = [];
+  #isHalfCloseHeld = false;
+  /** The cost of messages of which the front does not know that the handler has taken them. */
+  #takenCost = 0;
+
+  // To the client.
+  #drainListener: (() => void) | undefined = undefined;
+  /** The cost of messages that the door is not known to have taken. */
+  #sentCost = 0;
+  #needsDrain = false;
+
+  start(method: StreamMethod, request: Uint8Array): void {
+    if (method.kind !== "server_streaming") return this.#run(() => method.handle(this));
+    this.figures.received(request.length);
+    this.#run(() => method.handle(this, request));
+  }
+
+  onMessage(listener: (message: Uint8Array) => void): void {
+    this.#messageListener = listener;
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#halfCloseListener = listener;
+  }
+
+  onDrain(listener: () => void): void {
+    this.#drainListener = listener;
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (!this.#isDelivering) this.#deliverHeld();
+  }
+
+  /** The front does not report the last part of a window, so that part counts as taken. */
+  get queuedSize(): number {
+    return Math.max(0, this.#sentCost - RELAY_ANSWER_WINDOW_SIZE * REPORTED_FRACTION);
+  }
+
+  mustWait(): boolean {
+    return this.lane.mustWait(this);
+  }
+
+  /** Lets the handler send again. */
+  drain(): void {
+    if (!this.isClosed) this.#run(() => this.#drainListener?.());
+  }
+
+  sendHeaders(): void {
+    if (!this.isClosed) this.lane.send(ToFront.HEADERS, this.id);
+  }
+
+  send(message: Uint8Array): boolean {
+    if (this.isClosed) return true;
+    if (this.lane.trySend(ToFront.MESSAGE, this.id, 0, message)) return this.#onSent(message.length);
+    this.abort(NO_BUFFER_SPACE);
+    return true;
+  }
+
+  sendBody(body: MessageBody): boolean {
+    if (this.isClosed) {
+      body.close();
+      return true;
+    }
+    this.lane.sendBody(this.id, body, false);
+    return this.#onSent(body.size);
+  }
+
+  end(): void {
+    if (this.isClosed) return;
+    this.close(Code.OK);
+    this.lane.send(ToFront.END, this.id);
+  }
+
+  /** A record for this call. */
+  take(kind: number, number: number, bytes: Uint8Array): void {
+    switch (kind) {
+      case ToCore.MESSAGE:
+        if (!this.#isPaused) return this.#deliver(bytes);
+        if (!this.budget.tryReserve(costOf(bytes.length))) return this.abort(NO_BUFFER_SPACE);
+        this.cost += costOf(bytes.length);
+        this.#held.push(bytes.slice());
+        return;
+      case ToCore.HALF_CLOSE:
+        this.#isHalfCloseHeld = true;
+        return this.#deliverHeld();
+      case ToCore.CREDIT:
+        this.#sentCost -= number;
+        if (!this.#needsDrain || this.#sentCost > RELAY_ANSWER_WINDOW_SIZE / 2) return;
+        this.#needsDrain = false;
+        return this.drain();
+    }
+  }
+
+  protected override close(code: Code): void {
+    super.close(code);
+    this.#held.length = this.#sentCost = 0;
+  }
+
+  #onSent(size: number): boolean {
+    this.figures.sent(size);
+    this.#sentCost += costOf(size);
+    if (this.#sentCost >= RELAY_ANSWER_WINDOW_SIZE) this.#needsDrain = true;
+    return !this.#needsDrain;
+  }
+
+  #deliver(message: Uint8Array): void {
+    this.figures.received(message.length);
+    this.#isDelivering = true;
+    this.#run(() => this.#messageListener?.(message));
+    this.#isDelivering = false;
+    this.#takenCost += costOf(message.length);
+    if (this.#takenCost < RELAY_REQUEST_WINDOW_SIZE * REPORTED_FRACTION) return;
+    this.lane.send(ToFront.CREDIT, this.id, this.#takenCost);
+    this.#takenCost = 0;
+  }
+
+  #deliverHeld(): void {
+    while (this.#held.length > 0 && !this.#isPaused) {
+      const message = this.#held.shift()!;
+      this.cost -= costOf(message.length);
+      this.budget.release(costOf(message.length));
+      this.#deliver(message);
+    }
+    if (!this.#isHalfCloseHeld || this.#isPaused || this.isClosed) return;
+    this.#isHalfCloseHeld = false;
+    this.#run(() => this.#halfCloseListener?.());
+  }
+
+  /** If a listener throws, the handler is told: it may keep state for the call, such as watchers in the store. */
+  #run(step: () => void | Promise<void>): void {
+    try {
+      const pending = step();
+      if (pending instanceof Promise) pending.catch((fault) => this.abort(statusOfFault(fault)));
+    } catch (fault) {
+      this.abort(statusOfFault(fault));
+    }
+  }
+}

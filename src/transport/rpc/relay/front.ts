@@ -1,0 +1,231 @@
+/** The relay on a front thread: methods that pass their calls on to the core thread. */
+import { type BudgetShare, type MemoryBudget, Scheduler } from "../../admission/mod.ts";
+import { EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
+import { IdMap } from "../../../base/id_map.ts";
+import { RELAY_REQUESTS_SIZE_MAX } from "./limits.ts";
+import type { Clock } from "../../../io/clock.ts";
+import {
+  type Call,
+  type Metadata,
+  type Method,
+  NO_METADATA,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../call/mod.ts";
+import type { Waker } from "../../../io/threads.ts";
+import { FrontBody } from "./front_body.ts";
+import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";
+import { Lane } from "./lane.ts";
+import { Link, type LinkEnd } from "./link.ts";
+import {
+  CONNECTION_LOST,
+  decodeStatus,
+  encodeStatus,
+  metadataCost,
+  nextId,
+  NO_BUFFER_SPACE,
+  ToCore,
+  ToFront,
+} from "./records.ts";
+
+/** What a front has to know of a method. */
+export type MethodShape = Pick<Method, "path" | "kind">;
+
+/** The connection of a client, as its lane sees it. */
+export interface FrontClient {
+  readonly remoteAddress: string;
+  /** Stops and restarts reading from the client. */
+  hold(): void;
+  release(): void;
+}
+
+export class FrontRelay {
+  readonly clock: Clock;
+  readonly link: Link;
+  readonly scheduler: Scheduler;
+  readonly lanes = new IdMap<FrontLane>();
+  /** How often a client was held back. */
+  holdCount = 0;
+  /** A call finds its lane by its budget, whichever door it has come through. */
+  readonly #laneOfShare = new WeakMap<MemoryBudget, FrontLane>();
+  #lastId = 0;
+
+  constructor(end: LinkEnd, waker: Waker, clock: Clock) {
+    this.clock = clock;
+    this.scheduler = Scheduler.of(clock);
+    this.link = new Link({
+      end,
+      waker,
+      // After all sockets of this turn: each wake-up costs the core thread as much as several requests.
+      later: (flush) => clock.defer(flush),
+      onFrame: (id, bytes, view, start, end) => this.lanes.get(id)?.receive(bytes, view, start, end),
+    });
+  }
+
+  /** Opens the lane for all calls whose budget is `share`. The caller closes it. */
+  connect(client: FrontClient, share: BudgetShare): FrontLane {
+    const lane = new FrontLane(this, this.#lastId = nextId(this.#lastId, this.lanes), share, client);
+    this.lanes.add(lane);
+    this.#laneOfShare.set(share, lane);
+    return lane;
+  }
+
+  /** Stand-ins for the methods of the core thread, which `shapes` lists in their order there. */
+  methods(shapes: readonly MethodShape[]): Method[] {
+    const laneOf = (call: Call) => this.#laneOfShare.get(call.budget)!;
+    return shapes.map(({ path, kind }, position): Method => {
+      if (kind === "unary") {
+        return { path, kind, handle: (call, request) => laneOf(call).callUnary(position, call, request) };
+      }
+      const handle = (call: StreamCall, request = EMPTY_BYTES) => laneOf(call).callStream(position, call, request);
+      return { path, kind, handle };
+    });
+  }
+}
+
+export class FrontLane extends Lane {
+  readonly #relay: FrontRelay;
+  readonly #client: FrontClient;
+  readonly #calls = new IdMap<FrontCall>();
+  readonly #bodies = new IdMap<FrontBody>();
+  #lastId = 0;
+  /** The core thread has been told of this lane. */
+  #isKnown = false;
+  /** Bytes of the records that the core thread has handled. */
+  #takenSize = 0;
+  #isHeld = false;
+  /** What the core thread knows of the caller. */
+  #metadata = NO_METADATA;
+  #metadataText = "";
+  #metadataCost = 0;
+  #certificate: Uint8Array | undefined = undefined;
+
+  constructor(relay: FrontRelay, id: number, share: BudgetShare, client: FrontClient) {
+    super(relay.link, id, share);
+    this.#relay = relay;
+    this.#client = client;
+    this.awaitRoom();
+  }
+
+  callUnary(method: number, call: UnaryCall, request: Uint8Array): void {
+    this.#add(new FrontUnary(this.#begin(method, call, request), call));
+  }
+
+  callStream(method: number, call: StreamCall, request: Uint8Array): void {
+    const stream = new FrontStream(this.#begin(method, call, request), call, this);
+    this.#add(stream);
+    stream.listen();
+  }
+
+  override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
+    // The door has counted the request already. A copy that waits is no reason to refuse it, unless others wait, too.
+    if (!this.#isHeld) this.send(kind, id, number, bytes);
+    else if (!super.trySend(kind, id, number, bytes)) return false;
+    if (this.#isHeld || this.sentSize - this.#takenSize <= RELAY_REQUESTS_SIZE_MAX) return true;
+    this.#isHeld = true;
+    this.#relay.holdCount++;
+    this.#client.hold();
+    return true;
+  }
+
+  override close(): void {
+    super.close();
+    this.#relay.lanes.delete(this.id);
+    this.#keepMetadata(NO_METADATA, "", 0);
+    for (const body of this.#bodies.values()) body.fail(CONNECTION_LOST);
+    const { code, message } = CONNECTION_LOST;
+    this.#relay.scheduler.forEach(this.share.time, this.#calls.values(), ({ call }) => call.fail(code, message));
+    this.awaitRoom();
+  }
+
+  protected override sendUnsent(sizeMax: number): boolean {
+    if (this.isClosed) {
+      if (this.#isKnown) this.link.writeFrame(this.id, EMPTY_BYTES);
+      return false;
+    }
+    if (this.#isKnown) return super.sendUnsent(sizeMax);
+    this.#isKnown = true;
+    this.link.writeFrame(this.id, utf8(this.#client.remoteAddress));
+    return true;
+  }
+
+  /** Sends a call and returns its id. Throws an RpcError if that cannot be. */
+  #begin(method: number, { metadata, certificate, deadlineMs }: Call, request: Uint8Array): number {
+    if (this.isClosed) throw CONNECTION_LOST;
+    if (metadata !== this.#metadata) this.#tellMetadata(metadata);
+    if (certificate !== this.#certificate) this.send(ToCore.CERTIFICATE, 0, 0, this.#certificate = certificate);
+    const id = this.#lastId = nextId(this.#lastId, this.#calls);
+    // The clocks of two threads need not have the same origin.
+    const leftMs = deadlineMs === Infinity ? Infinity : deadlineMs - this.#relay.clock.monotonicMs();
+    if (!this.trySend(ToCore.CALL + method, id, leftMs, request)) throw NO_BUFFER_SPACE;
+    return id;
+  }
+
+  /** Handlers read only the first value of a name. With one byte, HPACK repeats a field of four thousand. */
+  #tellMetadata(metadata: Metadata): void {
+    const firsts = new Map<string, string>();
+    for (const [name, value] of metadata.entries()) if (!firsts.has(name)) firsts.set(name, value);
+    const text = JSON.stringify([...firsts]), cost = metadataCost(text.length, firsts.size);
+    if (text !== this.#metadataText && !this.trySend(ToCore.METADATA, 0, cost, utf8(text))) throw NO_BUFFER_SPACE;
+    this.#keepMetadata(metadata, text, cost);
+  }
+
+  /** It outlives its call, and may be large. */
+  #keepMetadata(metadata: Metadata, text: string, cost: number): void {
+    this.share.release(this.#metadataCost - cost);
+    this.#metadata = metadata;
+    this.#metadataText = text;
+    this.#metadataCost = cost;
+  }
+
+  #add(added: FrontCall): void {
+    this.#calls.add(added);
+    added.call.onCancel((cause) => {
+      this.#calls.delete(added.id);
+      this.send(ToCore.CANCEL, added.id, ...encodeStatus(cause));
+    });
+  }
+
+  protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
+    switch (kind) {
+      case ToFront.TAKEN:
+        this.#onTaken(number);
+        break;
+      case ToFront.USER:
+        this.share.setUser(utf8Text(bytes) || undefined);
+        break;
+      case ToFront.TENANT:
+        this.share.setTenant(utf8Text(bytes) || undefined);
+        break;
+      case ToFront.PIECE:
+        this.#bodies.get(id)?.add(bytes);
+        break;
+      case ToFront.PIECE_FAILED:
+        this.#bodies.get(id)?.fail(new RpcError(...decodeStatus(number, bytes)));
+        break;
+      default:
+        this.#takeForCall(kind, id, number, bytes);
+    }
+    return true;
+  }
+
+  /** The call is gone if its client has cancelled it meanwhile. */
+  #takeForCall(kind: number, id: number, number: number, bytes: Uint8Array): void {
+    const found = this.#calls.get(id);
+    if (kind === ToFront.BODY) {
+      const body = new FrontBody(Number(utf8Text(bytes)), number, this, this.#bodies);
+      if (found === undefined) body.close();
+      else found.takeBody(body);
+    } else if (kind === ToFront.FAIL) found?.call.fail(...decodeStatus(number, bytes));
+    else found?.take(kind, number, bytes);
+    if (found?.call.isClosed) this.#calls.delete(id);
+  }
+
+  #onTaken(size: number): void {
+    this.#takenSize += size;
+    if (!this.#isHeld || this.sentSize - this.#takenSize > RELAY_REQUESTS_SIZE_MAX / 2) return;
+    this.#isHeld = false;
+    this.#client.release();
+  }
+}

@@ -1,0 +1,92 @@
+import type { IdMap } from "../../../base/id_map.ts";
+import { RELAY_PIECE_SIZE_MIN, RELAY_PIECES_SIZE } from "./limits.ts";
+import type { MessageBody, RpcError } from "../call/mod.ts";
+import type { Lane } from "./lane.ts";
+import { CONNECTION_LOST, ToCore } from "./records.ts";
+
+/**
+ * A large answer that stays on the core thread. Nothing is fetched before the door reads, so a client that opens no window
+ * costs no memory here. From then on the next piece is on its way while the door sends the present one.
+ */
+export class FrontBody implements MessageBody {
+  readonly id: number;
+  readonly size: number;
+  readonly #lane: Lane;
+  readonly #open: IdMap<FrontBody>;
+  readonly #pieces: Uint8Array[] = [];
+  /** Bytes of the first piece that were read. */
+  #position = 0;
+  #unfetchedSize: number;
+  /** Bytes of the pieces that are here or on their way. */
+  #heldSize = 0;
+  #isFetching = false;
+  #failure: RpcError | undefined = undefined;
+  #onReadable: (() => void) | undefined = undefined;
+
+  /** `open`: the bodies of the lane. This one is among them until it is closed. */
+  constructor(id: number, size: number, lane: Lane, open: IdMap<FrontBody>) {
+    this.id = id;
+    this.size = this.#unfetchedSize = size;
+    this.#lane = lane;
+    this.#open = open;
+    open.add(this);
+  }
+
+  read(target: Uint8Array): number {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#pieces.length < 2 && !this.#isFetching && this.#unfetchedSize > 0) this.#fetch();
+    const [piece] = this.#pieces;
+    if (piece === undefined) return 0;
+    const part = piece.subarray(this.#position, this.#position + target.length);
+    target.set(part);
+    this.#position += part.length;
+    if (this.#position === piece.length) {
+      this.#position = 0;
+      this.#release(this.#pieces.shift()!.length);
+    }
+    return part.length;
+  }
+
+  whenReadable(): Promise<void> {
+    return new Promise((resolve) => this.#onReadable = resolve);
+  }
+
+  close(): void {
+    this.fail(CONNECTION_LOST);
+  }
+
+  /** The piece that was asked for has come. */
+  add(piece: Uint8Array): void {
+    this.#isFetching = false;
+    this.#pieces.push(piece.slice());
+    this.#onReadable?.();
+  }
+
+  /** Lets go of everything, on both threads. Further reads throw `reason`. */
+  fail(reason: RpcError): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = reason;
+    this.#open.delete(this.id);
+    this.#pieces.length = 0;
+    this.#release(this.#heldSize);
+    this.#lane.send(ToCore.CLOSE_BODY, this.id);
+    this.#onReadable?.();
+  }
+
+  /** An answer that has begun is not refused: where the client's share is used up, it goes on in the smallest pieces. */
+  #fetch(): void {
+    const { share } = this.#lane;
+    const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));
+    let size = Math.min(this.#unfetchedSize, fairSize);
+    if (!share.tryReserve(size)) share.reserve(size = Math.min(size, RELAY_PIECE_SIZE_MIN));
+    this.#heldSize += size;
+    this.#unfetchedSize -= size;
+    this.#isFetching = true;
+    this.#lane.send(ToCore.FETCH, this.id, size);
+  }
+
+  #release(size: number): void {
+    this.#heldSize -= size;
+    this.#lane.share.release(size);
+  }
+}

@@ -1,0 +1,194 @@
+/**
+ * One thread's end of two rings, which carry the bytes of many lanes in frames:
+ *
+ *     lane id (4)  size (4)  bytes
+ *
+ * The first frame of a lane has its client's address, and an empty frame closes it. A ring holds only whole frames.
+ */
+import { RELAY_SLICE_SIZE } from "./limits.ts";
+import { RingBuffer } from "../../../base/ring_buffer.ts";
+import type { Waker } from "../../../io/threads.ts";
+import { Ring, ringMemory } from "./ring.ts";
+
+/** Bytes of a ring, a power of two. Each front has one in either direction. */
+const RELAY_RING_SIZE = 1024 * 1024;
+/** Bytes that a thread gathers before it hands them over without waiting for the end of its turn. */
+const RELAY_BATCH_SIZE = 64 * 1024;
+/** Connections that wait for a full ring, each with a copy of a message, before the watches of others are held back. */
+const RELAY_WAITING_LANES_MAX = 4;
+
+const FRAME_HEAD_SIZE = 8;
+/** Room below which a ring counts as full. Any address fits into it. */
+const FRAME_SIZE_MIN = 128;
+const NO_LANE = -1;
+export const NO_ROOM = -1;
+
+/** The shared memory of one end. It can be sent to another thread. */
+export interface LinkEnd {
+  readonly input: SharedArrayBuffer;
+  readonly output: SharedArrayBuffer;
+  /** A thread waits on its own bell. The other one adds 1 to it when there is something to do. */
+  readonly ownBell: Int32Array;
+  readonly otherBell: Int32Array;
+}
+
+export function linkEnds(ringSize: number = RELAY_RING_SIZE): [LinkEnd, LinkEnd] {
+  const [input, output] = [ringMemory(ringSize), ringMemory(ringSize)];
+  const [ownBell, otherBell] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(64)));
+  return [
+    { input, output, ownBell, otherBell },
+    { input: output, output: input, ownBell: otherBell, otherBell: ownBell },
+  ];
+}
+
+/** A lane that waits for room. */
+export interface Sender {
+  /** Writes at most one frame, of at most `sizeMax` bytes. Returns whether it has more. */
+  sendFrame(sizeMax: number): boolean;
+}
+
+export interface LinkParts {
+  readonly end: LinkEnd;
+  readonly waker: Waker;
+  /** Runs `flush` once the thread has produced what it will for now. */
+  readonly later: (flush: () => void) => void;
+  /** The bytes are valid until it returns. */
+  readonly onFrame: (laneId: number, bytes: Uint8Array, view: DataView, start: number, end: number) => void;
+}
+
+export class Link {
+  /** Frames are gathered here, and go into the ring together. */
+  readonly batch: Uint8Array;
+  readonly batchView: DataView;
+  /** How often the outgoing ring was found full. */
+  fullCount = 0;
+  readonly #parts: LinkParts;
+  readonly #input: Ring;
+  readonly #output: Ring;
+  readonly #received: Uint8Array;
+  readonly #receivedView: DataView;
+  readonly #waiting = new RingBuffer<Sender>();
+  #batchSize = 0;
+  /** The ring had this room when it was last looked at. It has no less now. */
+  #room: number;
+  /** The last frame of the batch, which more bytes of its lane make longer. */
+  #frameLaneId = NO_LANE;
+  #frameStart = 0;
+  #isFlushDue = false;
+
+  constructor(parts: LinkParts) {
+    this.#parts = parts;
+    this.#input = new Ring(parts.end.input);
+    this.#output = new Ring(parts.end.output);
+    this.#room = this.#output.room;
+    this.batch = new Uint8Array(this.#output.size);
+    this.batchView = new DataView(this.batch.buffer);
+    this.#received = new Uint8Array(this.#input.size);
+    this.#receivedView = new DataView(this.#received.buffer);
+    parts.waker.wait(parts.end.ownBell, 0, this.#onWake);
+  }
+
+  /** So many lanes wait for room that further ones should not make their messages yet. */
+  get isCrowded(): boolean {
+    return this.#waiting.size >= RELAY_WAITING_LANES_MAX;
+  }
+
+  /** Returns where in `batch` a lane may write `size` bytes; NO_ROOM if they do not fit, or if other lanes wait. */
+  claim(laneId: number, size: number): number {
+    if (this.#waiting.size > 0) return NO_ROOM;
+    if (this.#batchSize >= RELAY_BATCH_SIZE) this.#handOver();
+    const needed = this.#batchSize + FRAME_HEAD_SIZE + size;
+    if (needed > this.#room && needed > (this.#room = this.#output.room)) return NO_ROOM;
+    if (laneId !== this.#frameLaneId) this.#beginFrame(laneId);
+    return this.#lengthenFrame(size);
+  }
+
+  /** Gives a lane its place among those that wait for room. */
+  wait(sender: Sender): void {
+    this.#waiting.push(sender);
+    this.#flushLater();
+  }
+
+  /** For `Sender.sendFrame`. */
+  writeFrame(laneId: number, bytes: Uint8Array): void {
+    this.#beginFrame(laneId);
+    this.batch.set(bytes, this.#lengthenFrame(bytes.length));
+    this.#frameLaneId = NO_LANE;
+  }
+
+  #beginFrame(laneId: number): void {
+    this.#frameLaneId = laneId;
+    this.#frameStart = this.#batchSize;
+    this.batchView.setInt32(this.#batchSize, laneId, true);
+    this.#batchSize += FRAME_HEAD_SIZE;
+    this.#flushLater();
+  }
+
+  #lengthenFrame(size: number): number {
+    const start = this.#batchSize;
+    this.#batchSize += size;
+    this.batchView.setInt32(this.#frameStart + 4, this.#batchSize - this.#frameStart - FRAME_HEAD_SIZE, true);
+    return start;
+  }
+
+  #flushLater(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    this.#parts.later(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    if (this.#waiting.size > 0) this.#serveWaiting();
+    this.#handOver();
+    this.#isFlushDue = false;
+  };
+
+  #serveWaiting(): void {
+    const sliceSize = Math.min(RELAY_SLICE_SIZE, this.#output.size / 8);
+    this.#room = this.#output.room;
+    while (this.#waiting.size > 0) {
+      if (this.#frameRoom < FRAME_SIZE_MIN) {
+        this.#output.awaitRoom();
+        this.#room = this.#output.room;
+        if (this.#frameRoom < FRAME_SIZE_MIN) return void this.fullCount++;
+      }
+      const sender = this.#waiting.shift()!;
+      if (sender.sendFrame(Math.min(sliceSize, this.#frameRoom))) this.#waiting.push(sender);
+    }
+  }
+
+  get #frameRoom(): number {
+    return this.#room - this.#batchSize - FRAME_HEAD_SIZE;
+  }
+
+  #handOver(): void {
+    if (this.#batchSize === 0) return;
+    this.#output.write(this.batch, this.#batchSize);
+    this.#room -= this.#batchSize;
+    this.#batchSize = 0;
+    this.#frameLaneId = NO_LANE;
+    this.#wakeOther();
+  }
+
+  #wakeOther(): void {
+    const { end: { otherBell }, waker } = this.#parts;
+    Atomics.add(otherBell, 0, 1);
+    waker.wake(otherBell);
+  }
+
+  readonly #onWake = (): void => {
+    const { end: { ownBell }, waker, onFrame } = this.#parts;
+    // Read before the ring: whatever comes later changes the bell, and then this thread does not fall asleep.
+    const heard = Atomics.load(ownBell, 0);
+    const view = this.#receivedView;
+    const size = this.#input.read(this.#received);
+    if (size > 0 && this.#input.takeRoomWish()) this.#wakeOther();
+    for (let at = 0; at < size;) {
+      const end = at + FRAME_HEAD_SIZE + view.getInt32(at + 4, true);
+      onFrame(view.getInt32(at, true), this.#received, view, at + FRAME_HEAD_SIZE, end);
+      at = end;
+    }
+    if (this.#waiting.size > 0) this.#flushLater();
+    waker.wait(ownBell, heard, this.#onWake);
+  };
+}

@@ -1,0 +1,71 @@
+/**
+ * Bytes from one thread to another.
+ *
+ *     0         64        128                192
+ *     written   read      is room awaited    the bytes, a power of two of them
+ *
+ * Both positions only grow, and wrap at 32 bits. Each has one writer and a cache line of its own. A thread stores its
+ * position after it has copied the bytes, so the other one never sees half of them.
+ */
+import { assert } from "../../../base/assert.ts";
+
+const WRITTEN = 0;
+const READ = 16;
+const IS_ROOM_AWAITED = 32;
+const HEAD_SIZE = 192;
+
+export function ringMemory(size: number): SharedArrayBuffer {
+  assert((size & size - 1) === 0, "the size of a ring is a power of two");
+  return new SharedArrayBuffer(HEAD_SIZE + size);
+}
+
+export class Ring {
+  readonly size: number;
+  readonly #head: Int32Array;
+  readonly #bytes: Uint8Array;
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#head = new Int32Array(memory, 0, HEAD_SIZE / 4);
+    this.#bytes = new Uint8Array(memory, HEAD_SIZE);
+    this.size = this.#bytes.length;
+  }
+
+  /** Bytes that can be written now. */
+  get room(): number {
+    return this.size - (Atomics.load(this.#head, WRITTEN) - Atomics.load(this.#head, READ) | 0);
+  }
+
+  /** Writes the first `size` bytes of `source`. There must be room for them. */
+  write(source: Uint8Array, size: number): void {
+    assert(size <= this.room, "a ring has room for what is written");
+    const written = this.#head[WRITTEN];
+    const start = written & this.size - 1;
+    const first = Math.min(size, this.size - start);
+    this.#bytes.set(source.subarray(0, first), start);
+    if (first < size) this.#bytes.set(source.subarray(first, size));
+    Atomics.store(this.#head, WRITTEN, written + size);
+  }
+
+  /** Moves all bytes to `target`, which is as large as the ring, and returns how many. */
+  read(target: Uint8Array): number {
+    const size = this.size - this.room;
+    if (size === 0) return 0;
+    const read = this.#head[READ];
+    const start = read & this.size - 1;
+    const first = Math.min(size, this.size - start);
+    target.set(this.#bytes.subarray(start, start + first));
+    if (first < size) target.set(this.#bytes.subarray(0, size - first), first);
+    Atomics.store(this.#head, READ, read + size);
+    return size;
+  }
+
+  /** The writer asks to be woken after the next read. It must look at `room` afterwards: the last read may just have been. */
+  awaitRoom(): void {
+    Atomics.store(this.#head, IS_ROOM_AWAITED, 1);
+  }
+
+  /** For the reader, after a read: whether it has to wake the writer. */
+  takeRoomWish(): boolean {
+    return Atomics.exchange(this.#head, IS_ROOM_AWAITED, 0) === 1;
+  }
+}

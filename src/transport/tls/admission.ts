@@ -1,0 +1,78 @@
+/** Who is let in of those whose certificates an authority has signed: names, addresses, revocation lists, by etcd's rules and in its words. */
+
+import { lookup, reverse } from "node:dns/promises";
+import { TlsError } from "../../io/net.ts";
+import { type Certificate, readCertificate } from "./certificate.ts";
+import { isForHost } from "./host_names.ts";
+
+export interface AdmissionRules {
+  /** Common names of which the certificate must have one; empty: any will do. */
+  readonly commonNames: readonly string[];
+  /** Names and addresses of which the certificate must hold one; empty: any will do. */
+  readonly hostNames: readonly string[];
+  /** Serial numbers. */
+  readonly revoked: ReadonlySet<string>;
+}
+
+/** `chain` is what the other side has shown, in DER, its own first. Throws where it is not to be let in. */
+export function checkChain(chain: readonly Uint8Array[], rules: AdmissionRules): Certificate | undefined {
+  if (chain.length === 0) return undefined;
+  const [own, ...others] = chain.map(readCertificate);
+  const { commonNames, hostNames, revoked } = rules;
+  const isNamed = commonNames.length > 0
+    ? commonNames.includes(own.commonName)
+    : hostNames.length === 0 || hostNames.some((name) => isForHost(own, name));
+  if (!isNamed) throw new Error("client certificate authentication failed");
+  for (const { serialNumber } of [own, ...others]) {
+    if (!revoked.has(serialNumber)) continue;
+    const text = `transport: certificate serial ${serialNumber} revoked`;
+    throw new TlsError("REFUSED", text, { certificate: chain[0], alert: "certificate_revoked" });
+  }
+  return own;
+}
+
+/**
+ * A member's certificate that holds addresses or names must hold those of the connection's other end, so that a certificate
+ * taken from one machine is of no use on another. `host` is an address.
+ */
+export async function checkAddress(certificate: Certificate, host: string): Promise<void> {
+  const { addresses, dnsNames } = certificate;
+  if (addresses.length === 0 && dnsNames.length === 0) return;
+  if (addresses.length > 0) {
+    if (isForHost(certificate, host)) return;
+    if (dnsNames.length === 0) {
+      throw new Error(`x509: certificate is valid for ${addresses.join(", ")}, not ${host}`);
+    }
+  }
+  const problem = await whyNotIn(dnsNames, host);
+  if (problem === undefined) return;
+  throw new Error(`tls: ${JSON.stringify(host)} does not match any of DNSNames ${quoted(dnsNames)}${problem}`);
+}
+
+/** The address's own name is asked for first, then the addresses of the names. Undefined: one of them fits. */
+async function whyNotIn(dnsNames: readonly string[], host: string): Promise<string | undefined> {
+  let problem = "";
+  const names = dnsNames.filter((name) => !name.startsWith("*."));
+  const endings = dnsNames.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
+  try {
+    for (const found of await reverse(host)) {
+      if (names.includes(found) || endings.some((ending) => found.endsWith(ending))) return undefined;
+    }
+  } catch (error) {
+    problem = ` (${(error as Error).message})`;
+  }
+  for (const name of names) {
+    try {
+      const found = await lookup(name, { all: true });
+      if (found.some(({ address }) => address === host)) return undefined;
+    } catch (error) {
+      problem = ` (${(error as Error).message})`;
+    }
+  }
+  return problem;
+}
+
+/** As Go prints a list of texts. */
+export function quoted(texts: readonly string[]): string {
+  return `[${texts.map((text) => JSON.stringify(text)).join(" ")}]`;
+}

@@ -1,0 +1,150 @@
+/**
+ * What a certificate says of its holder (RFC 5280). The names are read here, byte for byte,
+ * since a runtime's text of them cannot be taken apart safely: a name may hold the very separator.
+ */
+
+import { hex } from "../../base/bytes.ts";
+import { DerError, DerReader, readSerialNumber, readTime, Tag } from "./der.ts";
+
+export interface Certificate {
+  /** Hexadecimal, as `readSerialNumber` writes it. */
+  readonly serialNumber: string;
+  /** The subject's common name; empty where it has none. */
+  readonly commonName: string;
+  /** The subject's alternative names. */
+  readonly dnsNames: readonly string[];
+  readonly uris: readonly string[];
+  readonly emails: readonly string[];
+  /** "10.0.0.1", "2001:db8::1". */
+  readonly addresses: readonly string[];
+  /** Milliseconds since 1970. */
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+/** Values of an object identifier's bytes, in hexadecimal. */
+const COMMON_NAME = "550403";
+const SUBJECT_ALTERNATIVE_NAME = "551d11";
+
+/** Tags of a GeneralName. */
+export const NameTag = { EMAIL: 0x81, DNS_NAME: 0x82, URI: 0x86, IP_ADDRESS: 0x87 } as const;
+
+/** Where the optional parts of a certificate's body begin. */
+const VERSION = 0xa0;
+const EXTENSIONS = 0xa3;
+
+export interface Extension {
+  readonly isCritical: boolean;
+  /** DER. */
+  readonly value: Uint8Array;
+}
+
+/** The signed part of a certificate. Object identifiers are in hexadecimal; names are the content of their DER sequence. */
+export interface CertificateBody {
+  readonly isVersion3: boolean;
+  readonly serialNumber: string;
+  readonly signatureAlgorithm: string;
+  readonly issuer: Uint8Array;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+  readonly subject: Uint8Array;
+  readonly extensions: ReadonlyMap<string, Extension>;
+}
+
+/** Reads a certificate in DER. Throws a DerError. */
+export function readCertificate(der: Uint8Array): Certificate {
+  return certificateOf(readCertificateBody(der));
+}
+
+/** Throws a DerError. */
+export function readCertificateBody(der: Uint8Array): CertificateBody {
+  const body = new DerReader(der).enter(Tag.SEQUENCE).enter(Tag.SEQUENCE);
+  const isVersion3 = body.takeIf(VERSION)?.at(-1) === 2;
+  const serialNumber = readSerialNumber(body.take(Tag.INTEGER));
+  const signatureAlgorithm = hex(body.enter(Tag.SEQUENCE).take(Tag.OBJECT_ID));
+  const issuer = body.take(Tag.SEQUENCE);
+  const validity = body.enter(Tag.SEQUENCE);
+  const notBeforeMs = readTime(validity.next());
+  const notAfterMs = readTime(validity.next());
+  const subject = body.take(Tag.SEQUENCE);
+  body.take(Tag.SEQUENCE); // the key
+  while (!body.isAtEnd && body.nextTag !== EXTENSIONS) body.next();
+  const extensions = body.isAtEnd ? new Map() : readExtensions(body.enter(EXTENSIONS).enter(Tag.SEQUENCE));
+  if (extensions.size > 0 && !isVersion3) throw new DerError("extensions in a certificate older than version 3");
+  return { isVersion3, serialNumber, signatureAlgorithm, issuer, notBeforeMs, notAfterMs, subject, extensions };
+}
+
+/** Throws a DerError. */
+export function certificateOf(body: CertificateBody): Certificate {
+  const { serialNumber, notBeforeMs, notAfterMs, subject, extensions } = body;
+  const names = readAlternativeNames(extensions.get(SUBJECT_ALTERNATIVE_NAME));
+  return { serialNumber, commonName: readCommonName(new DerReader(subject)), notBeforeMs, notAfterMs, ...names };
+}
+
+function readExtensions(list: DerReader): Map<string, Extension> {
+  const extensions = new Map<string, Extension>();
+  while (!list.isAtEnd) {
+    const extension = list.enter(Tag.SEQUENCE);
+    const id = hex(extension.take(Tag.OBJECT_ID));
+    if (extensions.has(id)) throw new DerError("duplicate extension");
+    const isCritical = Boolean(extension.takeIf(Tag.BOOLEAN)?.[0]);
+    extensions.set(id, { isCritical, value: extension.take(Tag.OCTET_STRING) });
+  }
+  return extensions;
+}
+
+/** As Go does, the last one counts. */
+function readCommonName(subject: DerReader): string {
+  let commonName = "";
+  while (!subject.isAtEnd) {
+    const attributes = subject.enter(Tag.SET);
+    while (!attributes.isAtEnd) {
+      const attribute = attributes.enter(Tag.SEQUENCE);
+      if (hex(attribute.take(Tag.OBJECT_ID)) !== COMMON_NAME) continue;
+      const { tag, content } = attribute.next();
+      // A byte order mark is part of the name: without it, another's certificate would say "root" as well.
+      commonName = new TextDecoder(tag === Tag.BMP_STRING ? "utf-16be" : "utf-8", { ignoreBOM: true }).decode(content);
+    }
+  }
+  return commonName;
+}
+
+type AlternativeNames = Record<"dnsNames" | "uris" | "emails" | "addresses", string[]>;
+
+function readAlternativeNames(extension: Extension | undefined): AlternativeNames {
+  const names: AlternativeNames = { dnsNames: [], uris: [], emails: [], addresses: [] };
+  if (extension === undefined) return names;
+  const entries = new DerReader(extension.value).enter(Tag.SEQUENCE);
+  while (!entries.isAtEnd) {
+    const { tag, content } = entries.next();
+    if (tag === NameTag.DNS_NAME) names.dnsNames.push(asciiOf(content));
+    else if (tag === NameTag.URI) names.uris.push(asciiOf(content));
+    else if (tag === NameTag.EMAIL) names.emails.push(asciiOf(content));
+    else if (tag === NameTag.IP_ADDRESS) names.addresses.push(addressText(content));
+  }
+  return names;
+}
+
+/** One character per byte: what is no ASCII stays visible and equals no name that anybody configures. */
+export function asciiOf(content: Uint8Array): string {
+  return new TextDecoder("latin1").decode(content);
+}
+
+export function addressText(content: Uint8Array): string {
+  if (content.length === 4) return content.join(".");
+  if (content.length !== 16) throw new DerError(`an address of ${content.length} bytes`);
+  const groups: string[] = [];
+  for (let i = 0; i < 16; i += 2) groups.push((content[i] * 256 + content[i + 1]).toString(16));
+  return normalAddress(groups.join(":"));
+}
+
+/** The one form of an address in which two can be compared. */
+export function normalAddress(text: string): string {
+  if (!text.includes(":")) return text;
+  const bare = text.replace(/%.*$/, "");
+  const { hostname } = new URL(`http://[${bare}]`);
+  const mapped = /^\[::ffff:([0-9a-f]+):([0-9a-f]+)\]$/.exec(hostname);
+  if (mapped === null) return hostname.slice(1, -1);
+  const [high, low] = [parseInt(mapped[1], 16), parseInt(mapped[2], 16)];
+  return [high >> 8, high & 255, low >> 8, low & 255].join(".");
+}

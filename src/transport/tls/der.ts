@@ -1,0 +1,106 @@
+/** Reads the distinguished encoding of ASN.1 (X.690), as far as certificates and revocation lists need it. */
+
+import { hex } from "../../base/bytes.ts";
+
+export const Tag = {
+  BOOLEAN: 0x01,
+  INTEGER: 0x02,
+  BIT_STRING: 0x03,
+  OCTET_STRING: 0x04,
+  OBJECT_ID: 0x06,
+  UTF8_STRING: 0x0c,
+  UTC_TIME: 0x17,
+  GENERALIZED_TIME: 0x18,
+  BMP_STRING: 0x1e,
+  SEQUENCE: 0x30,
+  SET: 0x31,
+} as const;
+
+/** One value: its tag and the bytes inside. */
+export interface DerValue {
+  readonly tag: number;
+  readonly content: Uint8Array;
+}
+
+/** The bytes are no such encoding; says what is wrong and where. */
+export class DerError extends Error {
+  constructor(message: string) {
+    super(message);
+    this.name = "DerError";
+  }
+}
+
+/** Walks over the values that stand one behind the other in `bytes`. */
+export class DerReader {
+  readonly #bytes: Uint8Array;
+  #position = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  get isAtEnd(): boolean {
+    return this.#position === this.#bytes.length;
+  }
+
+  /** The tag of the next value; undefined at the end. */
+  get nextTag(): number | undefined {
+    return this.#bytes[this.#position];
+  }
+
+  next(): DerValue {
+    const bytes = this.#bytes;
+    const begin = this.#position;
+    const tag = bytes[begin];
+    let position = begin + 1;
+    let size = bytes[position++];
+    if (size >= 0x80) {
+      // No certificate or list has 4 GiB: more than four bytes of length are an attack or an accident.
+      const sizeOfSize = size & 0x7f;
+      if (sizeOfSize === 0 || sizeOfSize > 4) throw new DerError(`bad length at byte ${begin}`);
+      size = 0;
+      for (let i = 0; i < sizeOfSize; i++) size = size * 256 + bytes[position++];
+    }
+    const end = position + size;
+    // A missing byte makes the sum NaN, which is no position either.
+    if (!(end <= bytes.length)) throw new DerError(`value at byte ${begin} goes beyond the end`);
+    this.#position = end;
+    return { tag, content: bytes.subarray(position, end) };
+  }
+
+  /** The next value's content. Throws if it has another tag. */
+  take(tag: number): Uint8Array {
+    const begin = this.#position;
+    const value = this.next();
+    if (value.tag !== tag) throw new DerError(`tag ${value.tag} at byte ${begin}, not ${tag}`);
+    return value.content;
+  }
+
+  /** Walks over what is inside the next value. */
+  enter(tag: number): DerReader {
+    return new DerReader(this.take(tag));
+  }
+
+  /** The next value if it has this tag. */
+  takeIf(tag: number): Uint8Array | undefined {
+    return this.nextTag === tag ? this.take(tag) : undefined;
+  }
+}
+
+/** Milliseconds since 1970 of a UTCTime or GeneralizedTime in UTC, the only form that certificates may have. */
+export function readTime({ tag, content }: DerValue): number {
+  const text = String.fromCharCode(...content.subarray(0, 16));
+  const match = tag === Tag.GENERALIZED_TIME
+    ? /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text)
+    : /^(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text);
+  if (match === null) throw new DerError(`${JSON.stringify(text)} is no time`);
+  const [year, month, day, hour, minute, second] = match.slice(1).map(Number);
+  // RFC 5280, section 4.1.2.5.1.
+  const century = tag === Tag.GENERALIZED_TIME ? 0 : year < 50 ? 2000 : 1900;
+  return Date.UTC(century + year, month - 1, day, hour, minute, second);
+}
+
+/** The bytes of an integer without the zeros in front, in hexadecimal, two digits each: serial numbers are compared in this form. */
+export function readSerialNumber(content: Uint8Array): string {
+  return hex(content).replace(/^(?:00)+(?=..)/, "");
+}

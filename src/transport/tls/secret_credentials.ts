@@ -1,0 +1,152 @@
+/** A short-lived certificate and the CAs to trust, made in memory from a secret file and kept current. */
+
+import { statSync } from "node:fs";
+import { isIP } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
+import { domainToASCII } from "node:url";
+import { isWildcardHost } from "../../base/addresses.ts";
+import type { Logger } from "../../io/log.ts";
+import { normalAddress, readCertificate } from "./certificate.ts";
+import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";
+import { certificatesIn, commonNamesIn, type KeyPair } from "./pem_files.ts";
+import { type Secrets, watchSecrets } from "./secret.ts";
+
+const LIFETIME_MS = 24 * 3_600_000;
+const RENEWAL_AGE_MS = LIFETIME_MS / 3;
+
+/** How often the file and the clock are checked. */
+const CHECK_INTERVAL_MS = 500;
+
+/** Whom the certificate is for. Plain data: it is sent to the front threads. */
+export interface SecretIdentity {
+  readonly file: string;
+  readonly commonName: string;
+  /** Names and addresses of a server. A wildcard address stands for this machine's name and all its addresses. */
+  readonly hosts: readonly string[];
+}
+
+/** The port that a member serves, or "caller" for a client of the client port. */
+export type SecretRole = Realm | "caller";
+
+/** Only a peer's certificate has both usages: a user's cannot pose as a server, nor a server's as a user. */
+const USAGES = { peer: ["server", "client"], client: ["server"], caller: ["client"] } as const;
+
+export interface Credentials {
+  readonly pair: KeyPair;
+  /** The CAs of all secrets, in PEM. */
+  readonly bundle: string;
+  /** Their names; the first has signed `pair`. */
+  readonly caNames: readonly string[];
+}
+
+interface Issued extends Credentials {
+  readonly secrets: Secrets;
+  readonly issuedMs: number;
+}
+
+type Log = Pick<Logger, "info" | "warn">;
+
+export class SecretCredentials {
+  readonly #identity: SecretIdentity;
+  readonly #role: SecretRole;
+  readonly #log: Log;
+  readonly #secrets: { readonly current: Secrets };
+  #issued!: Issued;
+  #renewal: Promise<void> | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  private constructor(identity: SecretIdentity, role: SecretRole, log: Log) {
+    this.#identity = identity;
+    this.#role = role;
+    this.#log = log;
+    // A pipe, as in `--secret-file <(command)`, can be read only once.
+    const isPipe = isSpecialFile(identity.file);
+    if (isPipe && role !== "caller") {
+      throw new Error(`--secret-file ${identity.file}: must be a regular file, because a member reads it again`);
+    }
+    const watched = watchSecrets(identity.file, ([path], error) => {
+      log.warn("cannot load the changed secret file; its previous secrets stay in use", { path, error });
+    });
+    this.#secrets = isPipe ? { current: watched.loaded } : watched;
+  }
+
+  /** Throws an Error that names the file if it cannot be used. Does not keep the process alive. */
+  static async open(identity: SecretIdentity, role: SecretRole, log: Log): Promise<SecretCredentials> {
+    const credentials = new SecretCredentials(identity, role, log);
+    credentials.#issued = await credentials.#issue(credentials.#secrets.current, Date.now());
+    credentials.#timer = setInterval(() => void credentials.refresh(Date.now()), CHECK_INTERVAL_MS);
+    credentials.#timer.unref();
+    return credentials;
+  }
+
+  /** The same object until something has changed. */
+  get current(): Credentials {
+    return this.#issued;
+  }
+
+  /** Renews the certificate if the file has changed, it is old, or the clock was set back. Does not reject. */
+  refresh(nowMs: number): Promise<void> {
+    return this.#renewal ??= this.#renew(nowMs).finally(() => this.#renewal = undefined);
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  async #renew(nowMs: number): Promise<void> {
+    const before = this.#issued;
+    const secrets = this.#secrets.current;
+    const ageMs = nowMs - before.issuedMs;
+    if (secrets === before.secrets && ageMs < RENEWAL_AGE_MS && ageMs > -CLOCK_SKEW_MS_MAX / 2) return;
+    const path = this.#identity.file;
+    try {
+      this.#issued = await this.#issue(secrets, nowMs);
+    } catch (error) {
+      return this.#log.warn("cannot renew the certificate from the secret file; retrying", { path, error });
+    }
+    const { caNames } = this.#issued;
+    if (caNames.join() === before.caNames.join()) return;
+    this.#log.info("loaded the changed secret file", { path, "signing-ca": caNames[0], "trusted-cas": caNames });
+  }
+
+  async #issue(secrets: Secrets, nowMs: number): Promise<Issued> {
+    const role = this.#role;
+    const realm = role === "peer" ? "peer" : "client";
+    const { commonName, hosts } = this.#identity;
+    const ca = await DerivedCa.of(secrets[0], realm);
+    const request = { commonName, hosts: subjectNames(hosts), usages: USAGES[role], lifetimeMs: LIFETIME_MS };
+    const [made, bundle] = await Promise.all([ca.issue(request, nowMs), derivedBundle(secrets, realm)]);
+    return {
+      pair: { ...made, own: readCertificate(certificatesIn(made.certificate)[0]) },
+      bundle,
+      caNames: commonNamesIn(bundle),
+      secrets,
+      issuedMs: nowMs,
+    };
+  }
+}
+
+function isSpecialFile(path: string): boolean {
+  try {
+    return !statSync(path).isFile();
+  } catch {
+    // Reading the file reports why it cannot be used.
+    return false;
+  }
+}
+
+/** In the form that certificates take: no zone, no final dot, ASCII. */
+function subjectNames(hosts: readonly string[]): string[] {
+  const names = hosts.filter(Boolean).flatMap((host) => isWildcardHost(host) ? machineNames() : [host])
+    .map((host) => isIP(host) === 0 ? domainToASCII(host.replace(/\.$/, "")) : normalAddress(host));
+  return [...new Set(names)].filter(Boolean);
+}
+
+function machineNames(): string[] {
+  try {
+    return [hostname(), ...Object.values(networkInterfaces()).flatMap((list = []) => list.map((a) => a.address))];
+  } catch {
+    // systemd's RestrictAddressFamilies= may forbid the netlink socket.
+    return [hostname()];
+  }
+}

@@ -1,0 +1,355 @@
+import { assert } from "../../base/assert.ts";
+import type { Logger } from "../../io/log.ts";
+import {
+  type ChainRequest,
+  hostOfPeer,
+  type StreamSecurity,
+  type TlsClient,
+  type TlsError,
+  type TlsServer,
+  type TlsSettings,
+  type TlsVersion,
+} from "../../io/net.ts";
+import { refusalText } from "../../io/net_error_text.ts";
+import { checkAddress, checkChain, quoted } from "./admission.ts";
+import { type Certificate, readCertificate } from "./certificate.ts";
+import { hostMismatch } from "./host_names.ts";
+import { type Authorities, certificatesIn, type KeyPair, watchAuthorities, watchKeyPair } from "./pem_files.ts";
+import { readRevocationList } from "./revocation_list.ts";
+import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
+import { systemAuthorities } from "./system_authorities.ts";
+import { TrustAnchors } from "./verification.ts";
+import { WatchedFiles } from "./watched_files.ts";
+
+/** Paths are empty where there is no such file. */
+export interface SecurityOptions {
+  /**
+   * Replaces the certificate files, and adds its CAs to those of `authoritiesFile`. A peer must then present a certificate;
+   * a client may. Needs `Security.open`.
+   */
+  readonly secret?: SecretIdentity;
+  /** What this side shows as a server; as a client too, unless there are files for that. */
+  readonly certificateFile: string;
+  readonly keyFile: string;
+  readonly clientCertificateFile: string;
+  readonly clientKeyFile: string;
+  /**
+   * Authorities that may have signed the other side's certificate. Naming them already demands one of every client. Without
+   * them, those of this machine count.
+   */
+  readonly authoritiesFile: string;
+  readonly requiresCertificate: boolean;
+  readonly revocationFile: string;
+  /** Of either list, the other side's certificate must have one. At most one of them is not empty. */
+  readonly commonNames: readonly string[];
+  readonly hostNames: readonly string[];
+  /** A client's certificate must be for the address that it calls from. */
+  readonly checksAddresses: boolean;
+  /** The certificate was made by this member itself: nobody can vouch for the others' either. */
+  readonly isSelfSigned: boolean;
+  readonly versionMin: TlsVersion;
+  readonly versionMax: TlsVersion;
+  /** OpenSSL's list; undefined: the runtime's choice. */
+  readonly ciphers: string | undefined;
+}
+
+/** Until when something in a file can be used. */
+export interface Expiry {
+  readonly file: string;
+  /** Of the certificate in the file that ends first; milliseconds since 1970. */
+  readonly notAfterMs: number;
+}
+
+/** A connection that came to nothing because of what the other side showed or wanted. */
+export interface RefusedHandshake {
+  readonly endpoint: "client" | "peer";
+  readonly remoteAddress: string;
+  /** Of the certificate that was shown; empty without one. */
+  readonly commonName: string;
+  readonly error: string;
+}
+
+interface MadeSettings {
+  readonly pair: KeyPair | undefined;
+  readonly bundle: string | undefined;
+  readonly settings: TlsSettings;
+}
+
+/** All that one port, "client" or "peer", and the calls that belong to it, need for TLS. */
+export class Security {
+  readonly options: SecurityOptions;
+  readonly #log: Logger;
+  readonly #endpoint: "client" | "peer";
+  readonly #onRefused: (refused: RefusedHandshake) => void;
+  /** What is shown, as a server and as a client; undefined: nothing. */
+  readonly #server: WatchedFiles<KeyPair> | undefined;
+  readonly #client: WatchedFiles<KeyPair> | undefined;
+  readonly #authorities: WatchedFiles<Authorities> | undefined;
+  readonly #revoked: WatchedFiles<ReadonlySet<string>> | undefined;
+  readonly #derived: SecretCredentials | undefined;
+  #systemAuthorities: string | undefined;
+  /** The parsed form of the CA bundle that was used last. */
+  #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
+  #seen = "";
+  /** As `TlsClient.serverName`. */
+  #serverName: string | undefined;
+  /** Of the server, with what they were made of: the network sees by the object whether something has changed. */
+  #newest: MadeSettings;
+
+  /** As the constructor, also for options with a secret. */
+  static async open(
+    options: SecurityOptions,
+    log: Logger,
+    endpoint: "client" | "peer",
+    onRefused?: (refused: RefusedHandshake) => void,
+  ): Promise<Security> {
+    const derived = options.secret && await SecretCredentials.open(options.secret, endpoint, log);
+    return new Security(options, log, endpoint, onRefused, derived);
+  }
+
+  /** Reads every file. Throws, in Go's words where it has some, if one cannot be used. */
+  constructor(
+    options: SecurityOptions,
+    log: Logger,
+    endpoint: "client" | "peer",
+    onRefused: (refused: RefusedHandshake) => void = () => {},
+    derived?: SecretCredentials,
+  ) {
+    assert((options.secret === undefined) === (derived === undefined), "a secret is opened by Security.open");
+    this.#derived = derived;
+    const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, authoritiesFile, revocationFile } = options;
+    const { commonNames, hostNames } = options;
+    this.options = options;
+    this.#log = log;
+    this.#endpoint = endpoint;
+    this.#onRefused = onRefused;
+    if ((certificateFile === "") !== (keyFile === "")) {
+      throw new Error(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certificateFile}]`);
+    }
+    if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
+      throw new Error(
+        "ClientKeyFile and ClientCertFile must both be present or both absent: " +
+          `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
+      );
+    }
+    this.#server = certificateFile === "" ? undefined : watchKeyPair(certificateFile, keyFile, this.#onBroken);
+    this.#client = clientCertificateFile === ""
+      ? this.#server
+      : watchKeyPair(clientCertificateFile, clientKeyFile, this.#onBroken);
+    if (commonNames.length > 0 && hostNames.length > 0) {
+      throw new Error(
+        `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
+          quoted(hostNames)
+        })`,
+      );
+    }
+    if (authoritiesFile !== "") this.#authorities = watchAuthorities(authoritiesFile, this.#onBroken);
+    if (revocationFile !== "") {
+      this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), this.#onBroken);
+    }
+    const pair = this.#serverPair;
+    this.#newest = { pair, bundle: this.#bundle, settings: this.#serverSettings(pair) };
+  }
+
+  /** For a listening socket. There must be a certificate. */
+  server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
+    assert(this.#serverPair !== undefined, "a server shows a certificate");
+    const { checksAddresses } = this.options;
+    return {
+      protocols,
+      allowsCleartext,
+      requiresCertificate: this.#requiresCertificate,
+      acceptsCertificate: this.#derived !== undefined,
+      settings: () => this.#refresh().settings,
+      admit: (security, remoteAddress) => {
+        const own = this.#check(security);
+        // A Unix socket has no address, and nobody reaches it from another machine.
+        const host = hostOfPeer(remoteAddress);
+        if (own === undefined || !checksAddresses || host === undefined) return;
+        return checkAddress(own, host);
+      },
+      refused: (remoteAddress, serverName, reason) => this.#tellRefusal(remoteAddress, serverName, reason),
+    };
+  }
+
+  /** From now on the certificates of other servers must be for `name`, whichever host is called. */
+  expectServerName(name: string): void {
+    this.#serverName = name;
+  }
+
+  /** For calls to other servers of the same kind. */
+  client(): TlsClient {
+    const serverName = () => this.#serverName;
+    return {
+      get serverName() {
+        return serverName();
+      },
+      skipsVerification: this.options.isSelfSigned,
+      settings: () =>
+        this.#settingsOf(this.#derived?.current.pair ?? this.#client?.current, !this.options.isSelfSigned),
+      admit: (security) => void this.#check(security),
+    };
+  }
+
+  /** The name that this side's certificate gives itself as a client; empty: none, or there is no certificate. */
+  get commonName(): string {
+    return this.#client?.current.own.commonName ?? "";
+  }
+
+  /** The CAs that are derived from the secrets, the signing one first; empty without a secret. */
+  get derivedCaNames(): readonly string[] {
+    return this.#derived?.current.caNames ?? [];
+  }
+
+  /** Stops renewing the certificate from a secret. */
+  close(): void {
+    this.#derived?.close();
+  }
+
+  /** Reads the files that have changed. Returns whether any has since the last call. */
+  lookAtFiles(): boolean {
+    const before = this.#seen;
+    this.#seen = [this.#server, this.#authorities, this.#revoked].map((files) => files?.stamp).join();
+    return this.#seen !== before;
+  }
+
+  /** A line per file of certificates. */
+  expiries(): Expiry[] {
+    const found: Expiry[] = [];
+    for (const pair of new Set([this.#server, this.#client])) {
+      if (pair !== undefined) found.push({ file: pair.paths[0], notAfterMs: pair.current.own.notAfterMs });
+    }
+    if (this.#authorities === undefined) return found;
+    const ends = this.#authorities.current.certificates.map(({ notAfterMs }) => notAfterMs);
+    return [...found, { file: this.#authorities.paths[0], notAfterMs: Math.min(...ends) }];
+  }
+
+  /**
+   * Warns of what will make others refuse this member's certificates, assuming that they trust the CAs that it trusts.
+   * `hosts` are those of its advertised TLS URLs. Nothing here stops the start: the others may trust different CAs.
+   */
+  checkOwnCertificates(hosts: readonly string[]): void {
+    if (this.#server === undefined || this.options.isSelfSigned) return;
+    const warn = ({ paths }: WatchedFiles<KeyPair>, error: string): void =>
+      this.#log.warn(`${this.#endpoint}s may refuse this member's certificate`, {
+        "cert-file": paths[0],
+        "trusted-ca-file": this.options.authoritiesFile,
+        error,
+      });
+    for (const host of new Set(hosts)) {
+      const mismatch = hostMismatch(this.#server.current.own, host);
+      if (mismatch !== undefined) warn(this.#server, mismatch);
+    }
+    if (this.#authorities === undefined) return;
+    const anchors = this.#anchorsOf(this.#authorities.current.bundle);
+    const problemOf = (pair: WatchedFiles<KeyPair>, usage: ChainRequest["usage"]): string | undefined => {
+      try {
+        const certificates = certificatesIn(pair.current.certificate);
+        anchors.verify({ certificates, usage, isTrustedByRuntime: true }, Date.now());
+        return undefined;
+      } catch (error) {
+        return (error as Error).message;
+      }
+    };
+    const asServer = problemOf(this.#server, "server");
+    if (asServer !== undefined) warn(this.#server, asServer);
+    // A member calls its peers with a certificate, but not its clients.
+    const asClient = this.#endpoint === "peer" ? problemOf(this.#client!, "client") : undefined;
+    if (asClient !== undefined && (asClient !== asServer || this.#client !== this.#server)) {
+      warn(this.#client!, asClient);
+    }
+  }
+
+  #check({ certificates }: StreamSecurity): Certificate | undefined {
+    const { commonNames, hostNames } = this.options;
+    return checkChain(certificates, { commonNames, hostNames, revoked: this.#revoked?.current ?? NOTHING_REVOKED });
+  }
+
+  #refresh(): MadeSettings {
+    const pair = this.#serverPair;
+    const bundle = this.#bundle;
+    if (pair === this.#newest.pair && bundle === this.#newest.bundle) return this.#newest;
+    return this.#newest = { pair, bundle, settings: this.#serverSettings(pair) };
+  }
+
+  get #serverPair(): KeyPair | undefined {
+    return this.#derived?.current.pair ?? this.#server?.current;
+  }
+
+  /** The trusted CAs in PEM; undefined: none are configured. */
+  get #bundle(): string | undefined {
+    const given = this.#authorities?.current.bundle;
+    return this.#derived === undefined ? given : this.#derived.current.bundle + (given ?? "");
+  }
+
+  get #requiresCertificate(): boolean {
+    const { requiresCertificate, commonNames, hostNames } = this.options;
+    if (requiresCertificate || this.#authorities !== undefined) return true;
+    // A list of allowed names would mean nothing if a client could leave its certificate out.
+    return this.#derived !== undefined && (this.#endpoint === "peer" || commonNames.length + hostNames.length > 0);
+  }
+
+  #serverSettings(pair: KeyPair | undefined): TlsSettings {
+    return this.#settingsOf(pair, pair !== undefined && this.#requiresCertificate);
+  }
+
+  /** Throws where the other side is to be verified and there is no authority to do it by. */
+  #settingsOf(pair: KeyPair | undefined, verifies: boolean): TlsSettings {
+    const { versionMin, versionMax, ciphers } = this.options;
+    const authorities = this.#bundle ?? (verifies ? this.#ofSystem() : undefined);
+    // Only a holder of the secret has a peer certificate, and could sign one for any name. Members are dialled at addresses that change.
+    const ignoresHost = this.#endpoint === "peer" && this.#derived !== undefined && this.#authorities === undefined;
+    const verify = authorities === undefined
+      ? undefined
+      : (request: ChainRequest) =>
+        this.#anchorsOf(authorities).verify(ignoresHost ? { ...request, host: undefined } : request, Date.now());
+    return { certificate: pair?.certificate, key: pair?.key, authorities, versionMin, versionMax, ciphers, verify };
+  }
+
+  #anchorsOf(bundle: string): TrustAnchors {
+    if (this.#trust?.bundle !== bundle) this.#trust = { bundle, anchors: new TrustAnchors(bundle) };
+    return this.#trust.anchors;
+  }
+
+  /** Read once, as by etcd. */
+  #ofSystem(): string {
+    this.#systemAuthorities ??= systemAuthorities().join("\n");
+    if (this.#systemAuthorities !== "") return this.#systemAuthorities;
+    const flag = this.#endpoint === "client" ? "--trusted-ca-file" : "--peer-trusted-ca-file";
+    throw new Error(`this machine has no trusted CAs, so no certificate can be verified: set ${flag}`);
+  }
+
+  readonly #onBroken = (paths: readonly string[], error: Error): void => {
+    this.#log.warn("cannot load a changed TLS file; its previous contents stay in use", { paths, error });
+  };
+
+  #tellRefusal(remoteAddress: string, serverName: string, reason: TlsError): void {
+    // Port scanners and health checks of load balancers open connections and say nothing.
+    const isSilent = reason.code === "ECONNRESET";
+    const shown = certificateOf(reason);
+    const error = refusalText(reason);
+    const isForeign = this.#derived !== undefined && /unknown authority|bad certificate/.test(error);
+    this.#log[isSilent ? "debug" : "warn"](`rejected connection on ${this.#endpoint} endpoint`, {
+      "remote-addr": remoteAddress,
+      "server-name": serverName,
+      ...shown && { "ip-addresses": shown.addresses, "dns-names": shown.dnsNames },
+      error,
+      ...isForeign && { hint: OTHER_SECRET, "trusted-cas": this.derivedCaNames },
+    });
+    if (isSilent) return;
+    this.#onRefused({ endpoint: this.#endpoint, remoteAddress, commonName: shown?.commonName ?? "", error });
+  }
+}
+
+const OTHER_SECRET = "the other side has a different secret, or a certificate that is not for this port";
+
+const NOTHING_REVOKED: ReadonlySet<string> = new Set();
+
+/** What was shown, if it was a certificate. */
+function certificateOf({ certificate }: TlsError): Certificate | undefined {
+  try {
+    return certificate && readCertificate(certificate);
+  } catch {
+    return undefined;
+  }
+}

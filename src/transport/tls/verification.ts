@@ -1,0 +1,204 @@
+/**
+ * Certificate chain verification by the rules of Go's crypto/x509, for which the certificates of etcd's users were made.
+ *
+ * The runtime proves that the other side holds the key of its certificate, and checks single signatures for us. Its own
+ * chain verification refuses much that Go accepts: an intermediate CA or a leaf as trust anchor, a bundle with an expired
+ * and a renewed copy of a CA, two CAs with one subject, IP name constraints. It follows a single path; Go tries all.
+ */
+
+import { type ChainRequest, TlsError } from "../../io/net.ts";
+import { ChainCertificate } from "./chain_certificate.ts";
+import { DerError } from "./der.ts";
+import { hostMismatch } from "./host_names.ts";
+import { forbiddenName } from "./name_constraints.ts";
+import { certificatesIn } from "./pem_files.ts";
+
+/**
+ * Candidate issuers tried for one chain. The other side chooses the intermediates, and could otherwise make us check
+ * signatures for minutes. Go allows 100, on a thread that blocks nothing else.
+ */
+const CANDIDATES_MAX = 32;
+
+const UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority";
+
+/** Why a chain is invalid, and the TLS alert that Go sends for it. */
+interface Problem {
+  readonly text: string;
+  readonly alert: TlsError["alert"];
+}
+
+/** The trust anchors of one CA bundle. Every certificate in the bundle is an anchor, whether or not it is a root. */
+export class TrustAnchors {
+  readonly #bySubject: ReadonlyMap<string, readonly ChainCertificate[]>;
+
+  /** `bundle` is PEM. Certificates that cannot be parsed are skipped, as system bundles may hold some. */
+  constructor(bundle: string) {
+    const anchors = certificatesIn(bundle).flatMap((der) => {
+      try {
+        return [new ChainCertificate(der)];
+      } catch (error) {
+        if (error instanceof DerError) return [];
+        throw error;
+      }
+    });
+    this.#bySubject = Map.groupBy(anchors, ({ subject }) => subject);
+  }
+
+  withSubject(subject: string): readonly ChainCertificate[] {
+    return this.#bySubject.get(subject) ?? [];
+  }
+
+  /** Throws a TlsError with Go's text unless the certificates form a valid chain to an anchor. */
+  verify(request: ChainRequest, nowMs: number): void {
+    const problem = this.#problemOf(request, nowMs);
+    if (problem === undefined) return;
+    throw new TlsError("REFUSED", `tls: failed to verify certificate: ${problem.text}`, {
+      certificate: request.certificates[0],
+      alert: problem.alert,
+    });
+  }
+
+  #problemOf(request: ChainRequest, nowMs: number): Problem | undefined {
+    if (request.certificates.length === 0) return bad("no certificate");
+    let shown: ChainCertificate[];
+    try {
+      shown = request.certificates.slice(0, CANDIDATES_MAX).map((der) => new ChainCertificate(der));
+    } catch (error) {
+      if (error instanceof DerError) return bad(`x509: malformed certificate: ${error.message}`);
+      throw error;
+    }
+    const [leaf, ...intermediates] = shown;
+    const invalid = problemOfOwn(leaf, nowMs);
+    if (invalid !== undefined) return invalid;
+    const mismatch = request.host === undefined ? undefined : hostMismatch(leaf.holder, request.host);
+    if (mismatch !== undefined) return bad(mismatch);
+    return new PathSearch(this, intermediates, request, nowMs).run(leaf);
+  }
+}
+
+/** A depth-first search for one valid path from a leaf to an anchor. */
+class PathSearch {
+  readonly #anchors: TrustAnchors;
+  readonly #intermediates: readonly ChainCertificate[];
+  readonly #request: ChainRequest;
+  readonly #nowMs: number;
+  #candidateCount = 0;
+  /** Why the first complete path was invalid. */
+  #problem: Problem | undefined;
+  /** Why the first candidate issuer was rejected. A certificate that did sign gives the better hint. */
+  #hint: { readonly problem: Problem; readonly hasSigned: boolean } | undefined;
+
+  constructor(anchors: TrustAnchors, intermediates: readonly ChainCertificate[], request: ChainRequest, nowMs: number) {
+    this.#anchors = anchors;
+    this.#intermediates = intermediates;
+    this.#request = request;
+    this.#nowMs = nowMs;
+  }
+
+  run(leaf: ChainCertificate): Problem | undefined {
+    const isAnchor = this.#anchors.withSubject(leaf.subject).some((anchor) => anchor.equals(leaf));
+    if (isAnchor ? this.#isValid([leaf]) : this.#extend([leaf])) return undefined;
+    return this.#problem ?? this.#hint?.problem ?? { text: UNKNOWN_AUTHORITY, alert: "unknown_ca" };
+  }
+
+  /** Whether `path` (leaf first) can be continued to a valid one. */
+  #extend(path: readonly ChainCertificate[]): boolean {
+    const { issuer } = path.at(-1)!;
+    for (const anchor of this.#anchors.withSubject(issuer)) {
+      if (this.#hasIssued(anchor, path) && this.#isValid([...path, anchor])) return true;
+    }
+    return this.#intermediates.some((parent) =>
+      parent.subject === issuer && parent.isCa && this.#hasIssued(parent, path) && this.#extend([...path, parent])
+    );
+  }
+
+  #hasIssued(parent: ChainCertificate, path: readonly ChainCertificate[]): boolean {
+    if (++this.#candidateCount > CANDIDATES_MAX || path.some((certificate) => certificate.equals(parent))) return false;
+    const child = path.at(-1)!;
+    const hasSigned = child.isSignedBy(parent);
+    const problem = hasSigned
+      ? problemOfIssuer(parent, path, this.#nowMs)
+      : rejected(parent, "x509: the signature was made with another key");
+    if (problem === undefined) return true;
+    if (this.#hint === undefined || (hasSigned && !this.#hint.hasSigned)) this.#hint = { problem, hasSigned };
+    return false;
+  }
+
+  #isValid(path: readonly ChainCertificate[]): boolean {
+    const problem = problemOfPath(path, this.#request);
+    this.#problem ??= problem;
+    return problem === undefined;
+  }
+}
+
+/** The checks that need no other certificate. */
+function problemOfOwn(certificate: ChainCertificate, nowMs: number): Problem | undefined {
+  if (certificate.hasUnknownCriticalExtension) return bad("x509: unhandled critical extension");
+  const { notBeforeMs, notAfterMs } = certificate.holder;
+  if (nowMs >= notBeforeMs && nowMs <= notAfterMs) return undefined;
+  const when = nowMs < notBeforeMs ? `before ${timeText(notBeforeMs)}` : `after ${timeText(notAfterMs)}`;
+  return {
+    text: `x509: certificate has expired or is not yet valid: current time ${timeText(nowMs)} is ${when}`,
+    alert: "certificate_expired",
+  };
+}
+
+/** `parent` has signed the last certificate of `path`. */
+function problemOfIssuer(
+  parent: ChainCertificate,
+  path: readonly ChainCertificate[],
+  nowMs: number,
+): Problem | undefined {
+  if (!parent.maySign) {
+    return rejected(parent, "x509: invalid signature: parent certificate cannot sign this kind of certificate");
+  }
+  if (!path.at(-1)!.hasSecureSignature) return rejected(parent, "x509: cannot verify signature: insecure algorithm");
+  const own = problemOfOwn(parent, nowMs);
+  if (own !== undefined) return { ...own, text: `${own.text} (CA ${JSON.stringify(parent.holder.commonName)})` };
+  if (path.length - 1 > parent.pathLengthMax) return bad("x509: too many intermediates for path length constraint");
+  return undefined;
+}
+
+/** The checks of a complete path: a CA restricts everything below it. */
+function problemOfPath(path: readonly ChainCertificate[], request: ChainRequest): Problem | undefined {
+  for (const [index, { nameConstraints }] of path.entries()) {
+    if (nameConstraints === undefined) continue;
+    for (const { holder } of path.slice(0, index)) {
+      const forbidden = forbiddenName(nameConstraints, holder);
+      if (forbidden === undefined) continue;
+      return bad(`x509: a root or intermediate certificate is not authorized to sign for this name: ${forbidden}`);
+    }
+  }
+  const { usage } = request;
+  const restricted = path.find((certificate) => !certificate.allows(usage));
+  if (restricted !== undefined) {
+    const name = JSON.stringify(restricted.holder.commonName);
+    return bad(`x509: certificate specifies an incompatible key usage (${name} lacks ${usage}Auth)`);
+  }
+  // Certificate policies matter only under policy constraints, and we leave their evaluation to the runtime.
+  if (path.slice(0, -1).some(({ hasPolicyConstraints }) => hasPolicyConstraints) && !request.isTrustedByRuntime) {
+    return bad("x509: no valid chains built: a chain with policy constraints needs valid policies and its root CA");
+  }
+  return undefined;
+}
+
+function rejected({ holder }: ChainCertificate, reason: string): Problem {
+  const candidate = `candidate authority certificate ${JSON.stringify(holder.commonName)}`;
+  return {
+    text: `${UNKNOWN_AUTHORITY} (possibly because of ${JSON.stringify(reason)} while trying to verify ${candidate})`,
+    alert: "unknown_ca",
+  };
+}
+
+function bad(text: string): Problem {
+  return { text, alert: "bad_certificate" };
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+/** Verifies a server's chain that the runtime has refused: `TlsOptions.verify` of the gRPC client. */
+export function verifyServer(bundle: string, certificates: readonly Uint8Array[], host: string): void {
+  new TrustAnchors(bundle).verify({ certificates, host, usage: "server", isTrustedByRuntime: false }, Date.now());
+}

@@ -1,0 +1,66 @@
+import { SignJWT } from "jose";
+import type { Clock } from "../../io/clock.ts";
+import { type SignedTokens, type TokenClaims, VerifyOnlyError } from "../../io/tokens.ts";
+import type { JwtKeys } from "./keys.ts";
+import { KnownTokens } from "./known_tokens.ts";
+import { verifyToken } from "./verify.ts";
+
+/** Milliseconds after which changed files of keys for them count. */
+export const JWT_KEYS_LOOK_MS = 1000;
+
+/** The tokens that members sign themselves, as etcd's do. */
+export class JwtTokens implements SignedTokens {
+  readonly #readKeys: () => JwtKeys;
+  readonly #ttlMs: number;
+  readonly #clock: Clock;
+  readonly #known = new KnownTokens<TokenClaims>();
+  #keys: JwtKeys;
+  #lookedMs: number;
+
+  /** `readKeys` gives the keys that are in force now: the same object while they are the same. */
+  constructor(readKeys: () => JwtKeys, ttlMs: number, clock: Clock) {
+    this.#readKeys = readKeys;
+    this.#ttlMs = ttlMs;
+    this.#clock = clock;
+    this.#keys = readKeys();
+    this.#lookedMs = clock.monotonicMs();
+  }
+
+  async sign(username: string, authRevision: number): Promise<string> {
+    const { method, sign } = this.#currentKeys();
+    if (sign === undefined) throw new VerifyOnlyError();
+    const exp = Math.floor((this.#clock.wallMs() + this.#ttlMs) / 1000);
+    return await new SignJWT({ username, revision: authRevision, exp })
+      .setProtectedHeader({ alg: method, typ: "JWT" }).sign(sign);
+  }
+
+  known(token: string): TokenClaims | undefined {
+    return this.#known.get(token, this.#currentKeys(), this.#clock.wallMs());
+  }
+
+  async verify(token: string): Promise<TokenClaims | undefined> {
+    const keys = this.#currentKeys();
+    let payload;
+    try {
+      payload = await verifyToken(token, keys.verify, { currentDate: new Date(this.#clock.wallMs()) });
+    } catch {
+      return undefined;
+    }
+    if (payload === undefined) return undefined;
+    const { username, revision, exp } = payload;
+    if (typeof username !== "string" || typeof revision !== "number" || !(revision >= 0)) return undefined;
+    const claims = { username, authRevision: Math.floor(revision), untilMs: exp === undefined ? Infinity : exp * 1000 };
+    this.#known.add(token, keys, claims);
+    return claims;
+  }
+
+  /** Every call asks for them, and to look at files costs a tenth of a small request. */
+  #currentKeys(): JwtKeys {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#lookedMs >= JWT_KEYS_LOOK_MS) {
+      this.#lookedMs = nowMs;
+      this.#keys = this.#readKeys();
+    }
+    return this.#keys;
+  }
+}

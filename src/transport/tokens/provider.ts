@@ -1,0 +1,127 @@
+import { decodeJwt, type JWTPayload } from "jose";
+import { compareBytes, utf8 } from "../../base/bytes.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/log.ts";
+import type { Person, ProviderTokens } from "../../io/tokens.ts";
+import type { VerificationKey } from "./keys.ts";
+import { KnownTokens } from "./known_tokens.ts";
+import type { ProviderKeys } from "./provider_keys.ts";
+import { verifyToken } from "./verify.ts";
+
+/** Characters of an identity provider's token; longer ones are refused. */
+export const PROVIDER_TOKEN_SIZE_MAX = 16 * 1024;
+/** Milliseconds by which the clocks of the provider and of this machine may differ. */
+export const PROVIDER_LEEWAY_MS = 30_000;
+
+/** Whose tokens count, and which users their claims stand for. */
+export interface ProviderRules {
+  readonly issuer: string;
+  /** A token must be for one of them. */
+  readonly audiences: readonly string[];
+  readonly usernameClaim: string;
+  readonly usernamePrefix: string;
+  /** Empty: groups do not count. */
+  readonly groupsClaim: string;
+  /** Not empty, so that nobody who may choose a name at the provider becomes a group by it. */
+  readonly groupsPrefix: string;
+}
+
+/** Tokens of an OpenID Connect provider, or of whoever else signs JSON Web Tokens with an issuer, an audience and an end. */
+export class IssuedTokens implements ProviderTokens {
+  readonly #rules: ProviderRules;
+  readonly #keys: Pick<ProviderKeys, "current" | "refresh">;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #known = new KnownTokens<Person>();
+
+  constructor(rules: ProviderRules, keys: Pick<ProviderKeys, "current" | "refresh">, clock: Clock, log: Logger) {
+    this.#rules = rules;
+    this.#keys = keys;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  known(token: string): Person | undefined {
+    return this.#known.get(token, this.#keys.current, this.#clock.wallMs());
+  }
+
+  async verify(token: string): Promise<Person | undefined> {
+    try {
+      if (token.length > PROVIDER_TOKEN_SIZE_MAX) throw new Error(`the token exceeds ${PROVIDER_TOKEN_SIZE_MAX} bytes`);
+      const { iss } = decodeJwt(token);
+      // A member has signed it, some time ago. Nobody has to hear of it, and the provider need not be asked for new keys.
+      if (iss === undefined) return undefined;
+      if (iss !== this.#rules.issuer) {
+        throw new Error(`unexpected issuer ${JSON.stringify(iss).slice(0, ISSUER_SHOWN_MAX)}`);
+      }
+      const before = this.#keys.current;
+      let payload = await this.#read(token, before);
+      // The provider may have begun to sign with a new key.
+      const keys = payload === undefined ? await this.#keys.refresh() : before;
+      if (keys !== before) payload = await this.#read(token, keys);
+      if (payload === undefined) throw new Error("the signature matches no key of the provider");
+      const person = {
+        usernames: usernamesOf(payload, this.#rules),
+        untilMs: payload.exp! * 1000 + PROVIDER_LEEWAY_MS,
+      };
+      this.#known.add(token, keys, person);
+      return person;
+    } catch (error) {
+      this.#log.warn("rejected an OIDC token", { reason: (error as Error).message });
+      return undefined;
+    }
+  }
+
+  #read(token: string, keys: readonly VerificationKey[]): Promise<JWTPayload | undefined> {
+    const { issuer, audiences } = this.#rules;
+    return verifyToken(token, keys, {
+      issuer,
+      audience: [...audiences],
+      requiredClaims: ["exp"],
+      clockTolerance: PROVIDER_LEEWAY_MS / 1000,
+      currentDate: new Date(this.#clock.wallMs()),
+    });
+  }
+}
+
+/** Characters of a wrong issuer's name that the log shows. */
+const ISSUER_SHOWN_MAX = 200;
+
+/** The users that a token may stand for, those of groups in the order of their names. Throws if it names nobody. */
+function usernamesOf(claims: JWTPayload, rules: ProviderRules): string[] {
+  const { usernameClaim, usernamePrefix, groupsClaim, groupsPrefix } = rules;
+  const name = claimAt(claims, usernameClaim);
+  if (typeof name !== "string" || name === "") {
+    throw new Error(`the claim "${usernameClaim}" is missing or is not a name`);
+  }
+  // An unverified address may belong to another person. Amazon Cognito and others send the flag as a string.
+  const isVerified = claims["email_verified"] ?? true;
+  if (usernameClaim === "email" && isVerified !== true && isVerified !== "true") {
+    throw new Error("the email address is not verified");
+  }
+  const username = usernamePrefix + name;
+  if (username === "root") {
+    throw new Error('a token cannot act as the user "root": grant the root role to another user');
+  }
+  if (groupsClaim === "") return [username];
+  if (username.startsWith(groupsPrefix)) {
+    throw new Error(`the user name starts with the groups prefix "${groupsPrefix}"`);
+  }
+  const groups = [claimAt(claims, groupsClaim) ?? []].flat().filter((group) => typeof group === "string");
+  return [username, ...groups.map((group) => groupsPrefix + group).sort((a, b) => compareBytes(utf8(a), utf8(b)))];
+}
+
+/**
+ * The claim at a path such as `realm_access.roles`. Names may contain dots themselves (`kubernetes.io`, or a URL), so at each
+ * level the longest name that exists is taken.
+ */
+function claimAt(claims: unknown, path: string): unknown {
+  if (typeof claims !== "object" || claims === null) return undefined;
+  for (let end = path.length; end > 0; end = path.lastIndexOf(".", end - 1)) {
+    const name = path.slice(0, end);
+    if (!Object.hasOwn(claims, name)) continue;
+    const value = (claims as Record<string, unknown>)[name];
+    return end === path.length ? value : claimAt(value, path.slice(end + 1));
+  }
+  return undefined;
+}

@@ -1,0 +1,133 @@
+import { expect, test } from "bun:test";
+import {
+  decideEmpty,
+  decideMember,
+  type Report,
+  UNSTARTED_REMOVAL_MS,
+  type View,
+} from "../../../src/cluster/autopilot/mod.ts";
+
+function empty(name: string, size: number, more: Partial<Report> = {}): Report {
+  const peerUrl = `https://${name}.db.test:2380`;
+  const flags = { priority: 1, backup: "none", restoresIfEmpty: false } as const;
+  return { disk: `${name}-new`, name, peerUrl, size, stage: "empty", wasMember: false, ...flags, ...more };
+}
+
+function viewOf([own, ...peers]: readonly Report[], more: Partial<View> = {}): View {
+  const rest = {
+    silent: [],
+    listed: undefined,
+    backupUrl: "s3://b",
+    learnersMax: 1,
+    contacts: new Map(),
+    leadingMs: 0,
+  };
+  return { own, peers, ...rest, ...more };
+}
+
+interface Situation {
+  readonly size: number;
+  /** The first one leads. A member's ID is its name. */
+  readonly up: readonly string[];
+  readonly away?: readonly string[];
+  readonly applicants?: readonly string[];
+  /** How long a learner that has never started has been away. */
+  readonly unstartedMs?: number;
+}
+
+function leaderDecides({ size, up, away = [], applicants = [], unstartedMs }: Situation): string {
+  const members = [...up, ...away].map((id) => ({
+    id,
+    name: id,
+    peerUrls: [empty(id, size).peerUrl],
+    isLearner: false,
+  }));
+  if (unstartedMs !== undefined) members.push({ id: "new", name: "", peerUrls: ["https://new:2380"], isLearner: true });
+  const cluster = { clusterId: "c", hasLeader: true, isReady: true, appliedIndex: 9, members, removed: [] };
+  const reports = up.map((id) =>
+    empty(id, size, { disk: id, stage: "member", cluster: { ...cluster, memberId: id, isLeader: id === up[0] } })
+  );
+  const contacts = new Map(members.map(({ id, isLearner }) => [
+    id,
+    up.includes(id)
+      ? { connectedMs: 9000, awayMs: 0 }
+      : { connectedMs: undefined, awayMs: isLearner ? unstartedMs! : 9000 },
+  ]));
+  const decision = decideMember(
+    viewOf([...reports, ...applicants.map((name) => empty(name, size, { joins: "c" }))], { contacts }),
+  );
+  return "id" in decision ? `${decision.kind} ${decision.id}` : decision.kind;
+}
+
+test.each<[string, Situation, string]>([
+  ["a complete cluster", { size: 3, up: ["db-0", "db-1", "db-2"] }, "none"],
+  ["a member that is away", { size: 3, up: ["db-0", "db-1"], away: ["db-2"] }, "wait"],
+  ["a wiped member", { size: 3, up: ["db-0", "db-1"], away: ["db-2"], applicants: ["db-2"] }, "remove db-2"],
+  ["two wiped members", { size: 3, up: ["db-0"], away: ["db-1", "db-2"], applicants: ["db-1", "db-2"] }, "wait"],
+  ["a spare", { size: 3, up: ["db-0", "db-1", "db-2"], applicants: ["db-3"] }, "none"],
+  ["a spare of names from 1", { size: 3, up: ["db-1", "db-2", "db-3"], applicants: ["db-4"] }, "none"],
+  ["a smaller size", { size: 1, up: ["db-0", "db-1", "db-2"] }, "remove db-2"],
+  ["a leader beyond the size", { size: 1, up: ["db-1", "db-0"] }, "transfer db-0"],
+  ["a shrink while the pod that stays is away", { size: 1, up: ["db-1", "db-2"], away: ["db-0"] }, "wait"],
+  ["data only on a pod that is to go", { size: 1, up: ["db-1"], applicants: ["db-0"] }, "add_learner db-0-new"],
+  ["a learner that may yet start", { size: 1, up: ["db-0"], unstartedMs: 20_000 }, "none"],
+  ["a learner that never started", { size: 1, up: ["db-0"], unstartedMs: UNSTARTED_REMOVAL_MS }, "remove new"],
+])("the leader's decision on %s", (_, situation, expected) => {
+  expect(leaderDecides(situation)).toBe(expected);
+});
+
+test.each<[number, string[], string]>([
+  [3, ["db-0", "db-1", "db-2"], "propose"],
+  [3, ["db-1", "db-2", "db-3"], "propose"],
+  [3, ["db-0", "db-1"], "wait"],
+  [3, ["db-0", "db-1", "db-2", "db-3"], "wait"],
+  [3, ["db-0", "db-3", "db-4"], "wait"],
+  [3, ["ip-10-0-0-0", "ip-10-0-0-7", "ip-10-0-0-9"], "propose"],
+  [1, ["db-0"], "propose"],
+  [1, ["db-2"], "wait"],
+  [1, ["ip-10-0-0-7"], "propose"],
+])("at size %d under one name, the first of the empty %j decides to %s", (size, names, kind) => {
+  expect<string>(decideEmpty(viewOf(names.map((name) => empty(name, size)))).kind).toBe(kind);
+});
+
+test("empty members do not found a cluster beside a silent peer, a backup, or data that was set aside", () => {
+  const reasonOf = (report: Partial<Report>, view: Partial<View> = {}) => {
+    const { kind, reason } = decideEmpty(viewOf([empty("db", 1, report)], view));
+    return `${kind}: ${reason}`;
+  };
+  expect(reasonOf({}, { silent: [{ address: "db2", reason: "refused" }] })).toMatch(/^wait: .*db2 \(refused\)/);
+  expect(reasonOf({ backup: "unknown" })).toMatch(/^wait: .*to read the backup/);
+  expect(reasonOf({ backup: "present" })).toMatch(/^wait: .*keelson backup restore --from s3:\/\/b/);
+  expect(reasonOf({ wasMember: true })).toMatch(/^wait: .*set aside/);
+});
+
+test("between two clusters, a wiped member keeps to its own after that has removed its old identity", () => {
+  const others = ["a", "b"].map((clusterId) => {
+    const flags = { isLeader: true, hasLeader: true, isReady: true };
+    const cluster = { clusterId, memberId: "1", appliedIndex: 9, members: [], removed: [], ...flags };
+    return empty(`${clusterId}-0`, 3, { stage: "member", cluster });
+  });
+  expect(decideEmpty(viewOf([empty("b-1", 3), ...others])).kind).toBe("wait");
+  expect(decideEmpty(viewOf([empty("b-1", 3, { joins: "b" }), ...others]))).toMatchObject({
+    kind: "apply",
+    clusterId: "b",
+  });
+});
+
+test("a higher priority takes leadership only after a learner has caught up, unless the leader's disk has stalled", () => {
+  const decide = (hasLearner: boolean, own: Partial<Report> = {}) => {
+    const members = ["a", "b", ...hasLearner ? ["c"] : []].map((id) => (
+      { id, name: id, peerUrls: [empty(id, 3).peerUrl], isLearner: id === "c" }
+    ));
+    const reports = members.map(({ id, isLearner }) => {
+      const state = { memberId: id, isLeader: id === "a", hasLeader: true, isReady: !isLearner };
+      const cluster = { clusterId: "c", appliedIndex: 9, members, removed: [], ...state };
+      return empty(id, 3, { disk: id, stage: "member", cluster, ...id === "a" ? own : { priority: 2 } });
+    });
+    const contacts = new Map(members.map(({ id }) => [id, { connectedMs: 9000, awayMs: 0 }]));
+    return decideMember(viewOf(reports, { contacts, leadingMs: 9000 })).kind;
+  };
+  expect(decide(false)).toBe("transfer");
+  expect(decide(true)).toBe("wait");
+  expect(decide(true, { hasStalled: true, priority: 0 })).toBe("transfer");
+});

@@ -1,0 +1,230 @@
+/** The group against a member that says exactly what a test wants. */
+
+import { expect, test } from "bun:test";
+import { utf8 } from "../../../../src/base/bytes.ts";
+import { type CallListener, EtcdError, type Transport } from "../../../../src/client/mod.ts";
+import {
+  type Init,
+  Watch,
+  WatchCreateRequest,
+  type WatchRequest,
+  WatchResponse,
+} from "../../../../src/client/messages/mod.ts";
+import { Upstream } from "../../../../src/server/proxy/grpc/upstream.ts";
+import { type ProxyWatcher, watchedRange, WatchGroup } from "../../../../src/server/proxy/grpc/watch_group.ts";
+import { idField, type SharedResponse, type WatchMessage } from "../../../../src/server/proxy/grpc/watch_message.ts";
+import { SimulatedClock } from "../../../harness/simulated_clock.ts";
+
+class ScriptedMember implements Transport {
+  readonly endpoint = "scripted";
+  readonly isBidirectional = true;
+  readonly tellsUnsent = true;
+  readonly mayRepeat = false;
+  readonly requests: WatchRequest[] = [];
+  openCount = 0;
+  listener: CallListener | undefined;
+
+  open(...[, , listener]: Parameters<Transport["open"]>) {
+    this.openCount++;
+    this.listener = listener;
+    return {
+      send: (message: Uint8Array) => void this.requests.push(Watch.watch.request.decode(message.slice())),
+      end() {},
+      cancel: () => this.listener = undefined,
+      pause() {},
+      resume() {},
+    };
+  }
+
+  close(): void {}
+
+  /** Ids of the watchers that it was asked for, and has not been told to cancel. */
+  get openIds(): bigint[] {
+    const cancelled = this.requests.flatMap(({ cancel_request }) => cancel_request?.watch_id ?? []);
+    return this.requests.flatMap(({ create_request }) => create_request?.watch_id ?? [])
+      .filter((id) => !cancelled.includes(id));
+  }
+
+  say(response: Init<WatchResponse>, revision: number): void {
+    this.listener!.onMessage(WatchResponse.encode({ header: { revision: BigInt(revision) }, ...response }));
+  }
+
+  create(id: bigint, revision: number): void {
+    this.say({ watch_id: id, created: true }, revision);
+  }
+
+  /** One response with a put at each of the revisions. */
+  put(id: bigint, revisions: readonly number[], rest: Init<WatchResponse> = {}): void {
+    const events = revisions.map((revision) => ({ kv: { key: utf8("k"), mod_revision: BigInt(revision) } }));
+    this.say({ watch_id: id, events, ...rest }, revisions.at(-1)!);
+  }
+}
+
+class RecordingWatcher implements ProxyWatcher {
+  readonly range = watchedRange(WatchCreateRequest.decode(WatchCreateRequest.encode({ key: utf8("k") })));
+  next: number;
+  readonly seen: string[] = [];
+  hasRoom = true;
+
+  constructor(next = 0) {
+    this.next = next;
+  }
+
+  created(): void {
+    this.seen.push("created");
+  }
+
+  ended({ cancelReason }: WatchMessage): void {
+    this.seen.push(`ended: ${cancelReason}`);
+  }
+
+  failed({ message }: EtcdError): void {
+    this.seen.push(`failed: ${message}`);
+  }
+
+  deliver(_message: WatchMessage, response: SharedResponse, isRest: boolean): boolean {
+    if (!this.hasRoom && !isRest) return false;
+    const { events } = WatchResponse.decode(response.to(idField(7n)).slice());
+    const revisions = events.map(({ kv }) => Number(kv!.mod_revision)).filter((revision) => revision >= this.next);
+    if (revisions.length > 0) this.seen.push(revisions.join(" "));
+    return true;
+  }
+}
+
+function start(headers: readonly (readonly [string, string])[] = []) {
+  const member = new ScriptedMember();
+  const clock = new SimulatedClock();
+  const upstream = new Upstream([member], { clock, requestSizeMax: Infinity });
+  const group = new WatchGroup({
+    upstream,
+    headers,
+    request: (request) => request,
+    response: (message) => message,
+  });
+  return { member, clock, group };
+}
+
+test("a second watcher joins the first one, and neither hears anything twice", () => {
+  const { member, group } = start();
+  const [first, second] = [new RecordingWatcher(), new RecordingWatcher()];
+  group.add(first);
+  member.create(1n, 10);
+  group.add(second);
+  // The first watcher's events up to 12 are still on their way when the second one is created.
+  member.create(2n, 12);
+  expect(member.openIds).toEqual([1n]);
+  member.put(1n, [11, 12, 13]);
+  expect([first.seen, second.seen]).toEqual([["created", "11 12 13"], ["created", "13"]]);
+  group.remove(first);
+  member.put(1n, [14]);
+  expect(second.seen.at(-1)).toBe("14");
+  group.remove(second);
+  expect(member.listener).toBeUndefined();
+});
+
+test("one that begins in the past joins when it has caught up, and holds nobody up", () => {
+  const { member, group } = start();
+  const [present, past] = [new RecordingWatcher(), new RecordingWatcher(3)];
+  group.add(present);
+  member.create(1n, 10);
+  group.add(past);
+  member.create(2n, 10);
+  member.say({ watch_id: 2n, events: [{ kv: { mod_revision: 4n } }, { kv: { mod_revision: 5n } }] }, 10);
+  expect(member.openIds).toEqual([1n, 2n]);
+  member.put(1n, [11]);
+  member.put(2n, [11]);
+  expect(member.openIds).toEqual([1n]);
+  member.put(1n, [12]);
+  expect([present.seen, past.seen]).toEqual([["created", "11", "12"], ["created", "4 5", "11", "12"]]);
+});
+
+test("a quiet range has caught up when the member says that everything was sent", () => {
+  const { member, group } = start();
+  const [present, past] = [new RecordingWatcher(), new RecordingWatcher(3)];
+  group.add(present);
+  member.create(1n, 10);
+  group.add(past);
+  member.create(2n, 10);
+  expect(member.requests.filter(({ progress_request }) => progress_request !== undefined)).toHaveLength(1);
+  member.say({ watch_id: -1n }, 10);
+  expect(member.openIds).toHaveLength(1);
+});
+
+test("after a lost connection it goes on with the first revision that was not sent", async () => {
+  const { member, clock, group } = start();
+  const watcher = new RecordingWatcher();
+  group.add(watcher);
+  member.create(1n, 10);
+  member.put(1n, [11, 12]);
+  member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
+  await clock.advance(1000);
+  expect(member.openCount).toBe(2);
+  expect(member.requests.at(-1)!.create_request!.start_revision).toBe(13n);
+  member.create(1n, 20);
+  member.put(1n, [15]);
+  expect(watcher.seen).toEqual(["created", "11 12", "created", "15"]);
+});
+
+test("who has half of a revision when the connection is lost is told so, instead of getting that half again", () => {
+  const { member, group } = start();
+  const watcher = new RecordingWatcher();
+  group.add(watcher);
+  member.create(1n, 10);
+  member.put(1n, [11], { fragment: true });
+  member.listener!.onEnd(undefined);
+  expect(watcher.seen).toEqual(["created", "11", "failed: the connection to the member was lost"]);
+});
+
+test("without a leader only those end that have asked for one", () => {
+  for (const [headers, end] of [[[], []], [[["hasleader", "true"]], ["failed: etcdserver: no leader"]]] as const) {
+    const { member, group } = start(headers);
+    const watcher = new RecordingWatcher();
+    group.add(watcher);
+    member.create(1n, 10);
+    member.listener!.onEnd(new EtcdError("UNAVAILABLE", "etcdserver: no leader"));
+    expect(watcher.seen).toEqual(["created", ...end]);
+  }
+});
+
+test("a client without room falls behind alone, and gets the same events later", () => {
+  const { member, group } = start();
+  const [quick, slow] = [new RecordingWatcher(), new RecordingWatcher()];
+  group.add(quick);
+  member.create(1n, 10);
+  group.add(slow);
+  member.create(2n, 10);
+  slow.hasRoom = false;
+  member.put(1n, [11]);
+  member.put(1n, [12]);
+  expect(quick.seen).toEqual(["created", "11", "12"]);
+  slow.hasRoom = true;
+  group.add(slow);
+  expect(member.requests.at(-1)!.create_request!.start_revision).toBe(11n);
+  member.create(3n, 12);
+  member.put(3n, [11, 12]);
+  expect(slow.seen).toEqual(["created", "created", "11 12"]);
+  expect(member.openIds).toEqual([1n]);
+});
+
+test("a refusal reaches the watcher that was refused", () => {
+  const { member, group } = start();
+  const [one, two] = [new RecordingWatcher(), new RecordingWatcher()];
+  group.add(one);
+  group.add(two);
+  member.say({ watch_id: -1n, created: true, canceled: true, cancel_reason: "etcdserver: permission denied" }, 10);
+  member.create(2n, 10);
+  expect([one.seen, two.seen]).toEqual([["ended: etcdserver: permission denied"], ["created"]]);
+});
+
+test("a watcher that leaves before it was created is cancelled once it was", () => {
+  const { member, group } = start();
+  const [gone, stays] = [new RecordingWatcher(), new RecordingWatcher()];
+  group.add(gone);
+  group.add(stays);
+  group.remove(gone);
+  expect(member.openIds).toEqual([1n, 2n]);
+  member.create(1n, 10);
+  member.create(2n, 10);
+  expect(member.openIds).toEqual([2n]);
+  expect([gone.seen, stays.seen]).toEqual([[], ["created"]]);
+});

@@ -1,0 +1,46 @@
+import { expect, test } from "bun:test";
+import { runThrough } from "../../../src/base/steps.ts";
+import { objectionToTxn } from "../../../src/state/apply/mod.ts";
+import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
+import type { RequestOp } from "../../../src/transport/wire/mod.ts";
+
+function put(key: string, ignoreValue = false): RequestOp {
+  return {
+    kind: "put",
+    put: { key: utf8(key), value: EMPTY_BYTES, lease: 0n, prevKv: false, ignoreValue, ignoreLease: false },
+  };
+}
+
+function remove(key: string, rangeEnd = ""): RequestOp {
+  return { kind: "delete", delete: { key: utf8(key), rangeEnd: utf8(rangeEnd), prevKv: false } };
+}
+
+function txn(success: RequestOp[], failure: RequestOp[] = []): RequestOp {
+  return { kind: "txn", txn: { compare: [], success, failure } };
+}
+
+/** Everything from "m" on is deleted before, after or beside a put that keeps the value of its key. */
+const KEPT: [what: string, operations: RequestOp[], error: string | undefined][] = [
+  ["before it", [remove("m", "\0"), put("n", true)], "key_not_found"],
+  ["before it, above its key", [remove("m", "\0"), put("l", true)], undefined],
+  ["before it, and put again", [remove("m", "\0"), put("n")], undefined],
+  ["after it", [put("n", true), remove("m", "\0")], undefined],
+  ["before it, in one branch of a nested transaction", [txn([], [remove("m", "\0")]), put("n", true)], "key_not_found"],
+  ["before it, which is nested", [remove("m", "\0"), txn([txn([], [put("n", true)])])], "key_not_found"],
+  ["in the other branch", [txn([remove("m", "\0")], [put("n", true)])], undefined],
+];
+
+test.each(KEPT)("a value may be kept unless its key is deleted %s", (_what, success, error) => {
+  expect<string | undefined>(runThrough(objectionToTxn({ compare: [], success, failure: [] }, 128))).toBe(error);
+});
+
+test("what a transaction writes twice is found in a time that grows with its size, not with its square", () => {
+  const count = 40_000;
+  const operations = Array.from({ length: count }, (_, i) => [put(`p${i}`), remove(`d${i}`, `d${i}~`)]).flat();
+  const startUs = process.cpuUsage().user;
+  expect(runThrough(objectionToTxn({ compare: [], success: operations, failure: [] }, Infinity))).toBeUndefined();
+  expect(runThrough(objectionToTxn({ compare: [], success: [...operations, put("d7")], failure: [] }, Infinity))).toBe(
+    "duplicate_key",
+  );
+  expect(process.cpuUsage().user - startUs).toBeLessThan(3_000_000);
+});

@@ -1,0 +1,152 @@
+/** What clients may take beside bytes: connections, open calls, requests a second; and what counts for whom. */
+import { describe, expect, test } from "bun:test";
+import { Budget, type BudgetShare } from "../../../src/transport/admission/budget.ts";
+
+const MIB = 1024 * 1024;
+const CLOCK = { nowMs: 0, monotonicMs: () => CLOCK.nowMs };
+
+/** Takes all that a connection can get, in ever smaller pieces. */
+function takeAll(share: BudgetShare): number {
+  for (let size = 64 * MIB; size >= 1; size = Math.floor(size / 2)) while (share.tryReserve(size));
+  return share.used;
+}
+
+function connectAll(budget: Budget, address: string): number {
+  let count = 0;
+  while (budget.tryConnect(`${address}:${count}`)) count++;
+  return count;
+}
+
+describe("connections", () => {
+  test("of one address never take all, so that another one is served", () => {
+    const budget = new Budget(undefined, { connectionsMax: 900 });
+    expect(connectAll(budget, "10.0.0.1")).toBe(600);
+    expect(connectAll(budget, "10.0.0.2")).toBe(200);
+    expect(connectAll(budget, "10.0.0.3")).toBeGreaterThan(50);
+    expect(budget.refusals.connections).toBe(3);
+    budget.disconnect("10.0.0.1:0");
+    expect(budget.tryConnect("10.0.0.9:1")).toBe(true);
+  });
+
+  test("of one user are bounded wherever they come from, and closed ones make room", () => {
+    const budget = new Budget(undefined, { clientConnectionsMax: 2 });
+    const [a, b, c] = [1, 2, 3].map((i) => budget.share(`10.0.0.${i}:1`));
+    for (const share of [a, b, c]) share.setUser("ann");
+    expect([a, b, c].map((share) => share.whyWait(CLOCK)?.limit)).toEqual([undefined, undefined, "connections"]);
+    expect(a.whyWait(CLOCK)).toBeUndefined();
+    a.close();
+    expect(c.whyWait(CLOCK)).toBeUndefined();
+  });
+});
+
+describe("bytes", () => {
+  test("of a user who comes from many addresses leave a third for others", () => {
+    const budget = new Budget();
+    for (let i = 0; i < 250; i++) {
+      const share = budget.share(`10.0.${i}.1:1`);
+      share.setUser("ann");
+      takeAll(share);
+    }
+    expect(budget.used).toBeLessThanOrEqual(Math.ceil(budget.limit * 2 / 3));
+    expect(takeAll(budget.share("10.1.0.1:1"))).toBeGreaterThan(20 * MIB);
+  });
+
+  test("go with a connection to the user who calls on it, and back", () => {
+    const budget = new Budget(undefined, { clientBytesMax: 8 * MIB });
+    const share = budget.share("10.0.0.1:1");
+    expect(share.tryReserve(7 * MIB)).toBe(true);
+    share.setUser("ann");
+    const other = budget.share("10.0.0.2:1");
+    other.setUser("ann");
+    expect(other.tryReserve(2 * MIB)).toBe(false);
+    expect(budget.refusals.bytes).toBe(1);
+    share.setUser("bob");
+    expect(other.tryReserve(2 * MIB)).toBe(true);
+    share.close();
+    share.release(7 * MIB);
+    other.release(2 * MIB);
+    expect(budget.used).toBe(0);
+  });
+});
+
+describe("open calls", () => {
+  test("of one client, and two thirds of all", () => {
+    const budget = new Budget(undefined, { callsMax: 30, clientCallsMax: 25 });
+    const [greedy, modest] = [budget.share("10.0.0.1:1"), budget.share("10.0.0.2:1")];
+    let count = 0;
+    do greedy.tryBeginCall(1); while (greedy.whyWait(CLOCK) === undefined && ++count < 100);
+    expect(count).toBe(20);
+    modest.tryBeginCall(1);
+    expect(modest.whyWait(CLOCK)).toBeUndefined();
+    // The one that was refused ends, and so does another.
+    greedy.endCall(1);
+    greedy.endCall(1);
+    greedy.tryBeginCall(1);
+    expect(greedy.whyWait(CLOCK)).toEqual({ limit: "calls", waitMs: 1000 });
+    greedy.endCall(1);
+    greedy.endCall(1);
+    greedy.tryBeginCall(1);
+    expect(greedy.whyWait(CLOCK)).toBeUndefined();
+  });
+});
+
+describe("requests a second", () => {
+  /** Asks whenever it is told that it may; returns the requests that were served. */
+  function ask(share: BudgetShare, seconds: number): number {
+    const endMs = CLOCK.nowMs + seconds * 1000;
+    let served = 0;
+    while (CLOCK.nowMs < endMs) {
+      const wait = share.whyWait(CLOCK);
+      if (wait === undefined) served++;
+      else CLOCK.nowMs += wait.waitMs;
+    }
+    return served;
+  }
+
+  test("are as many as the operator says, for whoever comes back when told to", () => {
+    const budget = new Budget(undefined, { clientRequestsMax: 100 });
+    const share = budget.share("10.0.0.1:1");
+    expect(share.countsRequests).toBe(true);
+    const served = ask(share, 20);
+    expect(served).toBeGreaterThan(19 * 100);
+    expect(served).toBeLessThan(22 * 100);
+  });
+
+  test("count also after the client has connected anew", () => {
+    const budget = new Budget(undefined, { clientRequestsMax: 10 });
+    let served = 0;
+    for (let i = 0; i < 100; i++) {
+      const share = budget.share(`10.0.0.1:${i}`);
+      if (share.whyWait(CLOCK) === undefined) served++;
+      share.close();
+    }
+    expect(served).toBe(11);
+  });
+
+  test("of one client leave room for another within the bound for all", () => {
+    const budget = new Budget(undefined, { requestsMax: 90 });
+    const [greedy, modest] = [budget.share("10.0.0.1:1"), budget.share("10.0.0.2:1")];
+    let greedyCount = 0;
+    let modestCount = 0;
+    for (let i = 0; i < 10_000; i++) {
+      CLOCK.nowMs++;
+      if (greedy.whyWait(CLOCK) === undefined) greedyCount++;
+      // 20 a second.
+      if (i % 50 === 0 && modest.whyWait(CLOCK) === undefined) modestCount++;
+    }
+    expect(modestCount).toBe(200);
+    expect(greedyCount).toBeLessThan(700);
+    expect(greedyCount).toBeGreaterThan(300);
+  });
+
+  test("who asks for much is forgotten when it has long been quiet", () => {
+    const budget = new Budget(undefined, { clientRequestsMax: 10 });
+    for (let i = 0; i < 5000; i++) {
+      CLOCK.nowMs += 100;
+      const share = budget.share(`10.${i >> 8}.${i & 255}.1:1`);
+      share.whyWait(CLOCK);
+      share.close();
+    }
+    expect(budget.accountCount).toBeLessThan(1100);
+  });
+});

@@ -1,0 +1,51 @@
+import { expect, test } from "bun:test";
+import { utf8 } from "../../../../src/base/bytes.ts";
+import { Code, type Method } from "../../../../src/transport/rpc/call/call.ts";
+import { CallFigures } from "../../../../src/transport/rpc/call/figures.ts";
+import { startUnary, type UnaryMethod } from "../../../../src/transport/rpc/call/local.ts";
+import { systemClock } from "../../../../src/io/system/mod.ts";
+import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
+import { ErrorCode } from "../../../../src/transport/rpc/http2/mod.ts";
+import { frame, uint32 } from "../peer.ts";
+import { message, serve } from "./peer.ts";
+
+/** Answers "ok", and fails what else it is sent. */
+function picky(figures: CallFigures): Method {
+  return {
+    kind: "unary",
+    path: "/test.T/Picky",
+    figures,
+    handle: (call, request) => request.length === 2 ? call.reply(utf8("fine")) : call.fail(Code.INVALID_ARGUMENT, "no"),
+  };
+}
+
+test("calls are counted by how they end, with their messages, through every door", async () => {
+  const figures = new CallFigures(systemClock);
+  const method = picky(figures);
+  const { peer } = serve([method]);
+  await peer.answer(peer.call("/test.T/Picky", "ok"));
+  await peer.answer(peer.call("/test.T/Picky", "bad"));
+  await startUnary(method as UnaryMethod, utf8("ok")).response;
+  await startUnary(method as UnaryMethod, utf8("bad")).response.catch(() => {});
+  expect(figures).toMatchObject({ startedCount: 4, receivedCount: 4, receivedSize: 10, sentCount: 2, sentSize: 8 });
+  expect([figures.endedCounts[Code.OK], figures.endedCounts[Code.INVALID_ARGUMENT]]).toEqual([2, 2]);
+  expect(figures.seconds!.count).toBe(4);
+});
+
+test("a stream is one call, and ends as cancelled with its client", async () => {
+  const figures = new CallFigures();
+  const { peer } = serve([{
+    kind: "bidi_streaming",
+    path: "/test.T/Echo",
+    figures,
+    handle: (call) => call.onMessage((message) => void call.send(message)),
+  }]);
+  const id = peer.open("/test.T/Echo");
+  peer.data(id, message("one"));
+  peer.data(id, message("two"));
+  await peer.settled();
+  expect(figures).toMatchObject({ startedCount: 1, receivedCount: 2, sentCount: 2, sentSize: 6 });
+  expect(figures.endedCounts.every((count) => count === 0)).toBe(true);
+  peer.send(frame(FrameType.RST_STREAM, 0, id, uint32(ErrorCode.CANCEL)));
+  expect(figures.endedCounts[Code.CANCELED]).toBe(1);
+});

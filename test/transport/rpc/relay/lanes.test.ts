@@ -1,0 +1,122 @@
+import { expect, test } from "bun:test";
+import type { BudgetShare } from "../../../../src/transport/admission/mod.ts";
+import { Ring, ringMemory } from "../../../../src/transport/rpc/relay/ring.ts";
+import { nextId } from "../../../../src/transport/rpc/relay/records.ts";
+import { message, serveThroughRing } from "../grpc/peer.ts";
+import { bodyOf, grant, PATH, pattern, sendLarge, stream, unary } from "./support.ts";
+
+test("a client that fills the ring is held back, and another one overtakes it", async () => {
+  const sizes: number[] = [];
+  const { peer: greedy, connect, clock } = serveThroughRing([unary((call, request) => {
+    sizes.push(request.length);
+    call.reply(pattern(1));
+  })]);
+  const modest = connect();
+  for (let i = 0; i < 200; i++) greedy.call(PATH, pattern(1000));
+  modest.call(PATH, "x");
+  expect([greedy.stream.isPaused, modest.stream.isPaused]).toEqual([true, false]);
+  await clock.settle();
+  expect([sizes.length, greedy.stream.isPaused]).toEqual([201, false]);
+  expect(sizes.indexOf(1)).toBeLessThan(5);
+});
+
+test("while a client's answers fill the ring its further requests wait, and those of another one do not", async () => {
+  const sizes: number[] = [];
+  const { peer: greedy, connect, clock, coreBudget } = serveThroughRing([unary((call, request) => {
+    sizes.push(request.length);
+    call.reply(pattern(request.length === 0 ? 50_000 : 1));
+  })]);
+  for (let i = 0; i < 40; i++) greedy.call(PATH, "");
+  while (sizes.length === 0) await clock.turn();
+  connect().call(PATH, "x");
+  await clock.settle();
+  expect([sizes.length, sizes.indexOf(1)]).toEqual([41, 2]);
+  expect(coreBudget.peak).toBeLessThan(300_000);
+});
+
+test("a connection counts for its tenant on both threads, until it is lost", async () => {
+  const tenant = { id: "/\0\xff/" };
+  const { peer, clock, server, coreBudget } = serveThroughRing([unary((call) => {
+    (call.budget as BudgetShare).noteTenant(tenant);
+    call.reply(pattern(1));
+  })]);
+  peer.call(PATH, "x");
+  await clock.settle();
+  const budgets = [server.budget, coreBudget];
+  expect(budgets.map((budget) => budget.tenant(tenant.id).shareCount)).toEqual([1, 1]);
+  peer.stream.destroy();
+  await clock.settle();
+  expect(budgets.map(({ accountCount }) => accountCount)).toEqual([0, 0]);
+});
+
+test("at whichever moment a connection is lost, neither thread keeps anything of it", async () => {
+  for (let turns = 0; turns < 60; turns++) {
+    const bodies: ReturnType<typeof bodyOf>[] = [];
+    const paused = { ...stream((call) => call.pause()), path: "/t.T/Paused" };
+    const large = unary((call) => call.replyBody(bodies[bodies.push(bodyOf(pattern(30_000))) - 1]));
+    const { peer, clock, server, coreBudget } = serveThroughRing([large, paused]);
+    peer.data(peer.open(paused.path, [["token", "t".repeat(2000)]]), message(pattern(3000)));
+    for (let i = 0; i < 3; i++) sendLarge(peer, peer.open(PATH), pattern(9000));
+    for (let i = 0; i < turns; i++) await clock.turn();
+    peer.stream.destroy();
+    await clock.settle();
+    for (const { used, calls, accountCount } of [server.budget, coreBudget]) {
+      expect([used, calls.used, accountCount]).toEqual([0, 0, 0]);
+    }
+    for (const body of bodies) expect(body.closedCount).toBe(1);
+  }
+});
+
+test("a ring goes on when its positions pass 2^31", () => {
+  const memory = ringMemory(256), ring = new Ring(memory), target = new Uint8Array(256);
+  new Int32Array(memory, 0, 17).fill(2 ** 31 - 300);
+  for (const size of [200, 256, 199, 1]) {
+    ring.write(pattern(size), size);
+    expect(ring.room).toBe(256 - size);
+    expect<Uint8Array>(target.subarray(0, ring.read(target))).toEqual(pattern(size));
+  }
+});
+
+test("ids wrap, and pass over those that are still in use", () => {
+  expect(nextId(2 ** 30 - 1, new Set([0, 1]))).toBe(2);
+});
+
+test("streams that ask before they send wait for the ring in turn, without a copy for each", async () => {
+  let sentCount = 0;
+  const sends: (() => void)[] = [];
+  const { connect, clock, coreBudget } = serveThroughRing([stream((call) => {
+    const send = () => {
+      if (call.mustWait!()) return;
+      sentCount++;
+      call.send(pattern(30_000));
+    };
+    call.onDrain(send);
+    sends.push(send);
+  })]);
+  for (const peer of Array.from({ length: 20 }, () => connect())) for (let i = 0; i < 2; i++) peer.open(PATH);
+  await clock.settle();
+  for (const send of sends) send();
+  await clock.settle();
+  expect(sentCount).toBe(40);
+  expect(coreBudget.peak).toBeLessThan(400_000);
+});
+
+test("a large answer counts as a call until its client has read it", async () => {
+  const { peer, clock, coreBudget } = serveThroughRing([unary((call) => call.replyBody(bodyOf(pattern(1_000_000))))]);
+  const id = peer.call(PATH, "");
+  await clock.settle();
+  expect(coreBudget.calls.used).toBe(1);
+  grant(peer, id, 1_000_000);
+  await clock.settle();
+  expect(coreBudget.calls.used).toBe(0);
+});
+
+test("a field that is repeated crosses the ring once", async () => {
+  let seen: string[] = [];
+  const { peer, clock } = serveThroughRing([stream((call) => {
+    seen = [...call.metadata.entries()].filter(([name]) => name === "x").map(([, value]) => value);
+  })]);
+  peer.open(PATH, [["x", "first"], ["x", "second"]]);
+  await clock.settle();
+  expect(seen).toEqual(["first"]);
+});

@@ -1,0 +1,149 @@
+import { afterAll, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import {
+  DerivedCa,
+  exposureOf,
+  newSecret,
+  SecretCredentials,
+  TrustAnchors,
+  watchSecrets,
+} from "../../../src/transport/tls/mod.ts";
+import { certificatesIn } from "../../../src/transport/tls/pem_files.ts";
+import { readSecrets } from "../../../src/transport/tls/secret.ts";
+import type { Credentials, SecretRole } from "../../../src/transport/tls/secret_credentials.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+
+const HOUR_MS = 3_600_000;
+const [A, B] = [newSecret(), newSecret()];
+const directory = mkdtempSync(join(tmpdir(), "keelson-secret-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const read = (text: string) => readSecrets(Buffer.from(text));
+let fileCount = 0;
+
+async function open(role: SecretRole, text: string, hosts: string[] = []) {
+  const file = join(directory, `secret-${fileCount++}`);
+  writeFileSync(file, text);
+  const log = new RecordingLog();
+  const credentials = await SecretCredentials.open({ file, commonName: "m1", hosts }, role, log);
+  credentials.close();
+  return { credentials, file, log };
+}
+
+function verify(trusting: Credentials, shown: Credentials, usage: "server" | "client", nowMs = Date.now()): void {
+  const certificates = certificatesIn(shown.pair.certificate);
+  new TrustAnchors(trusting.bundle).verify({ certificates, usage, isTrustedByRuntime: false }, nowMs);
+}
+
+test("the derivation is frozen: issued certificates depend on it", async () => {
+  // The names were computed with Python's hmac and openssl, from the description in docs/tls.md.
+  const [secret] = read("keelson1-000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f-6c86c6aa");
+  expect((await DerivedCa.of(secret, "client")).name).toBe("Keelson client CA 5b748b71bfab");
+  expect((await DerivedCa.of(secret, "peer")).name).toBe("Keelson peer CA fc57d1a9aad0");
+});
+
+test("line ends, byte order marks, spaces, comments and repeats do not change the secrets", () => {
+  const expected = read(`${A}\n${B}\n`);
+  expect(expected.length).toBe(2);
+  for (const text of [`\ufeff${A}\r\n${B}\r\n`, ` \t${A}  \n\n${B}`, `# new\n${A} # signs\n${B}\n${A}`, A + B]) {
+    expect(read(text)).toEqual(expected);
+  }
+  expect(readSecrets(Buffer.from(`\ufeff${A}\r\n${B}\r\n`, "utf16le"))).toEqual(expected);
+});
+
+test.each([
+  ["nothing", " \n", "holds no secret"],
+  ["a password", "correct-horse-battery-staple", "line 1 is not a generated secret"],
+  ["bare hex digits", "ab".repeat(32), "line 1 is not a generated secret"],
+  ["a truncated secret", `${A}\n${B.slice(0, -1)}`, "line 2 is incomplete or mistyped"],
+  ["a typed secret", `keelson1-${"0".repeat(64)}-00000000`, "line 1 is incomplete or mistyped"],
+  ["too many secrets", Array.from({ length: 9 }, newSecret).join("\n"), "more than 8"],
+])("a file with %s is refused", (_, text, message) => {
+  expect(() => read(text)).toThrow(message);
+});
+
+test("a secret in the place of the path is refused without being repeated", () => {
+  expect(() => watchSecrets(A, () => {})).toThrow(/^--secret-file takes the path of a file, not the secret itself$/);
+});
+
+test("only a file that every user can read draws a warning", async () => {
+  const { file } = await open("caller", A);
+  chmodSync(file, 0o640);
+  expect(exposureOf(file)).toBeUndefined();
+  chmodSync(file, 0o644);
+  expect(exposureOf(file)).toContain("chmod 600");
+});
+
+test("a certificate is good for its own port and role only", async () => {
+  const [peer, server, caller, foreign] = (await Promise.all([
+    open("peer", A),
+    open("client", A),
+    open("caller", A),
+    open("peer", B),
+  ])).map(({ credentials }) => credentials.current);
+  verify(peer, peer, "client");
+  verify(peer, peer, "server");
+  verify(server, caller, "client");
+  verify(caller, server, "server");
+  expect(() => verify(peer, caller, "client")).toThrow("unknown authority");
+  expect(() => verify(peer, server, "server")).toThrow("unknown authority");
+  expect(() => verify(server, peer, "client")).toThrow("unknown authority");
+  expect(() => verify(peer, foreign, "client")).toThrow("unknown authority");
+  expect(() => verify(caller, caller, "server")).toThrow("incompatible key usage");
+  expect(() => verify(server, server, "client")).toThrow("incompatible key usage");
+});
+
+test("names are written as certificates take them, and a wildcard address stands for the machine's", async () => {
+  const { credentials } = await open("client", A, [
+    "DB1.example.",
+    "*.etcd.svc",
+    "bücher.example",
+    "fe80::1%eth0",
+    "0.0.0.0",
+  ]);
+  const { dnsNames, addresses } = credentials.current.pair.own;
+  expect(dnsNames.slice(0, 3)).toEqual(["db1.example", "*.etcd.svc", "xn--bcher-kva.example"]);
+  expect(addresses).toContain("fe80::1");
+  expect(addresses).toContain("127.0.0.1");
+  expect(addresses).not.toContain("0.0.0.0");
+});
+
+test("a certificate is renewed long before it ends, and when the clock is set back; clocks may be minutes apart", async () => {
+  const { credentials } = await open("peer", A);
+  const [first, nowMs] = [credentials.current, Date.now()];
+  for (const minutes of [-50, 50]) verify(first, first, "client", nowMs + minutes * 60_000);
+  await credentials.refresh(nowMs + 7 * HOUR_MS);
+  expect(credentials.current).toBe(first);
+  await credentials.refresh(nowMs + 9 * HOUR_MS);
+  expect(() => verify(first, first, "client", nowMs + 25 * HOUR_MS)).toThrow("has expired");
+  verify(first, credentials.current, "client", nowMs + 25 * HOUR_MS);
+  await credentials.refresh(nowMs);
+  verify(first, credentials.current, "client", nowMs);
+});
+
+test("the first secret signs, all are trusted, and a broken file changes nothing", async () => {
+  const { credentials, file, log } = await open("peer", A);
+  const old = credentials.current;
+  const change = async (text: string): Promise<Credentials> => {
+    writeFileSync(file, text);
+    await credentials.refresh(Date.now());
+    return credentials.current;
+  };
+  const both = await change(`${B}\n${A}\n`);
+  verify(both, old, "client");
+  expect(new X509Certificate(both.pair.certificate).issuer).toBe(`CN=${both.caNames[0]}`);
+  expect(() => verify(old, both, "client")).toThrow("unknown authority");
+  expect(await change(B.slice(0, 50))).toBe(both);
+  const last = await change(B);
+  expect(() => verify(last, old, "client")).toThrow("unknown authority");
+  expect(log.lines.map(({ level }) => level)).toEqual(["info", "warn", "info"]);
+  expect(Bun.inspect(log.lines.map(({ fields }) => String(fields.error)))).not.toContain(B.slice(9, 40));
+});
+
+test("a member refuses a secret that it could read only once", async () => {
+  const identity = { file: "/dev/null", commonName: "m1", hosts: [] };
+  await expect(SecretCredentials.open(identity, "peer", new RecordingLog())).rejects.toThrow("must be a regular file");
+});

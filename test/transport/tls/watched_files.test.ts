@@ -1,0 +1,57 @@
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { WatchedFiles } from "../../../src/transport/tls/watched_files.ts";
+
+let directory: string;
+let path: string;
+let told: string[];
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "keelson-files-"));
+  path = join(directory, "file");
+  told = [];
+  writeFileSync(path, "old");
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const onBroken = (_paths: readonly string[], { message }: Error) => void told.push(message);
+const textOf = ([file]: readonly Uint8Array[]) => new TextDecoder().decode(file);
+
+test("a path that the system cannot follow leaves the old contents in force", () => {
+  const files = new WatchedFiles([path], textOf, onBroken);
+  rmSync(path);
+  symlinkSync(path, path);
+  for (let i = 0; i < 3; i++) expect(files.current).toBe("old");
+  expect(told).toEqual([expect.stringContaining("ELOOP")]);
+  rmSync(path);
+  writeFileSync(path, "new");
+  expect(files.current).toBe("new");
+});
+
+test("a changed file that could not be read for a moment is read again, though it has not changed since", () => {
+  let isOutOfDescriptors = false;
+  const files = new WatchedFiles([path], (contents) => {
+    if (isOutOfDescriptors) throw Object.assign(new Error("EMFILE: too many open files"), { errno: -24 });
+    return textOf(contents);
+  }, onBroken);
+  writeFileSync(path, "newer");
+  isOutOfDescriptors = true;
+  for (let i = 0; i < 3; i++) expect(files.current).toBe("old");
+  expect(told).toEqual(["EMFILE: too many open files"]);
+  isOutOfDescriptors = false;
+  expect(files.current).toBe("newer");
+});
+
+test("a changed file that makes no sense is read once", () => {
+  let count = 0;
+  const files = new WatchedFiles([path], (contents) => {
+    count++;
+    if (textOf(contents) === "garbage") throw new Error("garbage");
+    return textOf(contents);
+  }, onBroken);
+  writeFileSync(path, "garbage");
+  for (let i = 0; i < 3; i++) expect(files.current).toBe("old");
+  expect(count).toBe(2);
+  expect(told).toEqual(["garbage"]);
+});
