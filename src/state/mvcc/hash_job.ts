@@ -10,7 +10,7 @@ import type { Pin } from "./pin.ts";
 import { RevisionHash } from "./revision_hash.ts";
 import type { StoreState } from "./state.ts";
 import type { KeyValueHash } from "./types.ts";
-import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
+import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";
 
 /** "unreadable": a value could not be read, so there is no hash. */
 export type HashState = "running" | "done" | "compacted" | "unreadable";

@@ -24,12 +24,12 @@ import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { COPIED, firstRows, HAS_LEASE, HistoryChunk, HOT, LARGE, REMOVED, SHELVED } from "./history_chunk.ts";
-import { Loads } from "./loads.ts";
+import { Loads } from "./values/loads.ts";
 import { framedSize, recordSizeAt, RecordView } from "./record.ts";
-import { Shelves } from "./shelves.ts";
+import { Shelves } from "./values/value_files.ts";
 import type { Slabs } from "./slab.ts";
-import { shelvedChecksum, shelvedSize, shelvedValueSize } from "./stub.ts";
-import { ValueCache } from "./value_cache.ts";
+import { shelvedChecksum, shelvedSize, shelvedValueSize } from "./values/stub.ts";
+import { ValueCache } from "./values/value_cache.ts";
 
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
 export const HISTORY_CHUNK_ROWS = 16384;

@@ -7,7 +7,7 @@
 import { type HistoryChunk, LARGE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import { framedSize } from "./record.ts";
 import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { Places } from "./places.ts";
+import { Places } from "./values/locations.ts";
 import type { StoreState } from "./state.ts";
 
 /** What a page says about each of its rows. */

@@ -9,7 +9,7 @@ import type { History } from "./history.ts";
 import { type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
 import { RecordView } from "./record.ts";
 import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { shelvedChecksum } from "./stub.ts";
+import { shelvedChecksum } from "./values/stub.ts";
 
 const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
 

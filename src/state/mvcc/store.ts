@@ -5,23 +5,23 @@
 
 import { assert } from "../../base/assert.ts";
 import { CompactionJob } from "./compaction.ts";
-import { EvictionJob } from "./eviction_job.ts";
+import { EvictionJob } from "./values/eviction_job.ts";
 import { FoundKey, isPlainGet } from "./found_key.ts";
 import { HashJob } from "./hash_job.ts";
 import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
-import type { Load, LoadKind } from "./loads.ts";
+import type { Load, LoadKind } from "./values/loads.ts";
 import type { Pin } from "./pin.ts";
-import type { Places } from "./places.ts";
-import { RangeJob } from "./range_job.ts";
+import type { Places } from "./values/locations.ts";
+import { RangeJob } from "./range/range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { framedSize, type RecordView } from "./record.ts";
-import { RowBatches } from "./row_batch.ts";
-import { RowRestore } from "./row_restore.ts";
+import { RowBatches } from "./restore/row_batch.ts";
+import { RowRestore } from "./restore/row_restore.ts";
 import { liveRows, RowWalk } from "./row_walk.ts";
-import type { ShelfFile } from "./shelves.ts";
+import type { ShelfFile } from "./values/value_files.ts";
 import { SlabPool } from "./slab.ts";
 import { StoreState } from "./state.ts";
-import { stubSize } from "./stub.ts";
+import { stubSize } from "./values/stub.ts";
 import {
   type KeyValueHash,
   NO_ROW,

@@ -8,7 +8,7 @@ import { assert } from "../../base/assert.ts";
 import { compareBytes, isFromKey } from "../../base/bytes.ts";
 import { HAS_LEASE, LARGE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
-import { RangeJob } from "./range_job.ts";
+import { RangeJob } from "./range/range_job.ts";
 import { framedSize, putSize, tombstoneSize, writePut, writeTombstone } from "./record.ts";
 import { FRESH, FRESH_VALUES } from "./slab.ts";
 import type { StoreState } from "./state.ts";

@@ -6,8 +6,8 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { RECORD_FULL } from "../../../src/state/mvcc/mod.ts";
-import { Places } from "../../../src/state/mvcc/places.ts";
-import { type ShelfFile, Shelves } from "../../../src/state/mvcc/shelves.ts";
+import { Places } from "../../../src/state/mvcc/values/locations.ts";
+import { type ShelfFile, Shelves } from "../../../src/state/mvcc/values/value_files.ts";
 import { TestMember } from "../../harness/member.ts";
 import { open } from "../../state/mvcc/support.ts";
 

@@ -16,7 +16,7 @@ import { Replica } from "../../../src/member/core/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { type CompactionJob, RecordView, type Store } from "../../../src/state/mvcc/mod.ts";
-import { Loads } from "../../../src/state/mvcc/loads.ts";
+import { Loads } from "../../../src/state/mvcc/values/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
 import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
 import { WatchHub } from "../../../src/state/watch/mod.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { WireError } from "../../../src/base/varint.ts";
-import { KeyTable, QUEUED_KEYS_MAX } from "../../../src/state/mvcc/key_table.ts";
+import { KeyTable, QUEUED_KEYS_MAX } from "../../../src/state/mvcc/restore/key_table.ts";
 import { Places, Store } from "../../../src/state/mvcc/mod.ts";
 import { compact, finishHash, open, put, Random, remove } from "./support.ts";
 

@@ -6,16 +6,16 @@
  * its file, so it completes even if the rows are compacted, the file is rewritten or the store is replaced meanwhile.
  */
 
-import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { updateCrc32c } from "../../base/crc32c.ts";
-import { IdMap } from "../../base/id_map.ts";
-import { type HistoryChunk, HOT, LARGE } from "./history_chunk.ts";
+import { assert } from "../../../base/assert.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { updateCrc32c } from "../../../base/crc32c.ts";
+import { IdMap } from "../../../base/id_map.ts";
+import { type HistoryChunk, HOT, LARGE } from "../history_chunk.ts";
 import type { HistoryRows } from "./history_rows.ts";
-import { framedSize, RecordView, writeFrame } from "./record.ts";
-import { allocate, HeldRow, LoadBuffer, ShelfRead } from "./shelf_read.ts";
-import type { Shelf } from "./shelves.ts";
-import { CompactedError, type ValueCounts } from "./types.ts";
+import { framedSize, RecordView, writeFrame } from "../record.ts";
+import { allocate, HeldRow, LoadBuffer, ShelfRead } from "./file_read.ts";
+import type { Shelf } from "./value_files.ts";
+import { CompactedError, type ValueCounts } from "../types.ts";
 import type { ValueCache } from "./value_cache.ts";
 
 /** Reads in flight for one store. Each kind has its own limit, so that neither queues behind the other. */

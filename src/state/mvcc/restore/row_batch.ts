@@ -12,12 +12,12 @@
  * Small values are included because a start needs them in memory, and in the database they lie between the large ones.
  */
 
-import { CREATE, HAS_LEASE, LARGE, SHELVED, TOMBSTONE } from "./history_chunk.ts";
-import type { Places } from "./places.ts";
-import { framedSize, writeFrame } from "./record.ts";
-import type { RevisionCursor } from "./revision_cursor.ts";
-import type { StoreState } from "./state.ts";
-import { stubSize, writeStub } from "./stub.ts";
+import { CREATE, HAS_LEASE, LARGE, SHELVED, TOMBSTONE } from "../history_chunk.ts";
+import type { Places } from "../values/locations.ts";
+import { framedSize, writeFrame } from "../record.ts";
+import type { RevisionCursor } from "../revision_cursor.ts";
+import type { StoreState } from "../state.ts";
+import { stubSize, writeStub } from "../values/stub.ts";
 
 /** Changes with this layout, with the flags in it, with that of a stub, and with the size from which a value is large. */
 export const ROW_BATCH_FORMAT = 2;

@@ -10,15 +10,15 @@
  * The file is long because the phases hand their state on in fields: every get makes a job, so it is one object.
  */
 
-import { assert } from "../../base/assert.ts";
-import { compareBytes, freeBuffer, isFromKey } from "../../base/bytes.ts";
-import { DeferredCopy } from "./deferred_copy.ts";
-import { CREATE, TOMBSTONE } from "./history_chunk.ts";
-import type { Leaf } from "./key_index.ts";
-import type { LoadKind } from "./loads.ts";
-import type { Pin } from "./pin.ts";
+import { assert } from "../../../base/assert.ts";
+import { compareBytes, freeBuffer, isFromKey } from "../../../base/bytes.ts";
+import { DeferredCopy } from "../values/deferred_copy.ts";
+import { CREATE, TOMBSTONE } from "../history_chunk.ts";
+import type { Leaf } from "../key_index.ts";
+import type { LoadKind } from "../values/loads.ts";
+import type { Pin } from "../pin.ts";
 import { RowSort } from "./row_sort.ts";
-import type { StoreState } from "./state.ts";
+import type { StoreState } from "../state.ts";
 import {
   CompactedError,
   hasFilters,
@@ -33,9 +33,9 @@ import {
   SORT_BY_VALUE,
   SORT_DESCEND,
   SORT_NONE,
-} from "./types.ts";
+} from "../types.ts";
 import { ValueSort } from "./value_sort.ts";
-import { VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
+import { VALUE_WINDOW_SIZE, ValueWindow } from "../values/value_window.ts";
 
 /** "unreadable": a value by which the rows are sorted could not be read. */
 export type RangeState = "running" | "done" | "compacted" | "unreadable";

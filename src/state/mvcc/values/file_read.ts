@@ -1,8 +1,8 @@
 /** The parts of a load (loads.ts): the records that it holds, their memory, and the reads that fill it. */
 
-import { BufferPool } from "../../base/buffer_pool.ts";
-import { EMPTY_BYTES, freeBuffer } from "../../base/bytes.ts";
-import type { Shelf } from "./shelves.ts";
+import { BufferPool } from "../../../base/buffer_pool.ts";
+import { EMPTY_BYTES, freeBuffer } from "../../../base/bytes.ts";
+import type { Shelf } from "./value_files.ts";
 
 /** Space before a KeyValue for its record's frame, which the file does not have. */
 export const FRAME_SIZE_MAX = 6;

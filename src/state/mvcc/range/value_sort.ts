@@ -5,10 +5,10 @@
  * at a time, once per pass, and two windows are all that is held.
  */
 
-import type { Steps } from "../../base/steps.ts";
-import { RecordView } from "./record.ts";
-import type { StoreState } from "./state.ts";
-import { VALUE_WINDOW_SIZE, ValueWindow } from "./value_window.ts";
+import type { Steps } from "../../../base/steps.ts";
+import { RecordView } from "../record.ts";
+import type { StoreState } from "../state.ts";
+import { VALUE_WINDOW_SIZE, ValueWindow } from "../values/value_window.ts";
 
 export class ValueSort {
   /** Why a value could not be read. The sort has ended then, without an order. */

@@ -5,8 +5,8 @@
  * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
  * verified against it: whatever is wrong with a file or a place, no other bytes are ever served.
  */
-import type { Pins } from "./pin.ts";
-import type { Places } from "./places.ts";
+import type { Pins } from "../pin.ts";
+import type { Places } from "./locations.ts";
 
 /** A value that a file does not have as it was written. */
 export interface ValueDamage {

@@ -7,7 +7,7 @@
  * layout is frozen.
  */
 
-import { type RecordView, sizeWithValue, writeWithValue } from "./record.ts";
+import { type RecordView, sizeWithValue, writeWithValue } from "../record.ts";
 
 export const STUB_VALUE_SIZE = 12;
 export const STUB_CHECKSUM_OFFSET = 8;

@@ -1,5 +1,5 @@
 import type { Load, LoadKind } from "./loads.ts";
-import type { RecordForm } from "./types.ts";
+import type { RecordForm } from "../types.ts";
 
 /** What consumers need of a store to get values without blocking. See Store for each member. */
 export interface ValueSource {

@@ -1,4 +1,4 @@
-import { assert } from "../../base/assert.ts";
+import { assert } from "../../../base/assert.ts";
 
 /** Places are stored in pages of this many, so that growing never copies more than one page. */
 const PAGE_SHIFT = 14;

@@ -1,7 +1,7 @@
-import type { HistoryChunk } from "./history_chunk.ts";
-import type { RecordView } from "./record.ts";
-import type { Shelves } from "./shelves.ts";
-import type { Slabs } from "./slab.ts";
+import type { HistoryChunk } from "../history_chunk.ts";
+import type { RecordView } from "../record.ts";
+import type { Shelves } from "./value_files.ts";
+import type { Slabs } from "../slab.ts";
 
 /** What the value cache and loads use of the History that owns them. */
 export interface HistoryRows {

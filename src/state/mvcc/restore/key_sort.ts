@@ -4,7 +4,7 @@
  * range in which those are equal.
  */
 
-import { freeBuffer } from "../../base/bytes.ts";
+import { freeBuffer } from "../../../base/bytes.ts";
 
 /** The numbers that describe a key. The sort does not read its entry. */
 export const KEY_SLAB = 0;

@@ -1,10 +1,10 @@
 /** Appends the rows of a database to an empty store, with their values or as stubs. */
 
-import { assert } from "../../base/assert.ts";
-import { updateCrc32c } from "../../base/crc32c.ts";
-import { WireError } from "../../base/varint.ts";
-import { LARGE, SHELVED, TOMBSTONE } from "./history_chunk.ts";
-import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from "./record.ts";
+import { assert } from "../../../base/assert.ts";
+import { updateCrc32c } from "../../../base/crc32c.ts";
+import { WireError } from "../../../base/varint.ts";
+import { LARGE, SHELVED, TOMBSTONE } from "../history_chunk.ts";
+import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from "../record.ts";
 import {
   BATCH_FLAGS,
   DESCRIPTOR_FLAGS,
@@ -16,10 +16,10 @@ import {
   ROW_COUNT_SIZE,
 } from "./row_batch.ts";
 import { linkRows } from "./row_links.ts";
-import { FRESH, FRESH_VALUES, MOVED } from "./slab.ts";
-import type { StoreState } from "./state.ts";
-import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE, stubSize, writeStub } from "./stub.ts";
-import { NO_ROW } from "./types.ts";
+import { FRESH, FRESH_VALUES, MOVED } from "../slab.ts";
+import type { StoreState } from "../state.ts";
+import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE, stubSize, writeStub } from "../values/stub.ts";
+import { NO_ROW } from "../types.ts";
 
 export class RowRestore {
   readonly #state: StoreState;

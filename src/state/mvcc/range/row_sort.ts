@@ -3,10 +3,10 @@
  * in the order of their keys. (etcd's sort is not stable, so clients cannot rely on an order of equal elements.)
  */
 
-import { MergeSort } from "../../base/merge_sort.ts";
-import { RecordView } from "./record.ts";
-import type { StoreState } from "./state.ts";
-import { SORT_BY_CREATE, SORT_BY_MOD } from "./types.ts";
+import { MergeSort } from "../../../base/merge_sort.ts";
+import { RecordView } from "../record.ts";
+import type { StoreState } from "../state.ts";
+import { SORT_BY_CREATE, SORT_BY_MOD } from "../types.ts";
 
 export class RowSort {
   readonly #state: StoreState;

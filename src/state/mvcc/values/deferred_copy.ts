@@ -4,10 +4,10 @@
  * the reads of many messages overlap. It releases its load by itself.
  */
 
-import { assert } from "../../base/assert.ts";
+import { assert } from "../../../base/assert.ts";
 import type { Load, LoadKind } from "./loads.ts";
-import { framedSize } from "./record.ts";
-import { CompactedError, RECORD_EVENT, RECORD_FULL, type RecordForm } from "./types.ts";
+import { framedSize } from "../record.ts";
+import { CompactedError, RECORD_EVENT, RECORD_FULL, type RecordForm } from "../types.ts";
 import type { ValueSource } from "./value_source.ts";
 
 /** The first byte of a stored record. */

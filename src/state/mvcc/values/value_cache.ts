@@ -14,10 +14,10 @@
  * towards the limit, or a burst of writes would displace every hot value.
  */
 
-import { COPIED, type HistoryChunk, HOT, SHELVED } from "./history_chunk.ts";
+import { COPIED, type HistoryChunk, HOT, SHELVED } from "../history_chunk.ts";
 import type { HistoryRows } from "./history_rows.ts";
-import { framedSize, recordSizeAt, RecordView } from "./record.ts";
-import { KEPT_VALUES, MOVED } from "./slab.ts";
+import { framedSize, recordSizeAt, RecordView } from "../record.ts";
+import { KEPT_VALUES, MOVED } from "../slab.ts";
 import { stubSize, writeStub } from "./stub.ts";
 import { ValueSegment } from "./value_segment.ts";
 

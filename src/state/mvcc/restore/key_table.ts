@@ -6,7 +6,7 @@
  * is first made for the whole queue, in a loop so short that the misses overlap.
  */
 
-import { freeBuffer } from "../../base/bytes.ts";
+import { freeBuffer } from "../../../base/bytes.ts";
 import { KEY_ENTRY, KEY_FIELDS, KEY_SIZE, KEY_SLAB, KEY_START, sharedSize, sortKeys } from "./key_sort.ts";
 
 /** The queue is small enough for what it reads to stay in the cache. */

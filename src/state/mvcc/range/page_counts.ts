@@ -5,7 +5,7 @@
  * counted (a page of 1,000 keys with 100,000 later creations: 11 ms, the pages after it 0.5 ms).
  */
 
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes.ts";
 
 /** Counts of the pages that follow a page, remembered for readers of old revisions; the oldest is forgotten. */
 const PAGE_COUNTS_MAX = 64;

@@ -1,9 +1,9 @@
 /** Ends a bulk restore: links each row to the one before it of the same key, and builds the key index. */
 
-import { TOMBSTONE } from "./history_chunk.ts";
+import { TOMBSTONE } from "../history_chunk.ts";
 import { KeyTable, QUEUED_KEYS_MAX } from "./key_table.ts";
-import type { StoreState } from "./state.ts";
-import { NO_ROW } from "./types.ts";
+import type { StoreState } from "../state.ts";
+import { NO_ROW } from "../types.ts";
 
 /** The key table computes with 32 bits. */
 const TABLE_ROWS_MAX = 1 << 26;

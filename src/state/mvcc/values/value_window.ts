@@ -1,7 +1,7 @@
 /** The rows that a long read is about to copy. It holds one window of them at a time, so its memory is limited. */
 
 import type { Load, LoadKind } from "./loads.ts";
-import { RECORD_FULL } from "./types.ts";
+import { RECORD_FULL } from "../types.ts";
 import type { ValueSource } from "./value_source.ts";
 
 /** Bytes of a window, unless its first record alone is larger. The reads of one window overlap. */
