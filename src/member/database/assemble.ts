@@ -4,9 +4,9 @@ import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { Wal } from "../../storage/wal/mod.ts";
 import { type Core, type DatabaseSizes, databaseSizes, newKeyspace, newMembership } from "../core/mod.ts";
-import { BackPressure } from "./back_pressure.ts";
-import type { CheckpointState } from "./checkpoint_state.ts";
-import { Checkpointer, type CheckpointerParts } from "./checkpointer.ts";
+import { BackPressure } from "./checkpoint/back_pressure.ts";
+import type { CheckpointState } from "./checkpoint/state.ts";
+import { Checkpointer, type CheckpointerParts } from "./checkpoint/checkpointer.ts";
 import { shelfOf, Shelving } from "./shelving.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 

@@ -24,7 +24,7 @@ import { WriteGivenUp, type WritePace } from "../../storage/database.ts";
 import { requireSpace } from "../../storage/free_space.ts";
 import type { IndexedState, IndexFile } from "../../storage/index_file.ts";
 import type { MemberOptions } from "../core/mod.ts";
-import type { WrittenFile } from "./checkpoint_file.ts";
+import type { WrittenFile } from "./checkpoint/file.ts";
 import { describes } from "./index_start.ts";
 
 /** A smaller database has no index: a start reads all of it in less than a tenth of a second. */

@@ -1,8 +1,8 @@
 import type { ConfState } from "../../cluster/raft/mod.ts";
 import type { DatabaseView } from "../../storage/database.ts";
-import type { CheckpointState } from "./checkpoint_state.ts";
+import type { CheckpointState } from "./checkpoint/state.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";
-import type { Throttle } from "./throttle.ts";
+import type { Throttle } from "./checkpoint/throttle.ts";
 
 /** The state of a checkpoint in the database file, for one reader. */
 export class OpenedSnapshot implements PositionedSnapshot {

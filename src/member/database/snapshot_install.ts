@@ -7,7 +7,7 @@ import type { CompactionJob, ShelfFile } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
-import type { Checkpointer } from "./checkpointer.ts";
+import type { Checkpointer } from "./checkpoint/checkpointer.ts";
 import { checkpointState } from "./database_start.ts";
 import type { Replica } from "../core/mod.ts";
 import { readMeta, restoreState } from "./restore.ts";

@@ -3,7 +3,7 @@ import {
   BACK_PRESSURE_FREE_SIZE,
   BACK_PRESSURE_STALL_MS,
   BackPressure,
-} from "../../../src/member/database/back_pressure.ts";
+} from "../../../src/member/database/checkpoint/back_pressure.ts";
 
 function begin() {
   const world = { wal: { writtenSize: 0 }, ms: 0, wakeCount: 0 };

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { freshSize, isCheckpointDue, isRewriteDue } from "../../../src/member/database/checkpoint_policy.ts";
+import { freshSize, isCheckpointDue, isRewriteDue } from "../../../src/member/database/checkpoint/policy.ts";
 
 const MIB = 1 << 20;
 

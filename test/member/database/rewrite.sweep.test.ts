@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { REWRITE_RETRY_MS } from "../../../src/member/database/checkpoint_writer.ts";
+import { REWRITE_RETRY_MS } from "../../../src/member/database/checkpoint/writer.ts";
 import { READ_AHEAD_SIZE } from "../../../src/member/database/read_ahead.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../../src/io/log.ts";
-import { RewritePace } from "../../../src/member/database/rewrite_pace.ts";
+import { RewritePace } from "../../../src/member/database/checkpoint/rewrite_pace.ts";
 
 /** Steps copy 256 KB in 1 ms, under requests that saturate the member and put `putRate` bytes per millisecond. */
 async function copyRate(putRate: number): Promise<number> {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "../../../src/io/clock.ts";
 import type { Replica } from "../../../src/member/core/mod.ts";
-import { Throttle, THROTTLE_FREE_MS } from "../../../src/member/database/throttle.ts";
+import { Throttle, THROTTLE_FREE_MS } from "../../../src/member/database/checkpoint/throttle.ts";
 
 /** The share of the time that `workMs` of work get, beside so many requests a second. */
 function shareOf(workMs: number, requestRate: number, shareMin?: number): number {

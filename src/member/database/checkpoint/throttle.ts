@@ -1,5 +1,5 @@
-import type { Clock } from "../../io/clock.ts";
-import type { Replica } from "../core/mod.ts";
+import type { Clock } from "../../../io/clock.ts";
+import type { Replica } from "../../core/mod.ts";
 
 /** A long copy of the database and the requests together get this share of the thread's time ... */
 const LOAD_MAX = 0.5;

@@ -4,22 +4,22 @@
  * throw DiskError.
  */
 
-import { rangeOf } from "../../state/apply/mod.ts";
-import { utf8Text } from "../../base/bytes.ts";
-import { updateCrc32c } from "../../base/crc32c.ts";
-import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { type Logger, silentLogger } from "../../io/log.ts";
-import { Keyspace } from "../../state/keyspace/mod.ts";
-import { type ClusterMember, Membership } from "../../cluster/membership/mod.ts";
-import type { File } from "../../io/disk.ts";
-import type { Entry } from "../../cluster/raft/mod.ts";
-import type { BoltDatabase, BucketSource } from "../../storage/bolt/mod.ts";
-import type { IndexFile } from "../../storage/index_file.ts";
-import { Bucket, captureState, KeyBucket, otherBuckets } from "./buckets.ts";
-import { confStateOf, ReplayedState } from "../core/mod.ts";
-import { LeaseRows } from "./lease_rows.ts";
-import { OfflineShelf, type SpillPlace } from "./offline_shelf.ts";
-import { readMeta, restoreState } from "./restore.ts";
+import { rangeOf } from "../../../state/apply/mod.ts";
+import { utf8Text } from "../../../base/bytes.ts";
+import { updateCrc32c } from "../../../base/crc32c.ts";
+import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
+import { type Logger, silentLogger } from "../../../io/log.ts";
+import { Keyspace } from "../../../state/keyspace/mod.ts";
+import { type ClusterMember, Membership } from "../../../cluster/membership/mod.ts";
+import type { File } from "../../../io/disk.ts";
+import type { Entry } from "../../../cluster/raft/mod.ts";
+import type { BoltDatabase, BucketSource } from "../../../storage/bolt/mod.ts";
+import type { IndexFile } from "../../../storage/index_file.ts";
+import { Bucket, captureState, KeyBucket, otherBuckets } from "../buckets.ts";
+import { confStateOf, ReplayedState } from "../../core/mod.ts";
+import { LeaseRows } from "../lease_rows.ts";
+import { OfflineShelf, type SpillPlace } from "./shelf.ts";
+import { readMeta, restoreState } from "../restore.ts";
 import { dropDamaged, type DroppedValue, type IsSuspect } from "./salvage.ts";
 
 /** Checksums that are equal where two states are, whichever program and version wrote their databases. */

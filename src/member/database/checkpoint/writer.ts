@@ -1,14 +1,14 @@
 /** Chooses how a checkpoint gets into the database file: appended, appended after sealing, or by a rewrite. */
 
-import { Scheduler } from "../../transport/admission/mod.ts";
-import { formatDuration } from "../../base/duration.ts";
-import type { DataDirectory } from "../../storage/data_directory.ts";
-import { type Database, WriteGivenUp, type WritePace, type Written } from "../../storage/database.ts";
-import { isDiskFull } from "../../storage/free_space.ts";
-import { type MemberOptions, ProgressLog, type Replica, StateReplaced } from "../core/mod.ts";
+import { Scheduler } from "../../../transport/admission/mod.ts";
+import { formatDuration } from "../../../base/duration.ts";
+import type { DataDirectory } from "../../../storage/data_directory.ts";
+import { type Database, WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
+import { isDiskFull } from "../../../storage/free_space.ts";
+import { type MemberOptions, ProgressLog, type Replica, StateReplaced } from "../../core/mod.ts";
 import type { BackPressure } from "./back_pressure.ts";
-import type { Capture, CheckpointFile } from "./checkpoint_file.ts";
-import { IndexWriter } from "./index_writer.ts";
+import type { Capture, CheckpointFile } from "./file.ts";
+import { IndexWriter } from "../index_writer.ts";
 import { type RewriteLinks, RewritePace } from "./rewrite_pace.ts";
 
 /** A rewrite that found no space is not tried again for this long, unless a client requests it. */

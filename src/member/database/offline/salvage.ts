@@ -1,7 +1,7 @@
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { DiskError } from "../../io/disk.ts";
-import { RecordView, type Store } from "../../state/mvcc/mod.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
+import { DiskError } from "../../../io/disk.ts";
+import { RecordView, type Store } from "../../../state/mvcc/mod.ts";
 
 export interface DroppedValue {
   readonly key: Uint8Array;

@@ -9,17 +9,17 @@
  * memory and the WAL can be released. The new file catches up with them before it takes the old one's place.
  */
 
-import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { Pin, Places } from "../../state/mvcc/mod.ts";
-import { areaSizeOf, type BoltDatabase } from "../../storage/bolt/mod.ts";
-import type { Appendix, Database, WritePace, Written } from "../../storage/database.ts";
-import { usableSpace } from "../../storage/free_space.ts";
-import type { MemberOptions, Replica } from "../core/mod.ts";
-import { type CapturedState, KeyBucket, otherBuckets } from "./buckets.ts";
-import { type FileSizes, freshSize, isRewriteDue } from "./checkpoint_policy.ts";
-import type { CheckpointState } from "./checkpoint_state.ts";
-import { LeaseRows } from "./lease_rows.ts";
-import type { Shelving } from "./shelving.ts";
+import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
+import type { Pin, Places } from "../../../state/mvcc/mod.ts";
+import { areaSizeOf, type BoltDatabase } from "../../../storage/bolt/mod.ts";
+import type { Appendix, Database, WritePace, Written } from "../../../storage/database.ts";
+import { usableSpace } from "../../../storage/free_space.ts";
+import type { MemberOptions, Replica } from "../../core/mod.ts";
+import { type CapturedState, KeyBucket, otherBuckets } from "../buckets.ts";
+import { type FileSizes, freshSize, isRewriteDue } from "./policy.ts";
+import type { CheckpointState } from "./state.ts";
+import { LeaseRows } from "../lease_rows.ts";
+import type { Shelving } from "../shelving.ts";
 
 /** A file from this size on is expensive to rewrite, in time and in disk space. */
 export const LARGE_FILE_SIZE = 64 * 1024 * 1024;

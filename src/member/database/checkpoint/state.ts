@@ -1,4 +1,4 @@
-import type { ConfState } from "../../cluster/raft/mod.ts";
+import type { ConfState } from "../../../cluster/raft/mod.ts";
 
 /** The state that the database file holds, and the state that the log's last snapshot record names. */
 export interface CheckpointState {

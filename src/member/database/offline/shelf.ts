@@ -3,12 +3,12 @@
  * spilled to a temporary one. To the store both are one shelf, in which the spill file follows the database.
  */
 
-import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../io/disk.ts";
-import type { ShelfFile, Store, ValueDamage } from "../../state/mvcc/mod.ts";
-import type { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
-import { damagedValueText } from "./damaged_value.ts";
+import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
+import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../../io/disk.ts";
+import type { ShelfFile, Store, ValueDamage } from "../../../state/mvcc/mod.ts";
+import type { BoltDatabase } from "../../../storage/bolt/mod.ts";
+import { NO_RESERVE, requireSpace } from "../../../storage/free_space.ts";
+import { damagedValueText } from "../damaged_value.ts";
 
 /** Bytes of values in memory: those that a file has, and those that wait to be spilled. */
 const OFFLINE_CACHE_SIZE = 8 * 1024 * 1024;

@@ -15,17 +15,17 @@
  * One is made at a time. A failure of the disk is told and tried again later, while the member goes on serving; what
  * is on the disk until then is enough for a restart. (A failure of the log ends the member, as always.)
  *
- * A long rewrite is interrupted for the checkpoints that become due meanwhile (see checkpoint_file). One for which the disk
+ * A long rewrite is interrupted for the checkpoints that become due meanwhile (see file.ts). One for which the disk
  * has no space is put off, and the checkpoint appends instead.
  */
 
-import { assert } from "../../base/assert.ts";
-import { formatDuration } from "../../base/duration.ts";
-import { idText } from "../../cluster/membership/mod.ts";
-import type { ConfState, Snapshot } from "../../cluster/raft/mod.ts";
-import type { DataDirectory } from "../../storage/data_directory.ts";
-import { WriteGivenUp } from "../../storage/database.ts";
-import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../storage/wal/mod.ts";
+import { assert } from "../../../base/assert.ts";
+import { formatDuration } from "../../../base/duration.ts";
+import { idText } from "../../../cluster/membership/mod.ts";
+import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
+import type { DataDirectory } from "../../../storage/data_directory.ts";
+import { WriteGivenUp } from "../../../storage/database.ts";
+import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import {
   backlogSizeMax,
   databaseSizes,
@@ -35,20 +35,20 @@ import {
   StateBroken,
   StateReplaced,
   type Statistics,
-} from "../core/mod.ts";
-import { captureState } from "./buckets.ts";
-import { type Capture, CheckpointFile, LEASE_SIZE } from "./checkpoint_file.ts";
-import { isCheckpointDue } from "./checkpoint_policy.ts";
+} from "../../core/mod.ts";
+import { captureState } from "../buckets.ts";
+import { type Capture, CheckpointFile, LEASE_SIZE } from "./file.ts";
+import { isCheckpointDue } from "./policy.ts";
 import type { BackPressure } from "./back_pressure.ts";
-import type { CheckpointState } from "./checkpoint_state.ts";
-import { CheckpointWriter, RewritePutOff, type Saved } from "./checkpoint_writer.ts";
-import type { PositionedSnapshot } from "./database_snapshot.ts";
+import type { CheckpointState } from "./state.ts";
+import { CheckpointWriter, RewritePutOff, type Saved } from "./writer.ts";
+import type { PositionedSnapshot } from "../database_snapshot.ts";
 import { CHECKPOINT_LOG_SIZE } from "./limits.ts";
-import { OpenedSnapshot } from "./opened_snapshot.ts";
+import { OpenedSnapshot } from "../opened_snapshot.ts";
 import { RefreshPolicy } from "./refresh_policy.ts";
-import type { Shelving } from "./shelving.ts";
+import type { Shelving } from "../shelving.ts";
 import { Throttle } from "./throttle.ts";
-import { encodeV2Store } from "./v2_store.ts";
+import { encodeV2Store } from "../v2_store.ts";
 
 /** Wait after a checkpoint that failed; it doubles with each further failure, up to the second figure. */
 const CHECKPOINT_RETRY_MS = 1000;

@@ -1,5 +1,5 @@
-import type { WritePace } from "../../storage/database.ts";
-import { type MemberOptions, ProgressLog, type Replica } from "../core/mod.ts";
+import type { WritePace } from "../../../storage/database.ts";
+import { type MemberOptions, ProgressLog, type Replica } from "../../core/mod.ts";
 import { Throttle, THROTTLE_SHARE_MIN } from "./throttle.ts";
 
 /** A rewrite runs this long between two checkpoints, or as long as the last one took. A short one is not interrupted. */
