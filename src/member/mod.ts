@@ -85,30 +85,33 @@ export {
 } from "./database/mod.ts";
 export { Member } from "./member.ts";
 export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
+export { ANYBODY, type Caller } from "./core/mod.ts";
 export {
-  type AdmittedWrite,
-  ANYBODY,
-  type Caller,
-  InspectionError,
-  type KeyHead,
   LEASES_PER_STEP,
   type LoginError,
+  newestRevisionTime,
+  type ReadError,
+  type RevisionTime,
+  shownToken,
+  type StateFacade,
+} from "./facade/mod.ts";
+export {
+  InspectionError,
+  type KeyHead,
+  type SearchProgress,
+  type SpaceProgress,
+  type SpaceUse,
+} from "./inspection/mod.ts";
+export {
+  type AdmittedWrite,
   type Namespace,
   NamespaceError,
   type NamespaceProblem,
   NamespaceRefusal,
   type NamespaceReport,
   type NamespaceUsage,
-  newestRevisionTime,
-  type ReadError,
-  type RevisionTime,
-  type SearchProgress,
-  shownToken,
-  type SpaceProgress,
-  type SpaceUse,
-  type StateFacade,
   type TenantReport,
-} from "./facade/mod.ts";
+} from "./namespaces/mod.ts";
 // Values of the core that appear in requests and responses.
 export { type Permission, PermissionType } from "../state/auth/mod.ts";
 export { OldRequestError } from "../state/apply/mod.ts";

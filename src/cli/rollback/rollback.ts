@@ -1,6 +1,6 @@
 /** `keelson rollback`. */
 
-import { RESERVED_PREFIX } from "../../client/rollback/mod.ts";
+import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import type { Invocation } from "../../terminal/command_line/mod.ts";
 import { badArguments, prefixName, prefixWords, readSelection, readTarget } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";

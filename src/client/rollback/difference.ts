@@ -1,10 +1,8 @@
 /** The difference of two sorted streams of keys. */
 
-import { compareBytes, equalBytes, startsWith, utf8 } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, startsWith } from "../../base/bytes.ts";
+import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { sizeOf, type Stored, type Versioned } from "./source.ts";
-
-/** Where Keelson keeps its own keys, such as the definitions of namespaces. */
-export const RESERVED_PREFIX: Uint8Array = utf8("__keelson/");
 
 /** At least one of `before` and `after` is set. */
 export interface Change {

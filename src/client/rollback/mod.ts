@@ -18,7 +18,7 @@
  */
 
 export { type ApplyOptions, applyPlan } from "./apply.ts";
-export { type Change, isManaged, type Kind, kindOf, RESERVED_PREFIX } from "./difference.ts";
+export { type Change, isManaged, type Kind, kindOf } from "./difference.ts";
 export { RollbackError, type RollbackErrorKind } from "./error.ts";
 export type { ExpiredLeases } from "./leases.ts";
 export { type Moment, momentAt } from "./moment.ts";

@@ -10,6 +10,7 @@
  */
 
 export { AppliedWaits } from "./applied_waits.ts";
+export { ANYBODY, type Caller, type Proof, type WaitingCall } from "./caller.ts";
 export { confStateOf } from "./conf_state.ts";
 export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.ts";
 export { Inbox } from "./inbox.ts";

@@ -8,8 +8,8 @@ import {
 } from "../../gen/etcdserverpb/lease_pb.ts";
 import type { Logger } from "../../io/log.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { LeaseDuties } from "./lease_duties.ts";
-import type { NamespaceGate } from "./namespaces/mod.ts";
+import type { LeaseDuties } from "../leases/mod.ts";
+import type { NamespaceGate } from "../namespaces/mod.ts";
 import { logPassedOver, type Replica, type Statistics } from "../core/mod.ts";
 import type { Versions } from "../cluster/mod.ts";
 

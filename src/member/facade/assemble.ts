@@ -8,7 +8,7 @@ import { hashWhole, type IntegritySubsystem } from "../integrity/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import type { SpaceSubsystem } from "../space/mod.ts";
 import { AppliedOperations } from "./applied_operations.ts";
-import { LeaseDuties } from "./lease_duties.ts";
+import { LeaseDuties } from "../leases/mod.ts";
 import { ResponseHeaders } from "./response_headers.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { StateFacade, type StateFacadeParts } from "./state_facade.ts";

@@ -3,28 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Person, TokenClaims } from "../../io/tokens.ts";
-import type { AccessOptions, AppliedWaits, Replica } from "../core/mod.ts";
-
-/**
- * Whoever makes a call. Who that is, is asked anew for each request that the call makes, since a call may last for days:
- * meanwhile tokens end, users change, and access control is enabled and disabled.
- */
-export interface Caller {
-  /** By what they prove who they are. */
-  readonly proof: Proof;
-  /** What they show for it: the same value again for the same token or certificate, undefined for none. */
-  readonly credential: unknown;
-  /**
-   * Somebody may be several users by their groups, but asks for one thing as one of them: the first that `may` do it, or else the
-   * first of all. Whoever asks checks that user's rights all the same. Without `may`: as whom they asked last.
-   */
-  identify(may?: (requester: Requester) => boolean): Requester | AuthError;
-}
-
-export type Proof = "none" | "simple token" | "jwt" | "oidc" | "certificate";
-
-/** Somebody who shows nothing. */
-export const ANYBODY: Caller = { proof: "none", credential: undefined, identify: () => NOBODY };
+import { type AccessOptions, ANYBODY, type AppliedWaits, type Caller, type Proof, type Replica } from "../core/mod.ts";
 
 export interface CallersParts {
   readonly clock: Clock;

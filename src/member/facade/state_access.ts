@@ -1,6 +1,5 @@
 import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
-import type { Caller } from "./callers.ts";
-import type { MemberError, Replica } from "../core/mod.ts";
+import type { Caller, MemberError, Replica } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** What callers may do, as far as that does not depend on the state that a request is about to read or change. */

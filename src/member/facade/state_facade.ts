@@ -8,14 +8,14 @@ import { type Call, metadataFromPairs } from "../../transport/rpc/call/mod.ts";
 import { alarmName, type Keyspace } from "../../state/keyspace/mod.ts";
 import { type WatchCreateRequest, WatchStream } from "../../state/watch/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
-import { type Caller, Callers, type CallersParts } from "./callers.ts";
+import { Callers, type CallersParts } from "./callers.ts";
 import type { Compactions, SpaceAlarm } from "../space/mod.ts";
-import { Inspection } from "./inspection/mod.ts";
+import { Inspection } from "../inspection/mod.ts";
 import type { Job } from "../../base/steps.ts";
-import { type Begin, type Settle, SharedWork } from "../core/mod.ts";
+import { type Begin, type Caller, type Settle, SharedWork, type WaitingCall } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
-import { NamespaceAdministration, NamespaceGate } from "./namespaces/mod.ts";
+import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
 import { StateAccess } from "./state_access.ts";
 import { StateLeases, type StateLeasesParts } from "./state_leases.ts";
@@ -26,7 +26,6 @@ import {
   StateReads,
   type StateReadsParts,
   type TxnSettle,
-  type WaitingCall,
 } from "./state_reads.ts";
 import { type StateUsage, usageOf } from "./state_usage.ts";
 import { type GuardedWatch, WatchRights } from "./watch_rights.ts";

@@ -6,9 +6,8 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Caller } from "./callers.ts";
-import type { MemberError, Replica, RequestIds } from "../core/mod.ts";
-import type { LeaseDuties } from "./lease_duties.ts";
+import type { Caller, MemberError, Replica, RequestIds } from "../core/mod.ts";
+import type { LeaseDuties } from "../leases/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** Leases written into a response in one step. */

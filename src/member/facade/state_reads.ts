@@ -16,11 +16,17 @@ import {
 import type { Requester } from "../../state/auth/mod.ts";
 import { Reservation, type TimeAccount } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Call } from "../../transport/rpc/call/mod.ts";
 import type { RangeJob } from "../../state/mvcc/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
-import type { Caller } from "./callers.ts";
-import { type MemberError, READ_ONLY_TXN, type Replica, type Statistics, type Timeline } from "../core/mod.ts";
+import {
+  type Caller,
+  type MemberError,
+  READ_ONLY_TXN,
+  type Replica,
+  type Statistics,
+  type Timeline,
+  type WaitingCall,
+} from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** Bytes that a comparison or an operation of a read-only transaction takes until it is answered. A client sends it in ten. */
@@ -34,9 +40,6 @@ export interface StateReadsParts {
   readonly timeline: () => Timeline;
   readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
-
-/** The parts of a waiting call that a read needs: the budget for its answer, and whether anybody still wants it. */
-export type WaitingCall = Pick<Call, "budget" | "isClosed" | "startMs">;
 
 /** "answer_too_large": the client already holds as much as it may. */
 export type ReadError = ApplyError | MemberError;

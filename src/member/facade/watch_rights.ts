@@ -1,8 +1,7 @@
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
-import type { Caller } from "./callers.ts";
 import { type Job, jobOf } from "../../base/steps.ts";
-import type { AccessOptions, Replica } from "../core/mod.ts";
+import type { AccessOptions, Caller, Replica } from "../core/mod.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 
 /**

@@ -12,8 +12,8 @@ import {
 } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Read } from "../core/mod.ts";
-import type { Caller, StateFacade } from "../facade/mod.ts";
+import type { Caller, Read } from "../core/mod.ts";
+import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 
 export interface ProvisionedMember {

@@ -10,7 +10,7 @@ import {
   momentAt,
   planNotes,
 } from "../../../src/client/rollback/mod.ts";
-import { DEFINITIONS_PREFIX } from "../../../src/member/facade/namespaces/definition.ts";
+import { DEFINITIONS_PREFIX } from "../../../src/member/namespaces/definition.ts";
 import { World } from "./support.ts";
 
 const world = new World();

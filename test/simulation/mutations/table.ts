@@ -275,7 +275,7 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "renew-without-quorum",
     replacements: [
       {
-        file: "src/member/facade/lease_duties.ts",
+        file: "src/member/leases/lease_duties.ts",
         before: "    if (isConfirmed()) settle(true);\n",
         after: "    if (ttl > 0) settle(true);\n",
       },

@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
-import { bytesFromLatin1 as bytes, EMPTY_BYTES, latin1, prefixEnd } from "../../../../src/base/bytes.ts";
-import type { Job } from "../../../../src/base/steps.ts";
-import { definitionKey, encodeDefinition } from "../../../../src/member/facade/namespaces/definition.ts";
-import { Directory } from "../../../../src/member/facade/namespaces/directory.ts";
-import { CHILDREN_MAX } from "../../../../src/member/facade/namespaces/namespace.ts";
-import { PrefixTable } from "../../../../src/member/facade/namespaces/prefix_table.ts";
-import { type CompactionJob, Store } from "../../../../src/state/mvcc/mod.ts";
-import { seededEntropy } from "../../../harness/member.ts";
-import { RecordingLog } from "../../../harness/recording_log.ts";
-import { SimulatedRandom } from "../../../harness/simulated_disk.ts";
+import { bytesFromLatin1 as bytes, EMPTY_BYTES, latin1, prefixEnd } from "../../../src/base/bytes.ts";
+import type { Job } from "../../../src/base/steps.ts";
+import { definitionKey, encodeDefinition } from "../../../src/member/namespaces/definition.ts";
+import { Directory } from "../../../src/member/namespaces/directory.ts";
+import { CHILDREN_MAX } from "../../../src/member/namespaces/namespace.ts";
+import { PrefixTable } from "../../../src/member/namespaces/prefix_table.ts";
+import { type CompactionJob, Store } from "../../../src/state/mvcc/mod.ts";
+import { seededEntropy } from "../../harness/member.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { recount, usagesOf } from "./support.ts";
 
 class World {

@@ -5,10 +5,11 @@
  *
  * The prefix is percent-encoded. Absent limits are 0, and unknown fields are allowed.
  */
-import { bytesFromLatin1, concatBytes, latin1, prefixEnd, startsWith, utf8, utf8Text } from "../../../base/bytes.ts";
-import { keyText } from "../../../base/key_text.ts";
+import { bytesFromLatin1, concatBytes, latin1, prefixEnd, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
+import { keyText } from "../../base/key_text.ts";
+import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 
-export const DEFINITIONS_PREFIX: Uint8Array = utf8("__keelson/namespaces/");
+export const DEFINITIONS_PREFIX: Uint8Array = concatBytes([RESERVED_PREFIX, utf8("namespaces/")]);
 export const DEFINITIONS_END: Uint8Array = prefixEnd(DEFINITIONS_PREFIX);
 
 const NAME_SIZE_MAX = 256;

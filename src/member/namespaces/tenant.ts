@@ -1,4 +1,4 @@
-import { latin1 } from "../../../base/bytes.ts";
+import { latin1 } from "../../base/bytes.ts";
 import type { NamespaceLimits } from "./definition.ts";
 
 export type NamespaceLimit = keyof NamespaceLimits;

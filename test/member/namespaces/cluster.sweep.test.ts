@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
-import { utf8 } from "../../../../src/base/bytes.ts";
-import { KV } from "../../../../src/gen/etcdserverpb/kv_pb.ts";
-import { Lease } from "../../../../src/gen/etcdserverpb/lease_pb.ts";
-import { Namespaces } from "../../../../src/gen/keelson/v1/namespace_pb.ts";
-import { ANYBODY } from "../../../../src/member/mod.ts";
-import { Cluster } from "../../../harness/cluster.ts";
-import { ClusterClient } from "../../../harness/cluster_client.ts";
-import { SimulatedRandom } from "../../../harness/simulated_disk.ts";
-import { damage, put, startWithKeys, untilEqual } from "../../cluster_support.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
+import { ANYBODY } from "../../../src/member/mod.ts";
+import { Cluster } from "../../harness/cluster.ts";
+import { ClusterClient } from "../../harness/cluster_client.ts";
+import { SimulatedRandom } from "../../harness/simulated_disk.ts";
+import { damage, put, startWithKeys, untilEqual } from "../cluster_support.ts";
 import { recount, usagesOf } from "./support.ts";
 
 async function expectRecount(cluster: Cluster, namespaceCount: number): Promise<void> {

@@ -1,7 +1,7 @@
-import type { KeySpan } from "../../../state/auth/mod.ts";
-import { compareBytes, concatBytes, successor } from "../../../base/bytes.ts";
+import type { KeySpan } from "../../state/auth/mod.ts";
+import { compareBytes, concatBytes, successor } from "../../base/bytes.ts";
 import { INSPECTION_ANSWER_SIZE_MAX, INSPECTION_LOOKUPS_PER_STEP } from "./limits.ts";
-import type { Steps } from "../../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { KeyHead, Reader } from "./reader.ts";
 import { clip, prefixSpan } from "./spans.ts";
 

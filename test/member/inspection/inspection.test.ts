@@ -8,8 +8,8 @@ import {
   type FolderPage,
   type FolderQuery,
   listFolder,
-} from "../../../src/member/facade/inspection/folder.ts";
-import { Reader } from "../../../src/member/facade/inspection/reader.ts";
+} from "../../../src/member/inspection/folder.ts";
+import { Reader } from "../../../src/member/inspection/reader.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { ANYBODY, type Caller } from "../../../src/member/mod.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";

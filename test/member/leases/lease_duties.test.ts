@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
-import { LeaseDuties } from "../../../src/member/facade/lease_duties.ts";
+import { LeaseDuties } from "../../../src/member/leases/lease_duties.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 

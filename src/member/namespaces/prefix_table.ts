@@ -1,4 +1,4 @@
-import { compareRanges, concatBytes } from "../../../base/bytes.ts";
+import { compareRanges, concatBytes } from "../../base/bytes.ts";
 
 /** A link to nothing. A positive link is the offset of a node, and a negative one the complement of an item's index. */
 const NO_LINK = 0;

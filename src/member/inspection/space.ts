@@ -1,6 +1,6 @@
-import { latin1 } from "../../../base/bytes.ts";
-import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
-import { RecordView } from "../../../state/mvcc/mod.ts";
+import { latin1 } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { RecordView } from "../../state/mvcc/mod.ts";
 import { folderEnd } from "./folder.ts";
 import type { Reader } from "./reader.ts";
 import { clip, includes, prefixSpan } from "./spans.ts";

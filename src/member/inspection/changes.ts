@@ -1,4 +1,4 @@
-import type { Steps } from "../../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { INSPECTION_ANSWER_SIZE_MAX } from "./limits.ts";
 import { InspectionError, type KeyHead, keyHead, type Reader } from "./reader.ts";
 import { includes } from "./spans.ts";

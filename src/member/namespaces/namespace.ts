@@ -1,4 +1,4 @@
-import type { RowWalk } from "../../../state/mvcc/mod.ts";
+import type { RowWalk } from "../../state/mvcc/mod.ts";
 import { Children } from "./children.ts";
 import type { NamespaceDefinition, NamespaceLimits } from "./definition.ts";
 import { NamespaceUsage, Tenant } from "./tenant.ts";

@@ -1,6 +1,6 @@
-import { latin1 } from "../../../../src/base/bytes.ts";
-import type { Namespace } from "../../../../src/member/mod.ts";
-import { RecordView, type Store } from "../../../../src/state/mvcc/mod.ts";
+import { latin1 } from "../../../src/base/bytes.ts";
+import type { Namespace } from "../../../src/member/mod.ts";
+import { RecordView, type Store } from "../../../src/state/mvcc/mod.ts";
 
 /** By a tenant's prefix: live bytes, keys and history bytes. */
 export type Usages = Record<string, [number, number, number]>;

@@ -1,11 +1,10 @@
-import type { Steps } from "../../../base/steps.ts";
-import type { ApplyError } from "../../../state/apply/mod.ts";
-import type { KeySpan } from "../../../state/auth/mod.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
-import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../../state/mvcc/mod.ts";
-import type { Caller } from "../callers.ts";
-import type { Replica } from "../../core/mod.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { ApplyError } from "../../state/apply/mod.ts";
+import type { KeySpan } from "../../state/auth/mod.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
+import type { Caller, Replica } from "../core/mod.ts";
 import { unite } from "./spans.ts";
 
 /** Why an inspection cannot go on. It is thrown between two steps, and ends at the door of this folder. */

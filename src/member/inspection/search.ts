@@ -1,6 +1,6 @@
-import { successor } from "../../../base/bytes.ts";
+import { successor } from "../../base/bytes.ts";
 import { INSPECTION_LOOKUPS_PER_STEP } from "./limits.ts";
-import { RECORD_FULL, RecordView, type Store } from "../../../state/mvcc/mod.ts";
+import { RECORD_FULL, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import { Needle } from "./needle.ts";
 import { type KeyHead, keyHead, type Reader } from "./reader.ts";
 import { clip, prefixSpan } from "./spans.ts";

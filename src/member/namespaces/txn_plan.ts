@@ -1,9 +1,9 @@
 /** What a transaction may do to each tenant, found before it is known which branches it takes. */
-import { Pace } from "../../../state/apply/mod.ts";
-import { compareBytes, EMPTY_BYTES, isFromKey, latin1, startsWith } from "../../../base/bytes.ts";
-import type { Steps } from "../../../base/steps.ts";
-import { NO_ROW, RecordView, type Store } from "../../../state/mvcc/mod.ts";
-import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../../transport/wire/mod.ts";
+import { Pace } from "../../state/apply/mod.ts";
+import { compareBytes, EMPTY_BYTES, isFromKey, latin1, startsWith } from "../../base/bytes.ts";
+import type { Steps } from "../../base/steps.ts";
+import { NO_ROW, RecordView, type Store } from "../../state/mvcc/mod.ts";
+import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
 import { DEFINITIONS_END, DEFINITIONS_PREFIX } from "./definition.ts";
 import { type Directory, sizeOf } from "./directory.ts";
 import type { Growth } from "./tenant.ts";

@@ -1,16 +1,15 @@
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
-import type { ApplyError } from "../../../state/apply/mod.ts";
-import { latin1 } from "../../../base/bytes.ts";
+import type { ApplyError } from "../../state/apply/mod.ts";
+import { latin1 } from "../../base/bytes.ts";
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
   type RequestOpSchema,
   TxnRequestSchema,
-} from "../../../gen/etcdserverpb/kv_pb.ts";
-import { RaftOperation } from "../../../transport/wire/mod.ts";
-import type { MemberError, Settle } from "../../core/mod.ts";
-import type { Requests } from "../../loop/mod.ts";
-import type { Caller } from "../callers.ts";
+} from "../../gen/etcdserverpb/kv_pb.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
+import type { Caller, MemberError, Settle } from "../core/mod.ts";
+import type { Requests } from "../loop/mod.ts";
 import {
   definitionKey,
   DEFINITIONS_END,

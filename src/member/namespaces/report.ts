@@ -1,4 +1,4 @@
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../base/key_text.ts";
 import type { NamespaceLimits } from "./definition.ts";
 import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";

@@ -1,6 +1,6 @@
 /** Spans of keys: what a caller may read, cut to what it asks for. */
-import type { KeySpan } from "../../../state/auth/mod.ts";
-import { compareBytes, isFromKey, prefixEnd } from "../../../base/bytes.ts";
+import type { KeySpan } from "../../state/auth/mod.ts";
+import { compareBytes, isFromKey, prefixEnd } from "../../base/bytes.ts";
 
 /** All keys that begin with `prefix`. */
 export function prefixSpan(prefix: Uint8Array): KeySpan {

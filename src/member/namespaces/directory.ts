@@ -1,9 +1,9 @@
-import { compareBytes, equalBytes, latin1 } from "../../../base/bytes.ts";
-import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
-import type { Job, JobState } from "../../../base/steps.ts";
-import type { Entropy } from "../../../io/entropy.ts";
-import type { Logger } from "../../../io/log.ts";
-import { NO_ROW, RecordView, type RowObserver, type Store, ValueWindow } from "../../../state/mvcc/mod.ts";
+import { compareBytes, equalBytes, latin1 } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import type { Job, JobState } from "../../base/steps.ts";
+import type { Entropy } from "../../io/entropy.ts";
+import type { Logger } from "../../io/log.ts";
+import { NO_ROW, RecordView, type RowObserver, type Store, ValueWindow } from "../../state/mvcc/mod.ts";
 import {
   decodeDefinition,
   DEFINITIONS_END,

@@ -1,10 +1,8 @@
-import type { TimeAccount } from "../../../transport/admission/mod.ts";
-import type { ReportingSteps } from "../../../base/steps.ts";
-import type { ApplyError } from "../../../state/apply/mod.ts";
-import type { Caller } from "../callers.ts";
-import { beginJob, type Job, jobOf, type Steps } from "../../../base/steps.ts";
-import type { Replica } from "../../core/mod.ts";
-import type { WaitingCall } from "../state_reads.ts";
+import type { TimeAccount } from "../../transport/admission/mod.ts";
+import type { ReportingSteps } from "../../base/steps.ts";
+import type { ApplyError } from "../../state/apply/mod.ts";
+import { beginJob, type Job, jobOf, type Steps } from "../../base/steps.ts";
+import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
 import { changesOf, type KeyChanges } from "./changes.ts";
 import { type FolderPage, type FolderQuery, listFolder } from "./folder.ts";
 import { InspectionError, Reader } from "./reader.ts";

@@ -1,0 +1,4 @@
+import { utf8 } from "./bytes.ts";
+
+/** The prefix of Keelson's own keys, such as the definitions of namespaces (frozen). */
+export const RESERVED_PREFIX: Uint8Array = utf8("__keelson/");

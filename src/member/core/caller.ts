@@ -1,0 +1,26 @@
+import { type AuthError, NOBODY, type Requester } from "../../state/auth/mod.ts";
+import type { Call } from "../../transport/rpc/call/mod.ts";
+
+/**
+ * The caller of an RPC. Its identity is resolved again for every request, since a call may last for days: meanwhile
+ * tokens expire, users change, and authentication is enabled and disabled.
+ */
+export interface Caller {
+  /** The kind of credential. */
+  readonly proof: Proof;
+  /** The same value for the same token or certificate; undefined for none. */
+  readonly credential: unknown;
+  /**
+   * Through its groups a caller may be several users, but it makes each request as one: the first that `may` make it, or
+   * else the first of all. That user's permissions must still be checked. Without `may`: the user of the last request.
+   */
+  identify(may?: (requester: Requester) => boolean): Requester | AuthError;
+}
+
+export type Proof = "none" | "simple token" | "jwt" | "oidc" | "certificate";
+
+/** A caller without credentials. */
+export const ANYBODY: Caller = { proof: "none", credential: undefined, identify: () => NOBODY };
+
+/** What a waiting request needs of its call: the budget for its response, and whether the client still waits. */
+export type WaitingCall = Pick<Call, "budget" | "isClosed" | "startMs">;
