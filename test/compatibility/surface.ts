@@ -5,7 +5,7 @@
  * A member flag stands for its ETCD_ variable and its key in the configuration file too, and a global flag for its
  * ETCDCTL_ variable.
  */
-import { globSync, readFileSync, symlinkSync } from "node:fs";
+import { existsSync, globSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { DescEnum, DescField, DescMessage, DescService } from "@bufbuild/protobuf";
 import { executeOrThrow } from "../interop/process.ts";
@@ -46,6 +46,7 @@ export async function readSurface(release: Release): Promise<Set<string>> {
     ...services.flatMap(rpcLines),
     ...metricLines(release.checkout),
     ...await clientLines(release.checkout),
+    ...chartLines(release.checkout),
   ]);
 }
 
@@ -164,4 +165,22 @@ function exportedNames(path: string): string[] {
     ...matches(/^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => list.match(/\w+(?=\s*(?:,|$))/g) ?? []),
     ...matches(/^export \* from "([^"]+)"/gm).flatMap((file) => exportedNames(join(dirname(path), file))),
   ];
+}
+
+interface ValueSchema {
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly unknown[];
+  readonly properties?: Readonly<Record<string, ValueSchema>>;
+  readonly items?: ValueSchema;
+}
+
+/** Each value of the Helm chart with each type or choice that it accepts. The schema refuses all others. */
+function chartLines(checkout: string): string[] {
+  const path = join(checkout, "deploy/helm/keelson/values.schema.json");
+  const visit = (name: string, { type = [], enum: choices = [], properties = {}, items }: ValueSchema): string[] => [
+    ...[type, choices.map((choice) => `= ${choice}`)].flat().map((accepted) => `chart ${name || "."} ${accepted}`),
+    ...Object.entries(properties).flatMap(([key, schema]) => visit(`${name}.${key}`, schema)),
+    ...items === undefined ? [] : visit(`${name}[]`, items),
+  ];
+  return existsSync(path) ? visit("", JSON.parse(readFileSync(path, "utf8"))) : [];
 }

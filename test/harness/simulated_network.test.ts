@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { TCP_KEEP_ALIVE_MS } from "../../src/io/system/limits.ts";
+import { TCP_KEEP_ALIVE_MS } from "../../src/io/system/net/limits.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 import { MachineTime, ProcessTime } from "../simulation/world/clock.ts";
 import { Random } from "../simulation/world/random.ts";

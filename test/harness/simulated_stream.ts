@@ -7,7 +7,7 @@
  * `onDrain`, and received bytes are overwritten once the listener has returned.
  */
 
-import { TCP_KEEP_ALIVE_MS } from "../../src/io/system/limits.ts";
+import { TCP_KEEP_ALIVE_MS } from "../../src/io/system/net/limits.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 
 /** How bytes fare from one machine to another. */

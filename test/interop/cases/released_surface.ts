@@ -5,7 +5,7 @@ import { MissingRequirement, PROJECT_DIRECTORY } from "../tools.ts";
 
 export const releasedSurfaceCase: Case = {
   name: "released_surface",
-  about: "every released command, flag, variable, route, RPC, field, metric and export of the client still exists",
+  about: "every released command, flag, variable, route, RPC, field, metric, client export and chart value exists",
   async run(context) {
     const { settings: { subject }, directory } = context;
     if (/\s/.test(subject)) throw new MissingRequirement("needs an executable as the subject, to link it as etcdctl");

@@ -1,9 +1,9 @@
 /** Listening sockets and connections of Bun, without node's streams around them. */
 
-import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../net.ts";
+import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
 import { BunStream, HANDLER, NOBODY, type SocketOwner } from "./bun_stream.ts";
 import { acceptTls, dialTls } from "./bun_tls.ts";
-import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./net_address.ts";
+import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./address.ts";
 
 export const bunNetwork: Network = {
   async listen(at: ListenAddress, acceptor: StreamAcceptor, tls?: TlsServer): Promise<StreamServer> {

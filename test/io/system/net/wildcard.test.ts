@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { networkInterfaces } from "node:os";
-import { bunNetwork, nodeNetwork } from "../../../src/io/system/mod.ts";
-import { listenOn } from "../../../src/io/system/net_address.ts";
-import { until } from "../../harness/until.ts";
+import { bunNetwork, nodeNetwork } from "../../../../src/io/system/mod.ts";
+import { listenOn } from "../../../../src/io/system/net/address.ts";
+import { until } from "../../../harness/until.ts";
 
 const hasIpv6 = Object.values(networkInterfaces()).flat().some((found) => found?.address === "::1");
 

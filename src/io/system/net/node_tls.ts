@@ -12,9 +12,9 @@ import {
   TlsError,
   type TlsServer,
   type TlsSettings,
-} from "../net.ts";
-import { systemClock } from "./clock.ts";
-import { type DialTarget, formatAddress, tlsServerName } from "./net_address.ts";
+} from "../../net.ts";
+import { systemClock } from "../clock.ts";
+import { type DialTarget, formatAddress, tlsServerName } from "./address.ts";
 import { SocketStream } from "./node_stream.ts";
 import { shownChain } from "./tls_chain.ts";
 

@@ -4,10 +4,10 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import * as nodeTls from "node:tls";
-import type { ByteStream, Network, StreamServer, TlsError, TlsServer, TlsVersion } from "../../../src/io/net.ts";
-import { bunNetwork, nodeNetwork } from "../../../src/io/system/mod.ts";
-import { Authority, type Identity } from "../../harness/certificates.ts";
-import { until } from "../../harness/until.ts";
+import type { ByteStream, Network, StreamServer, TlsError, TlsServer, TlsVersion } from "../../../../src/io/net.ts";
+import { bunNetwork, nodeNetwork } from "../../../../src/io/system/mod.ts";
+import { Authority, type Identity } from "../../../harness/certificates.ts";
+import { until } from "../../../harness/until.ts";
 
 const DAY_MS = 86_400_000;
 const trusted = await Authority.create("trusted");

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BunStream, type Socket } from "../../../src/io/system/bun_stream.ts";
+import { BunStream, type Socket } from "../../../../src/io/system/net/bun_stream.ts";
 
 /** A socket of which a write finds that the other side is gone, and which says nothing more while reading is paused. */
 function lostSocket(takenSize: number) {

@@ -1,8 +1,8 @@
 /** Listening sockets and connections of node:net. */
 
 import { connect, createServer, type ListenOptions, type Server } from "node:net";
-import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../net.ts";
-import { connectTo, type DialTarget, formatAddress, listenOn, resolveAll } from "./net_address.ts";
+import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
+import { connectTo, type DialTarget, formatAddress, listenOn, resolveAll } from "./address.ts";
 import { SocketStream } from "./node_stream.ts";
 import { createTlsServer, dialTls } from "./node_tls.ts";
 

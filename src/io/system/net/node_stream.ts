@@ -2,8 +2,8 @@
 
 import type { Socket } from "node:net";
 import { TCP_KEEP_ALIVE_MS } from "./limits.ts";
-import type { ByteStream, ByteStreamListener, StreamSecurity } from "../net.ts";
-import { formatAddress } from "./net_address.ts";
+import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../net.ts";
+import { formatAddress } from "./address.ts";
 
 /** A node:net or node:tls socket as a ByteStream. The socket must not have listeners for its data. */
 export class SocketStream implements ByteStream {

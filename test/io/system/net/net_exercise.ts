@@ -1,7 +1,7 @@
 /** Connects in every way that the real network knows, and prints what happened: the same on every runtime. */
 
-import type { ByteStream, ListenAddress } from "../../../src/io/net.ts";
-import { systemNetwork as network } from "../../../src/io/system/mod.ts";
+import type { ByteStream, ListenAddress } from "../../../../src/io/net.ts";
+import { systemNetwork as network } from "../../../../src/io/system/mod.ts";
 
 const directory = process.argv[2];
 

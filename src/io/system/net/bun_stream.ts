@@ -1,8 +1,8 @@
 /** A byte stream on a socket of Bun's, with or without TLS. */
 
 import { TCP_KEEP_ALIVE_MS } from "./limits.ts";
-import type { ByteStream, ByteStreamListener, StreamAcceptor, StreamSecurity } from "../net.ts";
-import { formatAddress } from "./net_address.ts";
+import type { ByteStream, ByteStreamListener, StreamAcceptor, StreamSecurity } from "../../net.ts";
+import { formatAddress } from "./address.ts";
 
 /** Receives the events of a socket, as the socket's `data`. */
 export interface SocketOwner {

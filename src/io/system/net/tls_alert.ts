@@ -10,7 +10,7 @@
 
 import { Buffer } from "node:buffer";
 import { type CipherGCMTypes, createCipheriv, createHmac } from "node:crypto";
-import type { TlsAlert } from "../net.ts";
+import type { TlsAlert } from "../../net.ts";
 
 const CODES: Readonly<Record<TlsAlert, number>> = {
   handshake_failure: 40,

@@ -1,10 +1,10 @@
 /** TLS on sockets of Bun: the handshakes of both sides, at whose end there is a `BunStream`. */
 
 import { writeSync } from "node:fs";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import { HTTP_HEADER_TIMEOUT_MS } from "../../base/limits.ts";
+import { concatBytes, EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { HTTP_HEADER_TIMEOUT_MS } from "../../../base/limits.ts";
 import { TLS_HANDSHAKE_TIMEOUT_MS } from "./limits.ts";
-import type { Timer } from "../clock.ts";
+import type { Timer } from "../../clock.ts";
 import {
   type ByteStream,
   type ChainRequest,
@@ -16,10 +16,10 @@ import {
   TlsError,
   type TlsServer,
   type TlsSettings,
-} from "../net.ts";
+} from "../../net.ts";
 import { BunStream, HANDLER, NOBODY, type Socket, type SocketOwner } from "./bun_stream.ts";
-import { systemClock } from "./clock.ts";
-import { type DialTarget, hostOptions, tlsServerName } from "./net_address.ts";
+import { systemClock } from "../clock.ts";
+import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
 import { cleartextAlert, sealedAlert, secretIn } from "./tls_alert.ts";
 import { type ShownCertificate, shownChain } from "./tls_chain.ts";
 

@@ -14,10 +14,10 @@ import type {
   StreamServer,
   TlsClient,
   TlsServer,
-} from "../../../src/io/net.ts";
-import { bunNetwork, nodeNetwork } from "../../../src/io/system/mod.ts";
-import { Authority } from "../../harness/certificates.ts";
-import { until } from "../../harness/until.ts";
+} from "../../../../src/io/net.ts";
+import { bunNetwork, nodeNetwork } from "../../../../src/io/system/mod.ts";
+import { Authority } from "../../../harness/certificates.ts";
+import { until } from "../../../harness/until.ts";
 
 const LOOPBACK = { host: "127.0.0.1", port: 0 };
 
@@ -471,7 +471,7 @@ describe.each(NETWORKS)("listening with %s", (_name, network) => {
     const name = network === bunNetwork ? "bunNetwork" : "nodeNetwork";
     const script = `
       import { connect } from "node:net";
-      import { ${name} as network } from "${join(import.meta.dir, "../../../src/io/system/mod.ts")}";
+      import { ${name} as network } from "${join(import.meta.dir, "../../../../src/io/system/mod.ts")}";
       const server = await network.listen({ host: "127.0.0.1", port: 0 }, {
         onStream: (stream) => stream.listen({ onData() { throw new Error("a fault of ours"); } }),
         onStreamClosed() {},
@@ -646,7 +646,7 @@ test("with TLS, too, a connection comes from the address that was asked for", as
 
 test.each([
   ["Bun", [process.execPath]],
-  ["Deno", [join(import.meta.dir, "../../../node_modules/.bin/deno"), "run", "-A", "--no-lock"]],
+  ["Deno", [join(import.meta.dir, "../../../../node_modules/.bin/deno"), "run", "-A", "--no-lock"]],
 ])("connecting does on %s what the interface says", (_name, command) => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-"));
   cleanups.push(() => rmSync(directory, { recursive: true }));

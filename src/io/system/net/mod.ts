@@ -2,9 +2,11 @@
  * The real network. In Bun it is `Bun.listen`, elsewhere node:net, which Bun has too: a watch of ten thousand watchers
  * at 200 puts/s costs a fifth less of the process through the former, since node's streams are code of their own around
  * every read and write.
+ *
+ * Read: address, limits; node_net, node_stream, node_tls; bun_net, bun_stream, bun_tls, tls_chain, tls_alert.
  */
 
-import type { Network } from "../net.ts";
+import type { Network } from "../../net.ts";
 import { bunNetwork } from "./bun_net.ts";
 import { nodeNetwork } from "./node_net.ts";
 
