@@ -18,9 +18,6 @@ export function readBackup(settings: Settings): BackupSettings | undefined {
     if (set.length > 0) throw new Error(`--${set[0]} needs --backup-to`);
     return undefined;
   }
-  for (const name of DURATIONS) {
-    if (settings.number(name) <= 0) throw new Error(`--${name} must be more than 0`);
-  }
   const isDuration = (name: string) => (DURATIONS as readonly string[]).includes(name);
   const args = set.flatMap((name) => [`--${name}`, `${settings.value(name)}${isDuration(name) ? "ms" : ""}`]);
   return { address, args: ["--to", address, ...args] };

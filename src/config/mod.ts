@@ -3,13 +3,13 @@
  *
  * It starts nothing. An invalid setting is a `ConfigError` that names the flag and the remedy.
  *
- * Read: flags/, placement, config_schema, config (with one reader per feature), config_checks, live_config, config_text.
+ * Read: flags/, placement, derived (with one reader per feature), config, live_config, config_text.
  */
 
 export { addressText, type AutopilotSettings, parseClusterSize } from "./autopilot_settings.ts";
 export type { BackupSettings } from "./backup_settings.ts";
 export { type BudgetSettings, tellConnectionRefused, withinDescriptors } from "./client_budget.ts";
-export { type Config, ConfigError, makeConfig, RAFT_TIMEOUT_MS_MIN } from "./config.ts";
+export { type Config, ConfigError, makeConfig } from "./config.ts";
 export { configText } from "./config_text.ts";
 export { findDefaultHost, interfaceAddresses } from "./default_host.ts";
 export type { RegistrySettings } from "./discovery_settings.ts";
@@ -21,6 +21,7 @@ export {
   helpText,
   type Note,
   parseArguments,
+  RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readFileSettings,
   Settings,

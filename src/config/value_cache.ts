@@ -12,16 +12,16 @@ const PLAUSIBLE_SIZE_MIN = 1_000_000;
 export interface ValueCacheSettings {
   /** 0: not set. */
   readonly valueCacheBytes: number;
-  readonly isMemoryLocked: boolean;
+  readonly memoryMlock: boolean;
 }
 
 /** Bytes; Infinity if every value is to stay in memory. Logs the result. */
 export function chooseValueCacheSize(
-  { valueCacheBytes, isMemoryLocked }: ValueCacheSettings,
+  { valueCacheBytes, memoryMlock }: ValueCacheSettings,
   memoryLimit: number,
   log: Logger,
 ): number {
-  const size = valueCacheBytes || (isMemoryLocked ? Infinity : Math.floor(memoryLimit * DEFAULT_MEMORY_SHARE));
+  const size = valueCacheBytes || (memoryMlock ? Infinity : Math.floor(memoryLimit * DEFAULT_MEMORY_SHARE));
   const fields = {
     "size": size === Infinity ? "unlimited" : formatSize(size),
     "memory-limit": formatSize(memoryLimit),

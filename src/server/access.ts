@@ -21,12 +21,12 @@ export function accessOptions(config: Config, log: Logger): AccessOptions {
   return {
     passwords: systemPasswords,
     bcryptCost: costOf(config.bcryptCost, log),
-    tokenTtlMs: config.authTokenTtlMs || undefined,
+    tokenTtlMs: config.authTokenTtl * 1000 || undefined,
     signedTokens: signedTokens(config.authToken, log),
     providerTokens: config.provider && openProvider(config.provider, log),
-    keepsWatches: config.keepsWatches,
+    keepsWatches: config.authKeepWatches,
     certificateUser: config.clientSecurity.requiresCertificate || config.secretFile !== ""
-      ? certificateUser(config.certificateUsername)
+      ? certificateUser(config.authCertUsername)
       : undefined,
   };
 }
@@ -94,7 +94,7 @@ function optionsOf(parts: readonly string[]): ReadonlyMap<string, string> {
 }
 
 /** Each connection has one certificate for all its calls, which is read once. */
-function certificateUser(field: Config["certificateUsername"]): (certificate: Uint8Array) => string | undefined {
+function certificateUser(field: Config["authCertUsername"]): (certificate: Uint8Array) => string | undefined {
   const known = new WeakMap<Uint8Array, string | undefined>();
   return (certificate) => {
     if (!known.has(certificate)) known.set(certificate, nameIn(readCertificate(certificate), field));
@@ -105,7 +105,7 @@ function certificateUser(field: Config["certificateUsername"]): (certificate: Ui
 /** Undefined: nobody's. Of several names of a kind none is meant more than the others. */
 function nameIn(
   { commonName, uris, dnsNames }: Certificate,
-  field: Config["certificateUsername"],
+  field: Config["authCertUsername"],
 ): string | undefined {
   if (field === "cn") return commonName;
   const names = field === "uri" ? uris : dnsNames;

@@ -83,7 +83,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
 export function debugOptions({ config, log, member }: OperationsParts): DebugOptions {
   return {
     log,
-    hasProfiles: config.hasProfiles,
+    hasProfiles: config.enablePprof,
     vars: () => ({ ...processVars(), "raft.status": member.raftDetails }),
   };
 }

@@ -38,7 +38,7 @@ export class PeerPort {
       max,
       () => log.warn("too many connections of peers; closed a new one", { "limit": max }),
     );
-    const network = config.sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork;
+    const network = config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork;
     const opened: Listener[] = [];
     try {
       // While a running cluster adopts a secret, one address serves both schemes, so that its members keep their ports.

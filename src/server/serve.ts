@@ -26,7 +26,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
       "dir-type": found,
     });
     log.info("starting an etcd server", startFields(live.atStart, found === "member"));
-    if (config.isMemoryLocked) await lockMemory();
+    if (config.memoryMlock) await lockMemory();
     const start = () => startServer(config, log, live);
     server = await (config.autopilot === undefined ? start() : startRejoining(config, log, start));
   } catch (error) {
@@ -42,7 +42,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
   // The hang-up of a terminal still ends what was started on it.
   if (!isatty(0) && !isatty(2)) process.on("SIGHUP", () => void live.reload());
   await tellReady(log);
-  if (!config.isMemoryLocked) await dropStartupCode();
+  if (!config.memoryMlock) await dropStartupCode();
   if (isatty(2) && config.logFormat !== "json") writeSync(2, bannerText(config, process.env.NO_COLOR === undefined));
   return await end;
 }

@@ -98,7 +98,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   try {
     front = await openFront(config, security.client, log, onHandshakeRefused);
     monitoring = await OperationsServer.open({
-      network: config.sharesPorts ? withSharedPorts(systemNetwork) : systemNetwork,
+      network: config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork,
       urls: config.listenMetricsUrls,
       security: security.client,
     });
@@ -244,7 +244,7 @@ function openFront(
   log: ProcessLogger,
   onHandshakeRefused: ((refused: RefusedHandshake) => void) | undefined,
 ): Promise<ClientPort> {
-  const { frontThreads: count, sharesPorts } = config;
+  const { frontThreads: count, socketReusePort: sharesPorts } = config;
   const settings = withinDescriptors(config.budget, connectionsFor(descriptorLimit(), count), log);
   const where = { urls: config.listenClientUrls, httpUrls: config.listenClientHttpUrls, security };
   if (count > 0) return Fronts.open({ ...where, count, sharesPorts, budget: settings, log, onHandshakeRefused });
@@ -304,10 +304,10 @@ function startMember(start: MemberStart): Promise<Member> {
       if ("initial" in origin) start.checkFounding();
       return origin;
     },
-    forcesNewCluster: config.forcesNewCluster,
-    preVote: config.hasPreVote,
-    advancesInitialElection: config.advancesInitialElection,
-    strictReconfigCheck: config.isReconfigCheckStrict,
+    forcesNewCluster: config.forceNewCluster,
+    preVote: config.preVote,
+    advancesInitialElection: config.initialElectionTickAdvance,
+    strictReconfigCheck: config.strictReconfigCheck,
     learnersMax: config.maxLearners,
     tickMs: config.heartbeatIntervalMs,
     electionTicks: Math.floor(config.electionTimeoutMs / config.heartbeatIntervalMs),
@@ -326,12 +326,12 @@ function startMember(start: MemberStart): Promise<Member> {
       // A member that differs repairs itself in any case. Only who asks for etcd's check wants a cluster that stops for it.
       compactionIntervalMs: config.compactHashCheckTimeMs,
       alarmsAtCompactions: config.hasCompactHashCheck,
-      repairsItself: config.hasSelfRepair,
+      repairsItself: config.selfRepair,
     },
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     leaseCheckpointIntervalMs: config.hasLeaseCheckpoint ? LEASE_CHECKPOINT_INTERVAL_MS : Infinity,
     quotaBackendBytes: config.quotaBackendBytes,
-    clearsSpaceAlarm: config.isQuotaAlarmAutoDisarmed,
+    quotaAlarmAutoDisarm: config.quotaAlarmAutoDisarm,
     bootstrapDefragThresholdSize: config.bootstrapDefragThresholdMegabytes * 1024 * 1024,
     downgradeCheckMs: config.downgradeCheckTimeMs,
     keepsOldValues: valueCacheSize === Infinity,
@@ -380,7 +380,7 @@ function makeDoors(parts: Omit<Running, "monitoring"> & Pick<OperationsParts, "p
     console: () => consoleSetting(config, member),
     events: parts.events,
     figures: api,
-    measuresCalls: config.hasExtensiveMetrics,
+    measuresCalls: config.metrics === "extensive",
   });
   const fronts = front instanceof Fronts ? front : undefined;
   const shown = { ...parts, peers: peers.transport.statistics, budget: front.budget, fronts, methods, api };
@@ -399,7 +399,7 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
     descriptors: serviceDescriptors,
     clock: systemClock,
     maxRequestSize: config.maxRequestBytes + WATCH_FRAGMENT_OVERHEAD,
-    hasGateway: config.isGatewayEnabled,
+    hasGateway: config.enableGrpcGateway,
     cors: config.cors,
     hostWhitelist: config.hostWhitelist,
     console: {

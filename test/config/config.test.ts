@@ -148,9 +148,9 @@ test("the scrub runs daily at 16 MiB/s by default, and a rate that would never f
 });
 
 test("feature gates that mean something here switch it, and one that lacks another is refused", () => {
-  expect(configOf(["--self-repair=false"]).hasSelfRepair).toBe(false);
+  expect(configOf(["--self-repair=false"]).selfRepair).toBe(false);
   expect(configOf([])).toMatchObject({
-    hasSelfRepair: true,
+    selfRepair: true,
     hasCompactHashCheck: false,
     hasInitialCorruptCheck: false,
   });
@@ -185,9 +185,9 @@ test("members that are found need not be listed, and those that meet under a tok
 test("metrics have addresses and a level of detail; profiles also come with a log that tells everything", () => {
   const url = "https://127.0.0.1:2381";
   expect(configOf(["--metrics=extensive", `--listen-metrics-urls=${url}`, "--enable-pprof"]))
-    .toMatchObject({ hasExtensiveMetrics: true, listenMetricsUrls: [{ text: url }], hasProfiles: true });
-  expect(configOf(["--log-level=debug"]).hasProfiles).toBe(true);
-  expect(configOf([])).toMatchObject({ hasExtensiveMetrics: false, listenMetricsUrls: [], hasProfiles: false });
+    .toMatchObject({ metrics: "extensive", listenMetricsUrls: [{ text: url }], enablePprof: true });
+  expect(configOf(["--log-level=debug"]).enablePprof).toBe(true);
+  expect(configOf([])).toMatchObject({ metrics: "basic", listenMetricsUrls: [], enablePprof: false });
   expect(() => configOf(["--listen-metrics-urls=http://example.com:2381"])).toThrow("expected IP in URL for binding");
 });
 
@@ -200,10 +200,10 @@ test("quota and retention are read, the quota's sign with them", () => {
   ]);
   expect(config).toMatchObject({
     quotaBackendBytes: -1,
-    isQuotaAlarmAutoDisarmed: true,
+    quotaAlarmAutoDisarm: true,
     autoCompactionRetention: { mode: "revision", revisions: 100 },
   });
-  expect(configOf([])).toMatchObject({ quotaBackendBytes: 0, isQuotaAlarmAutoDisarmed: false });
+  expect(configOf([])).toMatchObject({ quotaBackendBytes: 0, quotaAlarmAutoDisarm: false });
   expect(configOf([]).autoCompactionRetention).toBeUndefined();
 });
 
@@ -221,11 +221,11 @@ test("a file keeps the default of the advertised client URLs", () => {
 
 test("what concerns the other members is read, with etcd's defaults", () => {
   const defaults = {
-    isReconfigCheckStrict: true,
-    hasPreVote: true,
+    strictReconfigCheck: true,
+    preVote: true,
     maxLearners: 1,
-    forcesNewCluster: false,
-    advancesInitialElection: true,
+    forceNewCluster: false,
+    initialElectionTickAdvance: true,
     raftReadTimeoutMs: 5000,
     raftWriteTimeoutMs: 5000,
   };
@@ -236,11 +236,11 @@ test("what concerns the other members is read, with etcd's defaults", () => {
     ...["--initial-cluster=default=http://a:1,b=http://b:1", "--initial-cluster-state=existing"],
   ];
   expect(configOf(args)).toMatchObject({
-    isReconfigCheckStrict: false,
-    hasPreVote: false,
+    strictReconfigCheck: false,
+    preVote: false,
     maxLearners: 3,
-    forcesNewCluster: true,
-    advancesInitialElection: false,
+    forceNewCluster: true,
+    initialElectionTickAdvance: false,
     raftReadTimeoutMs: 6000,
     // Less than etcd's least is raised to it.
     raftWriteTimeoutMs: 5000,

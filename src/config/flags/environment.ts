@@ -1,9 +1,10 @@
 /** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
+import type { Flag } from "./flag.ts";
 import type { Note } from "./note.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
-import { findFlag, type Flag, FLAGS } from "./table.ts";
+import { findFlag, FLAGS } from "./table.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -26,8 +27,22 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
 /** Variables of Bitnami's image that are no flags; server/authentication reads them. */
 const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
 
+/** Own flags that were released with an `ETCD_` variable. Frozen. */
+const RELEASED_UNDER_ETCD: ReadonlySet<string> = new Set(
+  `
+  quota-alarm-auto-disarm front-threads max-connections max-calls max-requests-per-second max-buffered-bytes
+  max-client-connections max-client-calls max-client-requests-per-second max-client-buffered-bytes join join-as join-cacert
+  join-cert join-key join-user join-password join-token client-cert-allowed-cn console auth-cert-username auth-oidc-issuer
+  auth-oidc-audience auth-oidc-jwks auth-oidc-ca-file auth-oidc-username-claim auth-oidc-username-prefix
+  auth-oidc-groups-claim auth-oidc-groups-prefix auth-keep-watches audit-log audit-log-rotation-config-json audit-strict
+  backup-to backup-interval backup-base-interval backup-retention backup-hold-bytes backup-key-file self-repair
+  scrub-interval scrub-bytes-per-second
+`.trim().split(/\s+/),
+);
+
 export function variableName(flagName: string): string {
-  return (findFlag(flagName)?.hasOwnVariable ? OWN_PREFIX : PREFIX) + flagName.toUpperCase().replaceAll("-", "_");
+  return (findFlag(flagName)?.isOwn && !RELEASED_UNDER_ETCD.has(flagName) ? OWN_PREFIX : PREFIX) +
+    flagName.toUpperCase().replaceAll("-", "_");
 }
 
 /**
@@ -65,7 +80,7 @@ export function readEnvironment(environment: Environment, settings: Settings): N
         used.push(flag);
       } catch (error) {
         const reason = `invalid value ${JSON.stringify(text)} for ${variable}: ${(error as Error).message}`;
-        if (isOfEtcd || flag.hasOwnVariable) problem = new Error(reason);
+        if (isOfEtcd || variable.startsWith(OWN_PREFIX)) problem = new Error(reason);
         else ignore(flag, reason);
       }
     }

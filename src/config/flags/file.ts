@@ -4,10 +4,11 @@
  */
 
 import { namesNear } from "../../terminal/command_line/mod.ts";
+import type { Flag } from "./flag.ts";
 import type { Note } from "./note.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
 import type { Settings } from "./settings.ts";
-import { findFlag, type Flag, FLAGS } from "./table.ts";
+import { findFlag, FLAGS } from "./table.ts";
 import { YamlValue } from "./yaml.ts";
 
 const DISCOVERY_CLIENT = {

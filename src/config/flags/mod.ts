@@ -7,14 +7,16 @@
  * 1. The table holds every flag of etcd 3.7.1, and our own. Those of older versions are in `retired`.
  * 2. A configuration file replaces flags and environment altogether.
  *
- * Read in this order: values, table, settings, retired, parse, environment, yaml, file, help.
+ * Read in this order: values, flag, table, flag_config, settings, retired, parse, environment, yaml, file, help.
  */
 
 export { ConflictError, type Environment, readEnvironment, variableName } from "./environment.ts";
 export { fileKey, readFileSettings } from "./file.ts";
+export { defaultValue, type Flag, type FlagValue } from "./flag.ts";
+export { type FlagConfig, readFlagConfig } from "./flag_config.ts";
 export { helpText } from "./help.ts";
 export type { Note } from "./note.ts";
 export { parseArguments, withoutSecrets } from "./parse.ts";
 export { Settings } from "./settings.ts";
-export { defaultValue, findFlag, type Flag, FLAGS, type FlagValue } from "./table.ts";
+export { findFlag, FLAGS, RAFT_TIMEOUT_MS_MIN } from "./table.ts";
 export { gateStage } from "./values.ts";

@@ -3,9 +3,10 @@
  * write them. Here they work, as flags, variables and keys of a file, with a warning that names the successor.
  */
 
+import { etcd, type Flag } from "./flag.ts";
 import type { Note } from "./note.ts";
 import type { Settings, Source } from "./settings.ts";
-import { findFlag, type Flag } from "./table.ts";
+import { findFlag } from "./table.ts";
 
 export interface RetiredFlag {
   /** Its value is read as that of this flag, whose name is the retired one. */
@@ -57,7 +58,7 @@ const NO_V2_DISCOVERY = "v2 discovery no longer exists (--initial-cluster, --dis
   "and --join replace it; a member that has data needs none of them)";
 
 function flagOf(name: string, kind: Flag["kind"]): Flag {
-  return { name, kind, defaultText: "", group: "", help: "" };
+  return etcd(name, kind, "", "");
 }
 
 function renamed(name: string, successorName: string): RetiredFlag {

@@ -1,6 +1,7 @@
 /** The operator's settings from flags, environment variables or a file, over the defaults of the table. */
 
-import { defaultValue, findFlag, type Flag, type FlagValue, readValue } from "./table.ts";
+import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
+import { findFlag } from "./table.ts";
 import { effectiveGates } from "./values.ts";
 
 export type Source = "flag" | "environment" | "file";

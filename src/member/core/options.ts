@@ -130,7 +130,7 @@ export interface MemberOptions extends AccessOptions {
   /** Bytes that may be stored: 0, the default, for 2 GiB, negative for no bound. */
   readonly quotaBackendBytes?: number;
   /** This member's NOSPACE alarm is cleared once there is room again. Default: false, as only an operator clears etcd's. */
-  readonly clearsSpaceAlarm?: boolean;
+  readonly quotaAlarmAutoDisarm?: boolean;
   /** History that automatic compaction keeps. Default: it is off. */
   readonly compactionRetention?: CompactionRetention;
   /** Bytes that a start must be able to free for it to write the database file anew; 0, the default: it never does. */

@@ -16,11 +16,11 @@ export interface SpaceSubsystem {
 }
 
 export function assembleSpace(core: Core, links: SpaceLinks): SpaceSubsystem {
-  const { compactionRetention, compactionBatchLimit, compactionSleepMs, clearsSpaceAlarm = false } = core.options;
+  const { compactionRetention, compactionBatchLimit, compactionSleepMs, quotaAlarmAutoDisarm = false } = core.options;
   const alarm = new SpaceAlarm(core);
   return {
     alarm,
-    monitor: new SpaceMonitor({ ...core, alarm, clearsAlarm: clearsSpaceAlarm }),
+    monitor: new SpaceMonitor({ ...core, alarm, quotaAlarmAutoDisarm }),
     compactions: new Compactions({ ...core, ...links, compactionBatchLimit, compactionSleepMs }),
     autoCompaction: compactionRetention &&
       autoCompaction(compactionRetention, { ...core, revision: () => core.keyspace.store.revision }),

@@ -16,7 +16,7 @@ export interface SpaceMonitorParts {
   readonly keyspace: Keyspace;
   readonly alarm: SpaceAlarm;
   /** Whether the alarm is cleared once there is room again. */
-  readonly clearsAlarm: boolean;
+  readonly quotaAlarmAutoDisarm: boolean;
   readonly runJob: (job: Job) => void;
 }
 
@@ -74,7 +74,7 @@ export class SpaceMonitor {
     const before = this.#warnings;
     while (this.#warnings < WARNING_RATIOS.length && usedRatio >= WARNING_RATIOS[this.#warnings]) this.#warnings++;
     if (this.#warnings > before) this.#warn();
-    if (this.#parts.clearsAlarm) this.#clearAlarm(usedRatio);
+    if (this.#parts.quotaAlarmAutoDisarm) this.#clearAlarm(usedRatio);
   }
 
   /** The names of the largest prefixes are worth the moment that it takes to find them. */

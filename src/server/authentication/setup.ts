@@ -16,7 +16,7 @@ export interface AuthenticationParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly environment: Environment;
-  readonly config: Pick<Config, "secretFile" | "isAdoptingSecret" | "usersFile">;
+  readonly config: Pick<Config, "secretFile" | "isAdoptingSecret" | "authUsersFile">;
 }
 
 export class AuthenticationSetup {
@@ -31,7 +31,7 @@ export class AuthenticationSetup {
 
   constructor(parts: AuthenticationParts) {
     this.#parts = parts;
-    this.#file = parts.config.usersFile === "" ? undefined : new UsersFile(parts.config.usersFile);
+    this.#file = parts.config.authUsersFile === "" ? undefined : new UsersFile(parts.config.authUsersFile);
   }
 
   /**

@@ -132,7 +132,7 @@ test("what is used is the same after a restart, from a checkpoint or from the lo
 
 describe("a member that clears its alarm by itself", () => {
   async function full() {
-    const world = await started({ clearsSpaceAlarm: true });
+    const world = await started({ quotaAlarmAutoDisarm: true });
     await world.put("a", 90_000);
     await world.put("b", 20_000);
     return world;

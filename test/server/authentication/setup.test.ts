@@ -37,15 +37,15 @@ const passwords: PasswordHasher = {
 const startMember = (options: { disk?: TestMember["disk"] } = {}) =>
   TestMember.start({ ...options, member: { passwords } });
 
-function declare(text: string = USERS, password: string = "hers"): { usersFile: string } {
+function declare(text: string = USERS, password: string = "hers"): { authUsersFile: string } {
   writeFileSync(join(directory, "ann"), password);
   writeFileSync(join(directory, "users.yaml"), text);
-  return { usersFile: join(directory, "users.yaml") };
+  return { authUsersFile: join(directory, "users.yaml") };
 }
 
 function begin(server: { member: Member; clock: SimulatedClock }, settings: object, environment: Environment = {}) {
   const log = new RecordingLog();
-  const config = { secretFile: "", isAdoptingSecret: false, usersFile: "", ...settings };
+  const config = { secretFile: "", isAdoptingSecret: false, authUsersFile: "", ...settings };
   const setup = new AuthenticationSetup({ clock: server.clock, log, environment, config });
   return { log, setup, started: setup.start(server.member) };
 }
@@ -124,7 +124,7 @@ test.each([
   [{}, { ALLOW_NONE_AUTHENTICATION: "no" }, "forbids a new cluster without authentication"],
   [{}, { ALLOW_NONE_AUTHENTICATION: "false", ETCD_ROOT_PASSWORD: "" }, "forbids a new cluster"],
   [{}, { ETCD_ROOT_PASSWORD: "x", ETCD_ROOT_PASSWORD_FILE: "missing" }, "ETCD_ROOT_PASSWORD_FILE=missing: ENOENT"],
-  [{ usersFile: "missing" }, {}, "--auth-users-file missing: ENOENT"],
+  [{ authUsersFile: "missing" }, {}, "--auth-users-file missing: ENOENT"],
 ])("a new cluster does not start with %j and %j", async (settings, environment, message) => {
   await expect(run(await startMember(), settings, environment)).rejects.toThrow(message);
 });

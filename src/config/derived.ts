@@ -1,0 +1,184 @@
+/** The fields of `Config` that follow from several flags together. */
+
+import { isIP } from "node:net";
+import { isLoopbackHost, isWildcardHost } from "../base/addresses.ts";
+import { readAudit } from "./audit_settings.ts";
+import { readAutopilot } from "./autopilot_settings.ts";
+import { readBackup } from "./backup_settings.ts";
+import { readBudget } from "./client_budget.ts";
+import type { TracingOptions } from "../observability/mod.ts";
+import { readDiscovery } from "./discovery_settings.ts";
+import type { FlagConfig, Settings } from "./flags/mod.ts";
+import { readJoin } from "./join_settings.ts";
+import { JOURNAL, parseRotation, type Rotation } from "../observability/log/mod.ts";
+import { parseRetention } from "./retention.ts";
+import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
+import { readPortSecurity } from "./port_security.ts";
+import { isAdoptingSecret, urlsOf } from "./secret_settings.ts";
+import { readProvider } from "./provider.ts";
+
+type Derived = Readonly<ReturnType<typeof derive>>;
+
+/** One field for each flag, and what follows from several flags together. */
+export type Config = Omit<FlagConfig, keyof Derived> & Derived;
+
+const DEFAULT_PEER_URL = "http://localhost:2380";
+const DEFAULT_CLIENT_URL = "http://localhost:2379";
+const DEFAULT_NAME = "default";
+
+/** A field with the name of a flag replaces that flag's plain value. */
+export function derive(flags: FlagConfig, settings: Settings, defaultHost: string | undefined) {
+  const { name, secretFile, initialCluster, walDir } = flags;
+  const withScheme = (url: string): string => secretFile === "" ? url : url.replace("http:", "https:");
+  const listenPeerUrls = listenUrls(settings, "listen-peer-urls");
+  const listenClientUrls = listenUrls(settings, "listen-client-urls");
+  const initialAdvertisePeerUrls = reachable(
+    urlsOf(settings, "initial-advertise-peer-urls"),
+    withScheme(DEFAULT_PEER_URL),
+    listenPeerUrls,
+    defaultHost,
+  );
+  const advertiseClientUrls = reachable(
+    advertisedClientUrls(settings),
+    withScheme(DEFAULT_CLIENT_URL),
+    listenClientUrls,
+    defaultHost,
+  );
+  const listenClientHttpUrls = listenUrls(settings, "listen-client-http-urls");
+  const listenMetricsUrls = listenUrls(settings, "listen-metrics-urls");
+  const autopilot = readAutopilot(settings);
+  // One list for both ports: a client may know a member by the name that its peers use.
+  const hosts = [
+    ...initialAdvertisePeerUrls,
+    ...advertiseClientUrls,
+    ...listenPeerUrls,
+    ...listenClientUrls,
+    ...listenClientHttpUrls,
+    ...listenMetricsUrls,
+  ].filter(({ path }) => !path).map(({ host }) => host);
+  if (autopilot?.peers.length === 1) hosts.push(autopilot.peers[0].host);
+  const discovery = readDiscovery(settings);
+  const isInitialClusterDefault = initialCluster === `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
+  const dataDir = flags.dataDir || `${name}.etcd`;
+  const memberDir = joinPath(dataDir, "member");
+  const featureGates = settings.gates();
+  // Zero in either flag selects grpc-go's defaults for both.
+  const hasKeepalive = flags.grpcKeepaliveIntervalMs !== 0 && flags.grpcKeepaliveTimeoutMs !== 0;
+  return {
+    dataDir,
+    memberDir,
+    walDir: walDir || joinPath(memberDir, "wal"),
+    isWalDirDedicated: walDir !== "",
+
+    listenClientUrls,
+    listenClientHttpUrls,
+    listenPeerUrls,
+    listenMetricsUrls,
+    advertiseClientUrls,
+    initialAdvertisePeerUrls,
+    advertisesPeerUrls: settings.isSet("initial-advertise-peer-urls"),
+    /** Source address of peer connections. Undefined, or empty if no address fits: the system chooses. */
+    peerLocalAddress: featureGates.get("SetMemberLocalAddr") ? ownAddress(initialAdvertisePeerUrls) : undefined,
+    initialCluster: (name !== DEFAULT_NAME || secretFile !== "") && isInitialClusterDefault
+      ? initialAdvertisePeerUrls.map((url) => `${name}=${url.text}`).join(",")
+      : initialCluster,
+    initialClusterToken: discovery?.kind === "registry" ? discovery.registry.token : flags.initialClusterToken,
+
+    // Each of these is undefined if its feature is off.
+    discovery,
+    autopilot,
+    join: readJoin(settings),
+    autoCompactionRetention: parseRetention(flags.autoCompactionMode, flags.autoCompactionRetention),
+    provider: readProvider(settings),
+    audit: readAudit(settings),
+    backup: readBackup(settings),
+    logRotation: readRotation(flags),
+
+    featureGates,
+    hasCompactHashCheck: featureGates.get("CompactHashCheck")!,
+    hasInitialCorruptCheck: featureGates.get("InitialCorruptCheck")!,
+    hasLeaseCheckpoint: featureGates.get("LeaseCheckpoint")!,
+
+    budget: readBudget(settings),
+    grpcKeepaliveIntervalMs: hasKeepalive ? flags.grpcKeepaliveIntervalMs : 7_200_000,
+    grpcKeepaliveTimeoutMs: hasKeepalive ? flags.grpcKeepaliveTimeoutMs : 20_000,
+    isAdoptingSecret: isAdoptingSecret(settings),
+    clientSecurity: readPortSecurity(settings, "client", hosts),
+    peerSecurity: readPortSecurity(settings, "peer", hosts),
+
+    /** "auto": console on a terminal, JSON elsewhere. */
+    logFormat: (settings.isSet("log-format") && flags.logFormat) || "auto" as const,
+    // As in etcd, the debug log implies profiles.
+    enablePprof: flags.enablePprof || settings.string("log-level") === "debug",
+    tracing: readTracing(flags),
+  };
+}
+
+/**
+ * A listener on 0.0.0.0 serves IPv6 too, and a second one for an IPv6 address would find its port in use. Such a URL is
+ * left out: lists that name both families were needed in earlier releases.
+ */
+function listenUrls(settings: Settings, name: string): MemberUrl[] {
+  const urls = urlsOf(settings, name);
+  const isCovered = ({ scheme, host, port }: MemberUrl): boolean =>
+    isIP(host) === 6 && urls.some((url) => url.host === "0.0.0.0" && url.scheme === scheme && url.port === port);
+  return urls.filter((url) => !isCovered(url));
+}
+
+/** The first address in the URLs that other machines could know; empty where there is none. */
+function ownAddress(urls: readonly MemberUrl[]): string {
+  return urls.find(({ host }) => isIP(host) !== 0 && !isLoopbackHost(host) && !isWildcardHost(host))?.host ?? "";
+}
+
+/** Advertised client URLs have no default once the operator has said where to listen (in a file they keep it). */
+function advertisedClientUrls(settings: Settings): MemberUrl[] {
+  const isFromFile = settings.all().some((setting) => setting.source === "file");
+  const isLeftOut = settings.isSet("listen-client-urls") && !settings.isSet("advertise-client-urls");
+  return isLeftOut && !isFromFile ? [] : urlsOf(settings, "advertise-client-urls");
+}
+
+/** Advertised default URLs of a member that listens on every address: its own address instead of "localhost". */
+function reachable(
+  advertised: MemberUrl[],
+  defaultUrl: string,
+  listening: readonly MemberUrl[],
+  defaultHost: string | undefined,
+): MemberUrl[] {
+  const isDefault = advertised.length === 1 && advertised[0].text === defaultUrl;
+  if (defaultHost === undefined || !isDefault || listening[0]?.host !== "0.0.0.0") return advertised;
+  return parseUrls([`${advertised[0].scheme}://${defaultHost}:${listening[0].port}`]);
+}
+
+function readTracing(flags: FlagConfig): TracingOptions {
+  const { distributedTracingSamplingRate: samplesPerMillion, enableDistributedTracing: isEnabled } = flags;
+  const problem = samplesPerMillion < 0
+    ? "must be positive"
+    : samplesPerMillion > 1_000_000
+    ? "must be less than 1000000"
+    : undefined;
+  if (isEnabled && problem !== undefined) {
+    throw new Error(`distributed tracing configurition is not valid: (tracing sampling rate ${problem})`);
+  }
+  return {
+    isEnabled,
+    samplesPerMillion,
+    address: flags.distributedTracingAddress,
+    serviceName: flags.distributedTracingServiceName,
+    instanceId: flags.distributedTracingInstanceId,
+  };
+}
+
+function readRotation(flags: FlagConfig): Rotation | undefined {
+  if (!flags.enableLogRotation) return undefined;
+  if (flags.logOutputs.filter((output) => !NO_FILES.has(output)).length !== 1) {
+    throw new Error("--log-outputs requires a single file path when --log-rotate-config-json is defined");
+  }
+  return parseRotation(flags.logRotationConfigJson);
+}
+
+/** Names of outputs that are not paths of files. */
+const NO_FILES: ReadonlySet<string> = new Set(["default", "stderr", "stdout", JOURNAL]);
+
+function joinPath(directory: string, name: string): string {
+  return directory.endsWith("/") ? directory + name : `${directory}/${name}`;
+}

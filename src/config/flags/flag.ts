@@ -1,0 +1,163 @@
+/** What a row of the table declares, and how the text of each kind of flag is read. */
+
+import type * as v from "valibot";
+import { parseSize } from "../../base/size.ts";
+import {
+  readBool,
+  readDuration,
+  readFeatureGates,
+  readSigned,
+  readStringSet,
+  readUnsigned,
+  readUrls,
+  ValueError,
+} from "./values.ts";
+
+/** How a flag's text is read; the names of the kinds are what `--help` calls the value. */
+export type FlagKind =
+  | "string"
+  | "bool"
+  | "uint"
+  | "uint32"
+  | "int"
+  | "duration"
+  /** Bytes, with or without a unit. */
+  | "size"
+  /** Comma-separated URLs, as a sorted set. */
+  | "urls"
+  /** As `urls`, or "own", or "*". */
+  | "origins"
+  /** Comma-separated texts, as a sorted set. */
+  | "set"
+  /** Comma-separated texts in the order given. */
+  | "list"
+  /** One of `choices`. */
+  | "choice"
+  /** Some of `choices`, comma-separated. */
+  | "choices"
+  | "gates"
+  /** A flag of an older etcd that does nothing but warn. */
+  | "ignored";
+
+export type FlagValue = string | boolean | number | readonly string[] | ReadonlyMap<string, boolean>;
+
+export interface Flag {
+  readonly name: string;
+  readonly kind: FlagKind;
+  /** As etcd writes it. */
+  readonly defaultText: string;
+  /** etcd's default, where ours is another. */
+  readonly etcdDefault?: string;
+  readonly group: string;
+  readonly help: string;
+  readonly choices?: readonly string[];
+  /** What an integer of etcd counts. */
+  readonly unit?: "ms";
+  /** etcd has no such flag. */
+  readonly isOwn?: boolean;
+  /** Its value is kept out of the log and of `keelson config`. */
+  readonly isSecret?: boolean;
+  /** SIGHUP reloads it from the configuration file. */
+  readonly isLive?: boolean;
+  /**
+   * Validates the value and turns it into what `Config` holds. A message that begins with "must" follows the flag's name.
+   * Without a schema, only a negative number is refused.
+   */
+  readonly schema?: v.GenericSchema;
+}
+
+type Options = Omit<Flag, "name" | "kind" | "defaultText" | "group" | "help">;
+
+type Declare = <const Name extends string, Kind extends FlagKind, const Rest extends Options = Options>(
+  name: Name,
+  kind: Kind,
+  defaultText: string,
+  help: string,
+  rest?: Rest,
+) => Flag & { readonly name: Name; readonly kind: Kind } & Rest;
+
+/** Declares a flag of etcd. */
+export const etcd: Declare = (name, kind, defaultText, help, rest) => (
+  { name, kind, defaultText, help, group: "", ...rest! }
+);
+
+/** Declares a flag that etcd does not have. */
+export const own: Declare = (...row) => ({ ...etcd(...row), isOwn: true });
+
+export function group<Row extends Flag>(title: string, rows: readonly Row[]): Row[] {
+  return rows.map((row) => ({ ...row, group: title }));
+}
+
+/** The value without any setting. */
+export function defaultValue(flag: Flag): FlagValue {
+  const isEmptyList = flag.defaultText === "" && (flag.kind === "urls" || flag.kind === "set");
+  return isEmptyList ? [] : readValue(flag, flag.defaultText);
+}
+
+/** Reads a value. Throws an Error with Go's text if it is not one. */
+export function readValue(flag: Flag, text: string): FlagValue {
+  switch (flag.kind) {
+    case "string":
+      return text;
+    case "bool":
+      return readBool(text);
+    case "uint":
+      return readUnsigned(text, 64);
+    case "uint32":
+      return readUint32(text);
+    case "int":
+      return readSigned(text);
+    case "duration":
+      return readDuration(text);
+    case "size":
+      return text === "" ? defaultValue(flag) : readSize(text);
+    case "urls":
+      // etcd takes an empty text for "leave the default".
+      return text === "" ? defaultValue(flag) : readUrls(text);
+    case "origins":
+      return readOrigins(text);
+    case "set":
+      return readStringSet(text);
+    case "list":
+      return text === "" ? [] : text.split(",");
+    case "choice":
+      if (!flag.choices!.includes(text)) throw new ValueError("invalid value");
+      return text;
+    case "choices": {
+      const values = text.split(",");
+      for (const value of values) {
+        if (!flag.choices!.includes(value)) throw new ValueError(`invalid value ${JSON.stringify(value)}`);
+      }
+      return values;
+    }
+    case "gates":
+      return readFeatureGates(text);
+    case "ignored":
+      return text;
+  }
+}
+
+/** etcd reads this one kind without hiding strconv's own words. */
+function readUint32(text: string): number {
+  try {
+    return readUnsigned(text, 32);
+  } catch (error) {
+    const reason = (error as Error).message === "parse error" ? "invalid syntax" : "value out of range";
+    throw new ValueError(`strconv.ParseUint: parsing ${JSON.stringify(text)}: ${reason}`);
+  }
+}
+
+function readSize(text: string): number {
+  const size = parseSize(text);
+  if (size === undefined) throw new ValueError("must be a size such as 268435456, 256MiB or 2GB");
+  return size;
+}
+
+/** URLs, and the words that stand for several origins. */
+function readOrigins(text: string): string[] {
+  const { words = [], urls } = Object.groupBy(
+    text.split(","),
+    (item) => ["*", "own", "localhost"].includes(item) ? "words" : "urls",
+  );
+  return [...words, ...urls === undefined ? [] : readUrls(urls.join(","))];
+}
