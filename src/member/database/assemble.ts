@@ -7,7 +7,7 @@ import { type Core, type DatabaseSizes, databaseSizes, newKeyspace, newMembershi
 import { BackPressure } from "./checkpoint/back_pressure.ts";
 import type { CheckpointState } from "./checkpoint/state.ts";
 import { Checkpointer, type CheckpointerParts } from "./checkpoint/checkpointer.ts";
-import { shelfOf, Shelving } from "./shelving.ts";
+import { Eviction, valueFileOf } from "./eviction.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 
 export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" | "retention"> {
@@ -18,7 +18,7 @@ export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" 
 }
 
 export interface DatabaseSubsystem {
-  readonly shelving: Shelving;
+  readonly shelving: Eviction;
   readonly checkpointer: Checkpointer;
   readonly backPressure: BackPressure;
   readonly install: SnapshotInstall;
@@ -35,7 +35,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     saved.then(() => statistics.snapshotSaveSeconds.observe((nowMs() - startMs) / 1000), () => {});
     return saved;
   };
-  const shelving = new Shelving({ ...core, database: directory.database });
+  const shelving = new Eviction({ ...core, database: directory.database });
   const backPressure = new BackPressure({ ...core, wal: links.wal });
   const checkpointer = new Checkpointer({
     ...core,
@@ -54,7 +54,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     checkpointer,
     newKeyspace: () => newKeyspace(options),
     newMembership: () => newMembership(options),
-    shelf: () => shelfOf(directory.database, options),
+    valueFile: () => valueFileOf(directory.database, options),
     onInstalled: links.onInstalled,
   });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);

@@ -22,7 +22,7 @@ import { LeaseRows } from "./lease_rows.ts";
 import { confStateOf, type MemberOptions } from "../core/mod.ts";
 import { encodeV2Store } from "./v2_store.ts";
 import { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
-import { shelfOf } from "./shelving.ts";
+import { valueFileOf } from "./eviction.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
 
 export interface DatabaseTarget {
@@ -102,7 +102,8 @@ export async function loadDatabase(
   const state = found;
   const { storedSize, compaction } = await read(
     database.path,
-    () => restoreState(state, meta, { ...target, log, shelf: shelfOf(database, options), index: directory.index }),
+    () =>
+      restoreState(state, meta, { ...target, log, valueFile: valueFileOf(database, options), index: directory.index }),
   );
   log.info("recovered v3 backend", {
     "backend-size-bytes": database.size,

@@ -29,7 +29,7 @@ export async function describes(state: IndexedState, indexed: IndexedDatabase): 
     await descendsFrom(indexed.database, state.fingerprint);
 }
 
-/** Undefined if it gave no row. `store` is empty, and its shelf is `database`. No fault of the index file makes it reject. */
+/** Undefined if it gave no row. `store` is empty, and its value file is `database`. No fault of the index file makes it reject. */
 export async function restoreFromIndex(
   index: IndexFile,
   database: IndexedDatabase,

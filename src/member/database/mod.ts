@@ -15,9 +15,9 @@ export { damagedValueText, LOST_VALUE_ADVICE, shownKey } from "./damaged_value.t
 export type { DatabaseSnapshot, MemberDatabase, PositionedSnapshot } from "./database_snapshot.ts";
 export { createDatabase, loadDatabase, type LoadedDatabase } from "./database_start.ts";
 export { LeaseRows } from "./lease_rows.ts";
-export { openNameless } from "./offline/shelf.ts";
+export { openNameless } from "./offline/value_file.ts";
 export { OfflineState, type StateDigest } from "./offline/state.ts";
 export { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
-export { heldShelf } from "./shelving.ts";
+export { heldValueFile } from "./eviction.ts";
 export { encodeV2Store } from "./v2_store.ts";
 export { assembleDatabase, type DatabaseSubsystem } from "./assemble.ts";

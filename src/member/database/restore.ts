@@ -17,9 +17,9 @@ import {
   mainOfKey,
   Places,
   revisionKey,
-  type ShelfFile,
   subOfKey,
   TOMBSTONE_KEY_SIZE,
+  type ValueFile,
 } from "../../state/mvcc/mod.ts";
 import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
@@ -50,8 +50,8 @@ export interface RestoreTarget {
   readonly membership: Membership;
   readonly log: Logger;
   /** The file that is read, if large values may stay in it. Default: all come into memory. */
-  readonly shelf?: ShelfFile;
-  /** With a shelf: gives rows without reading their large values, as far as it describes the database. */
+  readonly valueFile?: ValueFile;
+  /** With a value file: gives rows without reading their large values, as far as it describes the database. */
   readonly index?: IndexFile;
 }
 
@@ -142,11 +142,12 @@ export async function restoreState(
 async function restoreRevisions(
   database: BoltDatabase,
   finishedCompactRevision: number,
-  { keyspace: { store }, shelf, index, log }: RestoreTarget,
+  { keyspace: { store }, valueFile, index, log }: RestoreTarget,
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
-  if (shelf !== undefined) store.addShelf(shelf, new Places(), -1);
-  const indexed = shelf && index && await restoreFromIndex(index, { database, finishedCompactRevision }, store, log);
+  if (valueFile !== undefined) store.addFile(valueFile, new Places(), -1);
+  const indexed = valueFile && index &&
+    await restoreFromIndex(index, { database, finishedCompactRevision }, store, log);
   let { main: lastMain, sub: lastSub } = indexed?.last ?? { main: 0, sub: 0 };
   let storedSize = indexed?.storedSize ?? 0;
   const countedRevision = indexed?.revision ?? -1;

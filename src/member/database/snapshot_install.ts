@@ -3,7 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { Keyspace } from "../../state/keyspace/mod.ts";
 import { Membership } from "../../cluster/membership/mod.ts";
-import type { CompactionJob, ShelfFile } from "../../state/mvcc/mod.ts";
+import type { CompactionJob, ValueFile } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
@@ -22,8 +22,8 @@ export interface SnapshotInstallParts {
   /** An empty one, made as this member's. */
   readonly newKeyspace: () => Keyspace;
   readonly newMembership: () => Membership;
-  /** See `shelfOf`. */
-  readonly shelf: () => ShelfFile | undefined;
+  /** See `valueFileOf`. */
+  readonly valueFile: () => ValueFile | undefined;
   /** The state has been replaced; a compaction may have been scheduled in it. */
   readonly onInstalled: (compaction: CompactionJob | undefined) => void;
 }
@@ -71,7 +71,7 @@ export class SnapshotInstall {
       keyspace: this.#parts.newKeyspace(),
       membership: this.#parts.newMembership(),
       log,
-      shelf: this.#parts.shelf(),
+      valueFile: this.#parts.valueFile(),
     };
     const { storedSize, compaction } = await restoreState(found, meta, target, () => this.#turn());
     this.#checkGoesOn();

@@ -24,7 +24,7 @@ export interface StateUsage {
   /** Memory of the slabs that hold revisions, and the part of it that can be read. */
   readonly slabAllocated: number;
   readonly slabLive: number;
-  readonly shelved: number;
+  readonly evicted: number;
   /** Memory of the store that no cache limit reduces: keys, rows, index and small values. */
   readonly unevictableSize: number;
   /** Large values: see StoreSizes and Store.unplacedSize. */
@@ -40,7 +40,7 @@ export interface StateUsage {
 }
 
 export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): StateUsage {
-  const { slabAllocated, slabLive, shelved, ...sizes } = store.sizes();
+  const { slabAllocated, slabLive, evicted, ...sizes } = store.sizes();
   return {
     keyCount: store.keyCount,
     revision: store.revision,
@@ -58,7 +58,7 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
     operations: store.operations,
     slabAllocated,
     slabLive,
-    shelved,
+    evicted,
     unevictableSize: sizes.unevictable + sizes.history + sizes.index + sizes.places,
     values: {
       ...store.valueCounts,

@@ -9,7 +9,7 @@ import type { Store } from "../../state/mvcc/mod.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
-import { type Checkpointer, heldShelf, readMeta, restoreState } from "../database/mod.ts";
+import { type Checkpointer, heldValueFile, readMeta, restoreState } from "../database/mod.ts";
 import type { Judgement } from "./majority.ts";
 import { positioned, type PositionedStore } from "./position.ts";
 import { digestRows } from "./row_digest.ts";
@@ -122,7 +122,7 @@ export class StateRebuild {
         "took": formatDuration(clock.monotonicMs() - startMs),
       });
     } finally {
-      if (store !== replica.keyspace.store) store?.closeShelves();
+      if (store !== replica.keyspace.store) store?.closeFiles();
       this.#isRunning = false;
     }
   }
@@ -183,15 +183,15 @@ export class StateRebuild {
     const file = await directory.snapshots.openReceived(index);
     // Old values stay in the file: a member that runs in some amount of memory may have no room for all of them.
     const held = directory.database.adopt(file);
-    const shelf = options.keepsOldValues ? undefined : heldShelf(held, file.path, options);
+    const valueFile = options.keepsOldValues ? undefined : heldValueFile(held, file.path, options);
     try {
       const database = await BoltDatabase.open(file);
       const meta = await readMeta(database);
       if (meta.index !== index) throw new Error(`the database holds the state after entry ${meta.index}, not ${index}`);
       const target = { keyspace: newKeyspace(), membership: newMembership(), log };
-      const { compaction } = await restoreState(database, meta, { ...target, shelf }, () => this.#turn());
+      const { compaction } = await restoreState(database, meta, { ...target, valueFile }, () => this.#turn());
       const replay = new ReplayedState({ ...target, nowMs: () => clock.monotonicMs() }, compaction);
-      if (shelf === undefined) await held.release();
+      if (valueFile === undefined) await held.release();
       return { ...target, index, replay };
     } catch (error) {
       await held.release();

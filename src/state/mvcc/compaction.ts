@@ -92,7 +92,7 @@ export class CompactionJob {
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
     // The hash of a store that another one has replaced is not requested. Checksums must not vouch for a damaged value.
-    if (history.shelves.isClosed || history.shelves.damaged.size > 0) this.#hash = undefined;
+    if (history.files.isClosed || history.files.damaged.size > 0) this.#hash = undefined;
     const removedMax = this.removedCount + removalsMax;
     let left = budget;
     for (let chunk = history.chunkFrom(this.#row); chunk !== undefined; chunk = history.chunkFrom(this.#row)) {
@@ -168,8 +168,8 @@ export class CompactionJob {
     this.#phase = DONE;
     const state = this.#state;
     state.finishedCompactRevision = this.revision;
-    state.history.shelves.prune(this.revision);
-    if (this.#hash === undefined || state.history.shelves.damaged.size > 0) return;
+    state.history.files.prune(this.revision);
+    if (this.#hash === undefined || state.history.files.damaged.size > 0) return;
     this.hash = this.#hash.crc;
     state.rememberHash({
       hash: this.hash,

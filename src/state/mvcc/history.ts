@@ -23,12 +23,12 @@
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
-import { COPIED, firstRows, HAS_LEASE, HistoryChunk, HOT, LARGE, REMOVED, SHELVED } from "./history_chunk.ts";
+import { COPIED, EVICTABLE, firstRows, HAS_LEASE, HistoryChunk, HOT, REMOVED, STUB } from "./history_chunk.ts";
 import { Loads } from "./values/loads.ts";
 import { framedSize, recordSizeAt, RecordView } from "./record.ts";
-import { Shelves } from "./values/value_files.ts";
+import { ValueFiles } from "./values/value_files.ts";
 import type { Slabs } from "./slab.ts";
-import { shelvedChecksum, shelvedSize, shelvedValueSize } from "./values/stub.ts";
+import { fullChecksum, fullSize, fullValueSize } from "./values/stub.ts";
 import { ValueCache } from "./values/value_cache.ts";
 
 /** Rows of the history per chunk; a full one is followed by the next. Ids inside a chunk fit in 16 bits. */
@@ -36,7 +36,7 @@ export const HISTORY_CHUNK_ROWS = 16384;
 
 export class History {
   readonly slabs: Slabs;
-  readonly shelves: Shelves = new Shelves();
+  readonly files: ValueFiles = new ValueFiles();
   readonly cache: ValueCache;
   readonly loads: Loads;
   /** The id the next row gets. */
@@ -81,7 +81,7 @@ export class History {
       this.tidy(sealed);
     }
     tail.push(main, sub, flags | firstRows(tail, tail.count, previous), previous, slab, offset);
-    if ((flags & (LARGE | SHELVED)) === LARGE) {
+    if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
       this.cache.onWritten(this.nextRow, slab, recordSizeAt(this.slabs.buffers[slab], offset));
     }
     this.rowCount++;
@@ -128,7 +128,7 @@ export class History {
   end(row: number, main: number): void {
     const position = this.get(row);
     const { chunk } = this;
-    if ((chunk.flagsAt(position) & LARGE) !== 0) this.cache.onOutdated(chunk, position);
+    if ((chunk.flagsAt(position) & EVICTABLE) !== 0) this.cache.onOutdated(chunk, position);
     chunk.setEnds(position, main);
   }
 
@@ -242,9 +242,9 @@ export class History {
 
   readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void {
     view.read(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
-    if (!chunk.isShelved(position)) return;
-    view.size = shelvedSize(view);
-    view.valueSize = shelvedValueSize(view);
+    if (!chunk.isStub(position)) return;
+    view.size = fullSize(view);
+    view.valueSize = fullValueSize(view);
   }
 
   /** The CRC-32C of a large row's KeyValue. It is computed only if no file has the row yet. */
@@ -252,14 +252,14 @@ export class History {
     const position = this.get(row);
     const view = this.#stub;
     this.readHeadAt(this.chunk, position, view);
-    if (this.chunk.isShelved(position)) return shelvedChecksum(view);
-    const places = this.shelves.newest?.places;
+    if (this.chunk.isStub(position)) return fullChecksum(view);
+    const places = this.files.newest?.places;
     const index = places?.indexOf(row) ?? -1;
     return index >= 0 ? places!.checksumAt(index) : updateCrc32c(0, view.bytes, view.start, view.end);
   }
 
   recordSize(chunk: HistoryChunk, position: number): number {
-    if (!chunk.isShelved(position)) {
+    if (!chunk.isStub(position)) {
       return recordSizeAt(this.slabs.buffers[chunk.slabAt(position)], chunk.offsetAt(position));
     }
     this.readHeadAt(chunk, position, this.#stub);
@@ -275,7 +275,9 @@ export class History {
     target: Uint8Array,
     offset: number,
   ): void {
-    if ((chunk.flagsAt(position) & LARGE) !== 0) return this.#copyLarge(chunk, position, start, end, target, offset);
+    if ((chunk.flagsAt(position) & EVICTABLE) !== 0) {
+      return this.#copyLarge(chunk, position, start, end, target, offset);
+    }
     const first = chunk.offsetAt(position);
     target.set(this.slabs.buffers[chunk.slabAt(position)].subarray(first + start, first + end), offset);
   }
@@ -303,12 +305,12 @@ export class History {
   remove(chunk: HistoryChunk, position: number): void {
     const slab = chunk.slabAt(position);
     const size = recordSizeAt(this.slabs.buffers[slab], chunk.offsetAt(position));
-    if (chunk.isShelved(position)) {
-      this.shelves.stubCount--;
-      this.shelves.size -= this.recordSize(chunk, position) - size;
+    if (chunk.isStub(position)) {
+      this.files.stubCount--;
+      this.files.size -= this.recordSize(chunk, position) - size;
     }
     if ((chunk.flagsAt(position) & COPIED) !== 0) this.cache.dropCopy(chunk, position);
-    if (this.shelves.damaged.size > 0) this.shelves.damaged.delete(chunk.rowAt(position));
+    if (this.files.damaged.size > 0) this.files.damaged.delete(chunk.rowAt(position));
     this.slabs.markDead(slab, size);
     chunk.setFlags(position, chunk.flagsAt(position) | REMOVED);
     chunk.alive--;

@@ -14,9 +14,9 @@ export const HAS_LEASE = 2;
 export const CREATE = 4;
 export const REMOVED = 8;
 /** The record in the slab is a stub: see stub.ts. */
-export const SHELVED = 16;
-/** The value has at least SHELVED_VALUE_SIZE_MIN bytes. value_cache.ts explains this and the next two. */
-export const LARGE: number = 1 << 26;
+export const STUB = 16;
+/** The value has at least EVICTABLE_SIZE_MIN bytes. value_cache.ts explains this and the next two. */
+export const EVICTABLE: number = 1 << 26;
 /** The cache has a copy of a stub's whole record. */
 export const COPIED: number = 1 << 27;
 /** Read by key, or outdated, since eviction last passed it. */
@@ -26,7 +26,7 @@ export const HOT: number = 1 << 28;
 const BLOCK_ROWS = 128;
 const BLOCK_FIRST_SHIFT = 5;
 const CHUNK_FIRST_SHIFT = 12;
-const NAMES_MASK = LARGE - 1;
+const NAMES_MASK = EVICTABLE - 1;
 
 const ROW_SIZE = 3 * 8 + 4 * 4;
 
@@ -111,11 +111,11 @@ export class HistoryChunk {
 
   /** Where the whole record is, for a row that `isInMemory`. */
   valueSlabAt(position: number): number {
-    return this.isShelved(position) ? this.#copies![position * 2] : this.slabAt(position);
+    return this.isStub(position) ? this.#copies![position * 2] : this.slabAt(position);
   }
 
   valueOffsetAt(position: number): number {
-    return this.isShelved(position) ? this.#copies![position * 2 + 1] : this.offsetAt(position);
+    return this.isStub(position) ? this.#copies![position * 2 + 1] : this.offsetAt(position);
   }
 
   /** Adds a row at the end. */
@@ -141,13 +141,13 @@ export class HistoryChunk {
     return (this.flagsAt(position) & REMOVED) !== 0;
   }
 
-  isShelved(position: number): boolean {
-    return (this.flagsAt(position) & SHELVED) !== 0;
+  isStub(position: number): boolean {
+    return (this.flagsAt(position) & STUB) !== 0;
   }
 
   /** Whether a slab has the whole record. */
   isInMemory(position: number): boolean {
-    return (this.flagsAt(position) & (SHELVED | COPIED)) !== SHELVED;
+    return (this.flagsAt(position) & (STUB | COPIED)) !== STUB;
   }
 
   /** The first position with an id of at least firstRow + offset; `count` if there is none. */

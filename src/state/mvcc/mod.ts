@@ -1,7 +1,7 @@
 /**
  * The MVCC store: every revision of every key since the last compaction, each record once and in the bytes in which it is
  * served. Keys and small values are in memory. Large values are cached (`value_cache`), and otherwise loaded (`loads`) from a
- * file that the caller reads (`shelves`).
+ * file that the caller reads (`files`).
  *
  * It knows nothing of leases (an id in a record is just a number), watchers, users, the log, formats of files or time. It is
  * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
@@ -22,8 +22,8 @@
  * bigints, 0n for none.
  *
  * Read: types, record, slab, history (history_chunk, history_rows), key_index, state, write_transaction, range_job (row_sort, value_sort, page_counts), found_key, compaction
- * (revision_key, revision_hash, slab_packing), shelves (places, stub), value_cache (value_segment, eviction_job), loads
- * (shelf_read), value_source, value_window, deferred_copy, hash_job, revision_cursor, row_restore (row_batch, row_links, key_table, key_sort), row_walk, pin, store.
+ * (revision_key, revision_hash, slab_packing), files (places, stub), value_cache (value_segment, eviction_job), loads
+ * (file_read), value_source, value_window, deferred_copy, hash_job, revision_cursor, row_restore (row_batch, row_links, key_table, key_sort), row_walk, pin, store.
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";
@@ -34,8 +34,8 @@ export { RangeJob } from "./range/range_job.ts";
 export { CompactionJob } from "./compaction.ts";
 export { HashJob } from "./hash_job.ts";
 export type { Load, LoadKind } from "./values/loads.ts";
-export { Places } from "./values/locations.ts";
-export type { ShelfFile, ValueDamage } from "./values/value_files.ts";
+export { Places } from "./values/places.ts";
+export type { ValueDamage, ValueFile } from "./values/value_files.ts";
 export type { ValueSource } from "./values/value_source.ts";
 export { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";
 export { DeferredCopy } from "./values/deferred_copy.ts";

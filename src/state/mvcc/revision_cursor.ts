@@ -4,10 +4,10 @@
  * as a pin keeps those rows, so two cursors opened alike give the same rows.
  */
 
-import { type HistoryChunk, LARGE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
+import { EVICTABLE, type HistoryChunk, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import { framedSize } from "./record.ts";
 import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { Places } from "./values/locations.ts";
+import { Places } from "./values/places.ts";
 import type { StoreState } from "./state.ts";
 
 /** What a page says about each of its rows. */
@@ -20,7 +20,7 @@ export class RevisionCursor {
   #row: number;
   #chunk: HistoryChunk | undefined;
   #position = -1;
-  #isLarge = false;
+  #isEvictable = false;
   keySize = 0;
   /** Bytes of the KeyValue. */
   valueSize = 0;
@@ -59,7 +59,7 @@ export class RevisionCursor {
         history.readHeadAt(chunk, position, view);
         this.keySize = (chunk.flagsAt(position) & TOMBSTONE) === 0 ? REVISION_KEY_SIZE : TOMBSTONE_KEY_SIZE;
         this.valueSize = view.size;
-        this.#isLarge = (chunk.flagsAt(position) & LARGE) !== 0;
+        this.#isEvictable = (chunk.flagsAt(position) & EVICTABLE) !== 0;
         this.passedSize += ELEMENT_SIZE + this.keySize + this.valueSize;
         return true;
       }
@@ -95,14 +95,14 @@ export class RevisionCursor {
     history.copyRecord(history.chunk, position, frameSize + start, frameSize + end, target, offset);
   }
 
-  /** The row may be shelved, and then the new file is the only place from which it can be read. */
+  /** The row may be evicted, and then the new file is the only place from which it can be read. */
   get needsPlace(): boolean {
-    return this.#isLarge;
+    return this.#isEvictable;
   }
 
   /** The row's KeyValue is written at this position of a file. */
   onPlaced(position: number): void {
-    if (this.#isLarge) this.places.add(this.#row, position, this.#state.history.checksumOf(this.#row));
+    if (this.#isEvictable) this.places.add(this.#row, position, this.#state.history.checksumOf(this.#row));
   }
 
   #survives(chunk: HistoryChunk, position: number): boolean {

@@ -9,7 +9,7 @@ import type { History } from "./history.ts";
 import { type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
 import { RecordView } from "./record.ts";
 import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { shelvedChecksum } from "./values/stub.ts";
+import { fullChecksum } from "./values/stub.ts";
 
 const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
 
@@ -37,10 +37,10 @@ export class RevisionHash {
 
   /** As `add`, but a stub is represented by its checksum: the result is the same, and the file is not checked. */
   addWithoutReading(chunk: HistoryChunk, position: number): number {
-    if (!chunk.isShelved(position)) return this.add(chunk, position);
+    if (!chunk.isStub(position)) return this.add(chunk, position);
     const view = this.#view;
     this.#history.readHeadAt(chunk, position, view);
-    this.crc = combineCrc32c(this.#withKey(chunk, position), shelvedChecksum(view), view.size);
+    this.crc = combineCrc32c(this.#withKey(chunk, position), fullChecksum(view), view.size);
     return COMBINE_COST;
   }
 

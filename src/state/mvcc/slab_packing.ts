@@ -1,4 +1,4 @@
-import { type HistoryChunk, LARGE } from "./history_chunk.ts";
+import { EVICTABLE, type HistoryChunk } from "./history_chunk.ts";
 import { recordSizeAt } from "./record.ts";
 import { MOVED } from "./slab.ts";
 import type { StoreState } from "./state.ts";
@@ -41,14 +41,14 @@ export class SlabPacking {
   /** Moves what a row has in the slabs to empty, and returns the cost. */
   #visit(chunk: HistoryChunk, position: number): number {
     const { history: { cache }, slabs } = this.#state;
-    const isLarge = (chunk.flagsAt(position) & LARGE) !== 0;
+    const isEvictable = (chunk.flagsAt(position) & EVICTABLE) !== 0;
     let cost = 0;
-    if (isLarge && chunk.isInMemory(position)) {
+    if (isEvictable && chunk.isInMemory(position)) {
       const from = chunk.valueSlabAt(position);
       if (this.#isVictim(from)) cost = 1 + cache.move(chunk, position) / 256;
     }
     const from = chunk.slabAt(position);
-    if ((isLarge && !chunk.isShelved(position)) || !this.#isVictim(from)) return cost;
+    if ((isEvictable && !chunk.isStub(position)) || !this.#isVictim(from)) return cost;
     const bytes = slabs.buffers[from];
     const start = chunk.offsetAt(position);
     const size = recordSizeAt(bytes, start);

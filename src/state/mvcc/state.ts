@@ -1,9 +1,9 @@
 /** The data that the parts of a store share. Other folders see only `Store`. */
 
 import { History } from "./history.ts";
-import { CREATE, HAS_LEASE, LARGE, TOMBSTONE } from "./history_chunk.ts";
+import { CREATE, EVICTABLE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
-import { SHELVED_VALUE_SIZE_MIN } from "./limits.ts";
+import { EVICTABLE_SIZE_MIN } from "./limits.ts";
 import type { Load, LoadKind } from "./values/loads.ts";
 import { PageCounts } from "./range/page_counts.ts";
 import { Pins } from "./pin.ts";
@@ -73,7 +73,7 @@ export class StoreState {
   }
 
   get hasStubs(): boolean {
-    return this.history.shelves.stubCount > 0;
+    return this.history.files.stubCount > 0;
   }
 
   isInMemory(row: number): boolean {
@@ -137,6 +137,6 @@ export class StoreState {
   /** Row flags of a put. */
   putFlags(version: number, lease: bigint, valueSize: number): number {
     return (version === 1 ? CREATE : 0) | (lease === 0n ? 0 : HAS_LEASE) |
-      (valueSize < SHELVED_VALUE_SIZE_MIN ? 0 : LARGE);
+      (valueSize < EVICTABLE_SIZE_MIN ? 0 : EVICTABLE);
   }
 }

@@ -11,14 +11,14 @@ import { HashJob } from "./hash_job.ts";
 import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Load, LoadKind } from "./values/loads.ts";
 import type { Pin } from "./pin.ts";
-import type { Places } from "./values/locations.ts";
+import type { Places } from "./values/places.ts";
 import { RangeJob } from "./range/range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { framedSize, type RecordView } from "./record.ts";
 import { RowBatches } from "./restore/row_batch.ts";
 import { RowRestore } from "./restore/row_restore.ts";
 import { liveRows, RowWalk } from "./row_walk.ts";
-import type { ShelfFile } from "./values/value_files.ts";
+import type { ValueFile } from "./values/value_files.ts";
 import { SlabPool } from "./slab.ts";
 import { StoreState } from "./state.ts";
 import { stubSize } from "./values/stub.ts";
@@ -100,7 +100,7 @@ export class Store {
   /** Bytes that the records held, live and history, need in etcd's database: key, value and element header of each. */
   get storedSize(): number {
     const { slabs, history } = this.#state;
-    return slabs.live - history.cache.copiedSize + history.shelves.size + history.rowCount * DATABASE_ROW_OVERHEAD;
+    return slabs.live - history.cache.copiedSize + history.files.size + history.rowCount * DATABASE_ROW_OVERHEAD;
   }
 
   sizes(): StoreSizes {
@@ -108,11 +108,11 @@ export class Store {
     return {
       slabAllocated: slabs.allocated,
       slabLive: slabs.live,
-      shelved: Math.max(0, history.shelves.size - history.cache.copiedSize),
+      evicted: Math.max(0, history.files.size - history.cache.copiedSize),
       cached: history.cache.size,
       unevictable: slabs.live + slabs.dead - history.cache.usedSize,
       loaded: history.loads.heldSize,
-      places: history.shelves.placesSize,
+      places: history.files.placesSize,
       slabDead: slabs.dead,
       history: history.size,
       index: index.size,
@@ -447,16 +447,16 @@ export class Store {
 
   /** Rows of which a read has failed. They count until they are compacted, or a new file has them. */
   get damagedCount(): number {
-    return this.#state.history.shelves.damaged.size;
+    return this.#state.history.files.damaged.size;
   }
 
-  get hasShelf(): boolean {
-    return this.#state.history.shelves.newest !== undefined;
+  get hasFile(): boolean {
+    return this.#state.history.files.newest !== undefined;
   }
 
   /** The large rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
   get places(): Places | undefined {
-    return this.#state.history.shelves.newest?.places;
+    return this.#state.history.files.newest?.places;
   }
 
   hasRow(row: number): boolean {
@@ -494,19 +494,19 @@ export class Store {
     return new RowBatches(this.#state, cursor, places);
   }
 
-  /** See Shelves.add. The store releases the file. */
-  addShelf(file: ShelfFile, places: Places, compactRevision: number): void {
-    const { history: { shelves, cache }, finishedCompactRevision } = this.#state;
-    shelves.add(file, places, compactRevision);
-    shelves.prune(finishedCompactRevision);
-    for (const row of shelves.damaged) if (places.indexOf(row) >= 0) shelves.damaged.delete(row);
+  /** See ValueFiles.add. The store releases the file. */
+  addFile(file: ValueFile, places: Places, compactRevision: number): void {
+    const { history: { files, cache }, finishedCompactRevision } = this.#state;
+    files.add(file, places, compactRevision);
+    files.prune(finishedCompactRevision);
+    for (const row of files.damaged) if (places.indexOf(row) >= 0) files.damaged.delete(row);
     cache.sizeMax = file.cacheSizeMax;
     cache.onPlaced(places.lastRow);
   }
 
-  extendShelf(places: Places): void {
-    const { shelves, cache } = this.#state.history;
-    shelves.extend(places);
+  addPlaces(places: Places): void {
+    const { files, cache } = this.#state.history;
+    files.extend(places);
     cache.onPlaced(places.lastRow);
   }
 
@@ -523,15 +523,15 @@ export class Store {
 
   /**
    * For a store that another one has replaced. Call the result now and then until it returns true: it ends answers that
-   * nobody reads, and closes the shelves once no read is left.
+   * nobody reads, and closes the files once no read is left.
    */
   retire(): () => boolean {
-    return this.#state.history.shelves.retire(this.#state.pins);
+    return this.#state.history.files.retire(this.#state.pins);
   }
 
-  /** To read a shelved value throws CompactedError from now on. */
-  closeShelves(): void {
-    this.#state.history.shelves.close();
+  /** To read an evicted value throws CompactedError from now on. */
+  closeFiles(): void {
+    this.#state.history.files.close();
   }
 
   // --- restore
@@ -539,7 +539,7 @@ export class Store {
   /**
    * Appends a revision from a database, in revision order: `source[start, start + size)` is the KeyValue as etcd's key
    * bucket holds it. Throws WireError where it is not what etcd writes. Then `finishRestore`.
-   * `position`: where the newest shelf has it, or 0. A large value that has one stays in memory only if the cache has space.
+   * `position`: where the newest value file has it, or 0. A large value that has one stays in memory only if the cache has space.
    */
   restoreRow(
     main: number,
@@ -555,7 +555,7 @@ export class Store {
   }
 
   /**
-   * Appends a batch (row_batch.ts) in a bulk restore; the newest shelf has the values of its stubs. The caller has verified
+   * Appends a batch (row_batch.ts) in a bulk restore; the newest value file has the values of its stubs. The caller has verified
    * that these are the bytes that were written. Returns the number of rows. Throws WireError, and adds none, if its
    * parts do not fit together.
    */
@@ -592,7 +592,7 @@ export class Store {
 
   /** Gives all memory back; the store must not be used afterwards. */
   close(): void {
-    this.closeShelves();
+    this.closeFiles();
     this.#state.slabs.releaseAll();
   }
 }

@@ -76,7 +76,7 @@ export interface StoreSizes {
   /** Records that can still be read. */
   readonly slabLive: number;
   /** Bytes of records that only the database file has. */
-  readonly shelved: number;
+  readonly evicted: number;
   /** The part of the slabs that counts towards the limit of the value cache. */
   readonly cached: number;
   /** Used bytes of the other slabs: stubs and small records, dead ones included. */

@@ -6,7 +6,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { compareBytes, isFromKey } from "../../base/bytes.ts";
-import { HAS_LEASE, LARGE, TOMBSTONE } from "./history_chunk.ts";
+import { EVICTABLE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import type { Leaf } from "./key_index.ts";
 import { RangeJob } from "./range/range_job.ts";
 import { framedSize, putSize, tombstoneSize, writePut, writeTombstone } from "./record.ts";
@@ -87,7 +87,7 @@ export class WriteTransaction {
     }
     const size = putSize(key.length, create, main, version, value.length, lease);
     const flags = state.putFlags(version, lease, value.length);
-    slabs.reserve(framedSize(size), (flags & LARGE) === 0 ? FRESH : FRESH_VALUES);
+    slabs.reserve(framedSize(size), (flags & EVICTABLE) === 0 ? FRESH : FRESH_VALUES);
     writePut(slabs.buffers[slabs.slab], slabs.offset, size, key, create, main, version, value, lease);
     const before = entry < 0 ? -entry : entry;
     const sub = history.nextRow - this.firstRow;

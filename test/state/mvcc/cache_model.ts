@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { equalBytes, utf8 } from "../../../src/base/bytes.ts";
 import { type CompactionJob, type Load, type Pin, RECORD_FULL, SlabPool, Store } from "../../../src/state/mvcc/mod.ts";
 import { frameKvs, ModelStore } from "./model.ts";
-import { TestDisk } from "./shelf.ts";
+import { TestDisk } from "./test_disk.ts";
 import { put, Random, remove } from "./support.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => utf8(`k${i}`));

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CompactedError, type LoadKind, Places, RecordView, SlabPool, Store } from "../../../src/state/mvcc/mod.ts";
 import { runCacheModel } from "./cache_model.ts";
-import { TestDisk, TestFile } from "./shelf.ts";
+import { TestDisk, TestFile } from "./test_disk.ts";
 import { compact, put } from "./support.ts";
 
 const VALUE_SIZE = 2000;
@@ -146,9 +146,9 @@ describe("a load", () => {
     load([rows[1]], "point");
     const [endFirst] = disk.pending.splice(0);
     // The rewrite must not wait for that read.
-    store.addShelf(disk.files[1] = Object.assign(new TestFile(disk), { bytes: disk.file.bytes }), store.places!, -1);
+    store.addFile(disk.files[1] = Object.assign(new TestFile(disk), { bytes: disk.file.bytes }), store.places!, -1);
     load([rows[2]], "point");
-    store.closeShelves();
+    store.closeFiles();
     expect(disk.openCount).toBe(2);
     endFirst();
     disk.endReads();
@@ -198,7 +198,7 @@ describe("a restore", () => {
   function restored(addRow: (from: Store, to: Store, index: number, file: TestFile) => void): Store {
     const { store: from, disk, rows } = filled(100, 20);
     const to = new Store();
-    to.addShelf(disk.file, new Places(), -1);
+    to.addFile(disk.file, new Places(), -1);
     for (const index of numbers(100)) addRow(from, to, index, disk.file);
     to.finishRestore(from.revision, -1);
     expect([to.storedSize, disk.readCount]).toEqual([from.storedSize, 0]);

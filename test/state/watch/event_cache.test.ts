@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { RECORD_FULL, SlabPool, Store } from "../../../src/state/mvcc/mod.ts";
 import { EventCache } from "../../../src/state/watch/batch.ts";
-import { TestDisk } from "../mvcc/shelf.ts";
+import { TestDisk } from "../mvcc/test_disk.ts";
 import { put } from "../mvcc/support.ts";
 
 test("the event buffer is not reused while a read from the disk may still write to it", () => {

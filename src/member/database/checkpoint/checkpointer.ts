@@ -46,7 +46,7 @@ import type { PositionedSnapshot } from "../database_snapshot.ts";
 import { CHECKPOINT_LOG_SIZE } from "./limits.ts";
 import { OpenedSnapshot } from "../opened_snapshot.ts";
 import { RefreshPolicy } from "./refresh_policy.ts";
-import type { Shelving } from "../shelving.ts";
+import type { Eviction } from "../eviction.ts";
 import { Throttle } from "./throttle.ts";
 import { encodeV2Store } from "../v2_store.ts";
 
@@ -64,7 +64,7 @@ export interface CheckpointerParts {
   readonly directory: DataDirectory;
   readonly state: CheckpointState;
   readonly statistics: Statistics;
-  readonly shelving: Shelving;
+  readonly shelving: Eviction;
   readonly backPressure: BackPressure;
   /** Writes the file that says where a snapshot stands; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;

@@ -19,7 +19,7 @@ import { type CapturedState, KeyBucket, otherBuckets } from "../buckets.ts";
 import { type FileSizes, freshSize, isRewriteDue } from "./policy.ts";
 import type { CheckpointState } from "./state.ts";
 import { LeaseRows } from "../lease_rows.ts";
-import type { Shelving } from "../shelving.ts";
+import type { Eviction } from "../eviction.ts";
 
 /** A file from this size on is expensive to rewrite, in time and in disk space. */
 export const LARGE_FILE_SIZE = 64 * 1024 * 1024;
@@ -55,7 +55,7 @@ export interface CheckpointFileParts {
   readonly options: MemberOptions;
   readonly replica: Replica;
   readonly database: Database;
-  readonly shelving: Shelving;
+  readonly shelving: Eviction;
   readonly state: CheckpointState;
 }
 

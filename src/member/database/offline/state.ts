@@ -1,6 +1,6 @@
 /**
  * The state of a cluster without a member: a database, and log entries that are applied to it one after the other. Keys and
- * small values are in memory. Large values are read from files when they are needed (offline_shelf.ts), so every method may
+ * small values are in memory. Large values are read from files when they are needed (value_file.ts), so every method may
  * throw DiskError.
  */
 
@@ -18,7 +18,7 @@ import type { IndexFile } from "../../../storage/index_file.ts";
 import { Bucket, captureState, KeyBucket, otherBuckets } from "../buckets.ts";
 import { confStateOf, ReplayedState } from "../../core/mod.ts";
 import { LeaseRows } from "../lease_rows.ts";
-import { OfflineShelf, type SpillPlace } from "./shelf.ts";
+import { OfflineValueFile, type SpillPlace } from "./value_file.ts";
 import { readMeta, restoreState } from "../restore.ts";
 import { dropDamaged, type DroppedValue, type IsSuspect } from "./salvage.ts";
 
@@ -44,16 +44,16 @@ export class OfflineState {
   });
   readonly #membership = new Membership();
   readonly #state: ReplayedState;
-  readonly #shelf: OfflineShelf;
+  readonly #valueFile: OfflineValueFile;
   /** Closed with the state. */
   #ownedFile: File | undefined;
-  /** The shelf has the large values up to this revision. */
-  #shelvedRevision = 0;
+  /** The value file has the large values up to this revision. */
+  #placedRevision = 0;
   #index = 0;
   #term = 0;
 
-  private constructor(log: Logger, shelf: OfflineShelf) {
-    this.#shelf = shelf;
+  private constructor(log: Logger, valueFile: OfflineValueFile) {
+    this.#valueFile = valueFile;
     this.#state = new ReplayedState({
       keyspace: this.#keyspace,
       membership: this.#membership,
@@ -68,14 +68,14 @@ export class OfflineState {
    * Rejects with BoltError and DataDirectoryError where the database cannot be used.
    */
   static async load(database: BoltDatabase, log: Logger, spill?: SpillPlace, index?: IndexFile): Promise<OfflineState> {
-    const shelf = new OfflineShelf(database, spill);
-    const state = new OfflineState(log, shelf);
+    const valueFile = new OfflineValueFile(database, spill);
+    const state = new OfflineState(log, valueFile);
     const meta = await readMeta(database);
-    const target = { keyspace: state.#keyspace, membership: state.#membership, log: silentLogger, shelf, index };
+    const target = { keyspace: state.#keyspace, membership: state.#membership, log: silentLogger, valueFile, index };
     state.#state.compaction = (await restoreState(database, meta, target)).compaction;
     state.#index = meta.index;
     state.#term = meta.term;
-    state.#shelvedRevision = state.revision;
+    state.#placedRevision = state.revision;
     return state;
   }
 
@@ -89,7 +89,7 @@ export class OfflineState {
   /** Frees its memory and its files. Only its position and members can be read afterwards. */
   async close(): Promise<void> {
     this.#keyspace.store.close();
-    await this.#shelf.close();
+    await this.#valueFile.close();
     await this.#ownedFile?.close();
   }
 
@@ -121,9 +121,9 @@ export class OfflineState {
     this.#index = entry.index;
     this.#term = entry.term;
     const { store } = this.#keyspace;
-    if (!this.#shelf.isSpillDue(store)) return;
-    await this.#shelf.spill(store, this.#shelvedRevision);
-    this.#shelvedRevision = store.revision;
+    if (!this.#valueFile.isSpillDue(store)) return;
+    await this.#valueFile.spill(store, this.#placedRevision);
+    this.#placedRevision = store.revision;
   }
 
   /** Up to `limit` keys of a range, encoded as the `kvs` of a RangeResponse. `revision` must be in the history. */
@@ -168,7 +168,7 @@ export class OfflineState {
     const job = store.hashKv(0);
     if (typeof job === "string") throw new Error(`no hash of revision ${store.revision}: ${job}`);
     for (let step = job.step(JOB_STEP_BUDGET); step !== "done"; step = job.step(JOB_STEP_BUDGET)) {
-      if (step === "unreadable") throw this.#shelf.error;
+      if (step === "unreadable") throw this.#valueFile.error;
     }
     const access = [Bucket.AUTH, Bucket.AUTH_ROLES, Bucket.AUTH_USERS].map((name) => buckets.get(name)!);
     return {

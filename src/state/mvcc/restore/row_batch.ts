@@ -12,8 +12,8 @@
  * Small values are included because a start needs them in memory, and in the database they lie between the large ones.
  */
 
-import { CREATE, HAS_LEASE, LARGE, SHELVED, TOMBSTONE } from "../history_chunk.ts";
-import type { Places } from "../values/locations.ts";
+import { CREATE, EVICTABLE, HAS_LEASE, STUB, TOMBSTONE } from "../history_chunk.ts";
+import type { Places } from "../values/places.ts";
 import { framedSize, writeFrame } from "../record.ts";
 import type { RevisionCursor } from "../revision_cursor.ts";
 import type { StoreState } from "../state.ts";
@@ -29,7 +29,7 @@ export const DESCRIPTOR_FLAGS = 20;
 export const DESCRIPTOR_SIZE = 24;
 export const ROW_COUNT_SIZE = 4;
 export const LEASE_SIZE_SHIFT = 8;
-export const BATCH_FLAGS: number = TOMBSTONE | HAS_LEASE | CREATE | SHELVED | LARGE;
+export const BATCH_FLAGS: number = TOMBSTONE | HAS_LEASE | CREATE | STUB | EVICTABLE;
 
 /** Bytes after which a batch ends: about a millisecond of work. */
 const INDEX_PAYLOAD_SIZE = 128 * 1024;
@@ -73,12 +73,12 @@ export class RowBatches {
     const position = history.get(cursor.row);
     const { chunk } = history;
     const place = cursor.needsPlace ? places.indexOf(cursor.row) : -1;
-    let flags = chunk.flagsAt(position) & BATCH_FLAGS & ~SHELVED;
+    let flags = chunk.flagsAt(position) & BATCH_FLAGS & ~STUB;
     let size = framedSize(cursor.valueSize);
     if (place >= 0) {
       history.readHeadAt(chunk, position, view);
       size = framedSize(stubSize(view));
-      flags |= SHELVED | (view.end - view.leaseStart) << LEASE_SIZE_SHIFT;
+      flags |= STUB | (view.end - view.leaseStart) << LEASE_SIZE_SHIFT;
       writeStub(this.#reserve(at, size), at, view, places.checksumAt(place));
     } else {
       const bytes = this.#reserve(at, size);

@@ -3,7 +3,7 @@
 import { assert } from "../../../base/assert.ts";
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { WireError } from "../../../base/varint.ts";
-import { LARGE, SHELVED, TOMBSTONE } from "../history_chunk.ts";
+import { EVICTABLE, STUB, TOMBSTONE } from "../history_chunk.ts";
 import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from "../record.ts";
 import {
   BATCH_FLAGS,
@@ -58,23 +58,23 @@ export class RowRestore {
     checkKeyValue(source, start, start + size);
     view.readKeyValue(source, start, size);
     const flags = isTombstone ? TOMBSTONE : this.#state.putFlags(view.version, view.lease, view.valueSize);
-    const isLarge = (flags & LARGE) !== 0;
-    const isPlaced = isLarge && position !== 0 && history.shelves.newest !== undefined;
+    const isEvictable = (flags & EVICTABLE) !== 0;
+    const isPlaced = isEvictable && position !== 0 && history.files.newest !== undefined;
     const checksum = isPlaced ? updateCrc32c(0, source, start, start + size) : 0;
     if (isPlaced && !history.cache.fits(framedSize(size))) {
       const keptSize = framedSize(stubSize(view));
       slabs.reserve(keptSize, MOVED);
       writeStub(slabs.buffers[slabs.slab], slabs.offset, view, checksum);
-      const row = this.#append(main, sub, flags | SHELVED);
-      this.#shelve(row, framedSize(size) - keptSize, position, checksum);
+      const row = this.#append(main, sub, flags | STUB);
+      this.#placeStub(row, framedSize(size) - keptSize, position, checksum);
       return row;
     }
-    slabs.reserve(framedSize(size), isLarge ? FRESH_VALUES : FRESH);
+    slabs.reserve(framedSize(size), isEvictable ? FRESH_VALUES : FRESH);
     const bytes = slabs.buffers[slabs.slab];
     bytes.set(source.subarray(start, start + size), writeFrame(bytes, slabs.offset, size));
     const row = this.#append(main, sub, flags);
     if (!isPlaced) return row;
-    history.shelves.newest!.places.add(row, position, checksum);
+    history.files.newest!.places.add(row, position, checksum);
     history.cache.onPlaced(row);
     return row;
   }
@@ -95,7 +95,7 @@ export class RowRestore {
       const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
       const sub = words.getUint32(descriptor + DESCRIPTOR_SUB, true);
       const flags = words.getInt32(descriptor + DESCRIPTOR_FLAGS, true);
-      if ((flags & (LARGE | SHELVED)) === LARGE) {
+      if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
         // It belongs in a slab of the value cache.
         this.#view.read(batch, at);
         this.addRow(main, sub, false, batch, this.#view.start, this.#view.size, 0);
@@ -103,22 +103,22 @@ export class RowRestore {
         continue;
       }
       const row = history.append(main, sub, flags & BATCH_FLAGS, NO_ROW, slab, offset + at);
-      if ((flags & SHELVED) === 0) continue;
+      if ((flags & STUB) === 0) continue;
       const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
       const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
       const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
-      this.#shelve(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
+      this.#placeStub(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
     }
     return (end - recordsSize) / DESCRIPTOR_SIZE;
   }
 
-  #shelve(row: number, savedSize: number, position: number, checksum: number): void {
-    const { shelves } = this.#state.history;
-    const shelf = shelves.newest;
-    assert(shelf !== undefined, "a stub is restored onto a shelf");
-    shelf.places.add(row, position, checksum);
-    shelves.stubCount++;
-    shelves.size += savedSize;
+  #placeStub(row: number, savedSize: number, position: number, checksum: number): void {
+    const { files } = this.#state.history;
+    const placed = files.newest;
+    assert(placed !== undefined, "a stub is restored with its file");
+    placed.places.add(row, position, checksum);
+    files.stubCount++;
+    files.size += savedSize;
   }
 
   /** Adds the record that was reserved last to history and index. */

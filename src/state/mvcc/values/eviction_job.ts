@@ -25,8 +25,8 @@ export class EvictionJob {
 
   /** Works for about `budget` units. Returns whether it is done. */
   step(budget: number): boolean {
-    const { cache, shelves } = this.#history;
-    if (shelves.newest === undefined) return true;
+    const { cache, files } = this.#history;
+    if (files.newest === undefined) return true;
     for (let left = budget; left >= 0;) {
       const segment = this.#segment;
       if (segment !== undefined && segment.swept < this.#end && (this.#keepsCurrent || cache.isFull)) {

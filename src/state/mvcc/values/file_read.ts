@@ -2,12 +2,12 @@
 
 import { BufferPool } from "../../../base/buffer_pool.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../../base/bytes.ts";
-import type { Shelf } from "./value_files.ts";
+import type { PlacedFile } from "./value_files.ts";
 
 /** Space before a KeyValue for its record's frame, which the file does not have. */
 export const FRAME_SIZE_MAX = 6;
 /** Neighbours in a file are read together up to this size. */
-const SHELF_READ_SIZE_MAX = 1024 * 1024;
+const FILE_READ_SIZE_MAX = 1024 * 1024;
 /** A buffer of this size that is not reused is freed at once. Left to the garbage collector, those of a long scan would add up. */
 const FREED_SIZE_MIN = 32 * 1024;
 
@@ -44,7 +44,7 @@ export class HeldRow {
   /** A point load wants it, so it may enter the cache. */
   isPoint = false;
   /** The read that is queued or in flight. */
-  read: ShelfRead | undefined = undefined;
+  read: FileRead | undefined = undefined;
   /** The verified record is at `offset` of `buffer`. */
   buffer: LoadBuffer | undefined = undefined;
   offset = 0;
@@ -57,8 +57,8 @@ export class HeldRow {
 }
 
 /** One read of neighbouring rows. */
-export class ShelfRead {
-  readonly shelf: Shelf;
+export class FileRead {
+  readonly placed: PlacedFile;
   readonly rows: HeldRow[];
   readonly position: number;
   size: number;
@@ -72,8 +72,8 @@ export class ShelfRead {
   isUrgent = false;
   readonly waiters: (() => void)[] = [];
 
-  constructor(shelf: Shelf, first: HeldRow, isCheck: boolean) {
-    this.shelf = shelf;
+  constructor(placed: PlacedFile, first: HeldRow, isCheck: boolean) {
+    this.placed = placed;
     this.rows = [first];
     this.position = first.position;
     this.size = first.size;
@@ -81,18 +81,18 @@ export class ShelfRead {
   }
 
   /** Adds a later row, if the bytes in between are fewer than its own. */
-  tryToAdd(shelf: Shelf, row: HeldRow): boolean {
+  tryToAdd(placed: PlacedFile, row: HeldRow): boolean {
     const gap = row.position - this.position - this.size;
-    if (shelf !== this.shelf || gap < FRAME_SIZE_MAX || gap > row.size + 64) return false;
-    if (this.size + gap + row.size > SHELF_READ_SIZE_MAX) return false;
+    if (placed !== this.placed || gap < FRAME_SIZE_MAX || gap > row.size + 64) return false;
+    if (this.size + gap + row.size > FILE_READ_SIZE_MAX) return false;
     this.rows.push(row);
     this.size += gap + row.size;
     return true;
   }
 }
 
-/** Gives the reads one buffer. Each retains it and its shelf. */
-export function allocate(reads: readonly ShelfRead[]): void {
+/** Gives the reads one buffer. Each retains it and its value file. */
+export function allocate(reads: readonly FileRead[]): void {
   const buffer = new LoadBuffer(reads.reduce((sum, { size }) => sum + FRAME_SIZE_MAX + size, 0));
   let end = 0;
   for (const read of reads) {
@@ -101,6 +101,6 @@ export function allocate(reads: readonly ShelfRead[]): void {
     end = read.offset + read.size;
     read.target = buffer.bytes.subarray(read.offset, end);
     buffer.retain();
-    read.shelf.retain();
+    read.placed.retain();
   }
 }

@@ -1,12 +1,12 @@
 import type { HistoryChunk } from "../history_chunk.ts";
 import type { RecordView } from "../record.ts";
-import type { Shelves } from "./value_files.ts";
+import type { ValueFiles } from "./value_files.ts";
 import type { Slabs } from "../slab.ts";
 
 /** What the value cache and loads use of the History that owns them. */
 export interface HistoryRows {
   readonly slabs: Slabs;
-  readonly shelves: Shelves;
+  readonly files: ValueFiles;
   readonly chunk: HistoryChunk;
   find(row: number): number;
   readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void;

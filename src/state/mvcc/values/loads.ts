@@ -10,17 +10,17 @@ import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { IdMap } from "../../../base/id_map.ts";
-import { type HistoryChunk, HOT, LARGE } from "../history_chunk.ts";
+import { EVICTABLE, type HistoryChunk, HOT } from "../history_chunk.ts";
 import type { HistoryRows } from "./history_rows.ts";
 import { framedSize, RecordView, writeFrame } from "../record.ts";
-import { allocate, HeldRow, LoadBuffer, ShelfRead } from "./file_read.ts";
-import type { Shelf } from "./value_files.ts";
+import { allocate, FileRead, HeldRow, LoadBuffer } from "./file_read.ts";
+import type { PlacedFile } from "./value_files.ts";
 import { CompactedError, type ValueCounts } from "../types.ts";
 import type { ValueCache } from "./value_cache.ts";
 
 /** Reads in flight for one store. Each kind has its own limit, so that neither queues behind the other. */
-const SHELF_POINT_READS_MAX = 32;
-const SHELF_SCAN_READS_MAX = 8;
+const POINT_READS_MAX = 32;
+const SCAN_READS_MAX = 8;
 
 /**
  * "point": the values may enter the cache, and are read first. "scan": the cache stays as it is. "verify": reads the
@@ -50,7 +50,7 @@ export class Load {
     return this.#isReleased;
   }
 
-  /** Why a row could not be read: what `ShelfFile.onDamage` returned, or CompactedError if the store's files are closed. */
+  /** Why a row could not be read: what `ValueFile.onDamage` returned, or CompactedError if the store's files are closed. */
   get error(): Error | undefined {
     return this.rows.find(({ error }) => error !== undefined)?.error;
   }
@@ -73,8 +73,8 @@ export class Loads {
   readonly #history: HistoryRows;
   readonly #cache: ValueCache;
   readonly #held = new IdMap<HeldRow>();
-  readonly #urgent = new ReadQueue(SHELF_POINT_READS_MAX);
-  readonly #patient = new ReadQueue(SHELF_SCAN_READS_MAX);
+  readonly #urgent = new ReadQueue(POINT_READS_MAX);
+  readonly #patient = new ReadQueue(SCAN_READS_MAX);
   /** The row of the last blocking read: a large record is copied in pieces, and must not be read for each. */
   #lastRead: HeldRow | undefined = undefined;
   readonly #view = new RecordView();
@@ -99,7 +99,7 @@ export class Loads {
     const missing: HeldRow[] = [];
     for (let i = 0; i < rows.length; i++) this.#hold(load, rows[i], kind, missing);
     for (const read of this.#plan(missing, kind === "verify")) {
-      if (!read.isCheck && read.shelf.file.readCached(read.target, read.position)) this.#finish(read, undefined);
+      if (!read.isCheck && read.placed.file.readCached(read.target, read.position)) this.#finish(read, undefined);
       else if (kind !== "point") this.#patient.push(read);
     }
     const waiter = (): void => {
@@ -145,7 +145,7 @@ export class Loads {
     const history = this.#history;
     const position = history.find(row);
     const { chunk } = history;
-    if (position < 0 || (chunk.flagsAt(position) & LARGE) === 0) return;
+    if (position < 0 || (chunk.flagsAt(position) & EVICTABLE) === 0) return;
     let held = kind === "verify" ? undefined : this.#held.get(row);
     if (held === undefined) {
       history.readHeadAt(chunk, position, this.#view);
@@ -173,19 +173,19 @@ export class Loads {
   }
 
   /** The reads for these rows, in file order. */
-  #plan(rows: HeldRow[], isCheck: boolean): ShelfRead[] {
-    const reads: ShelfRead[] = [];
+  #plan(rows: HeldRow[], isCheck: boolean): FileRead[] {
+    const reads: FileRead[] = [];
     if (rows.length === 0) return reads;
-    const { shelves } = this.#history;
+    const { files } = this.#history;
     for (const held of rows.sort((a, b) => a.id - b.id)) {
-      if (shelves.isClosed) held.error = new CompactedError();
-      const shelf = shelves.find(held.id);
-      assert(shelf !== undefined || isCheck || shelves.isClosed, "a shelved row is on a shelf");
-      if (shelf === undefined) continue;
-      const index = shelf.places.indexOf(held.id);
-      held.position = shelf.places.positionAt(index);
-      held.checksum = shelf.places.checksumAt(index);
-      if (reads.at(-1)?.tryToAdd(shelf, held) !== true) reads.push(new ShelfRead(shelf, held, isCheck));
+      if (files.isClosed) held.error = new CompactedError();
+      const placed = files.find(held.id);
+      assert(placed !== undefined || isCheck || files.isClosed, "a file has the value of each stub");
+      if (placed === undefined) continue;
+      const index = placed.places.indexOf(held.id);
+      held.position = placed.places.positionAt(index);
+      held.checksum = placed.places.checksumAt(index);
+      if (reads.at(-1)?.tryToAdd(placed, held) !== true) reads.push(new FileRead(placed, held, isCheck));
       held.read = reads.at(-1);
       if (!isCheck) this.counts.misses++;
     }
@@ -205,9 +205,9 @@ export class Loads {
     }
   }
 
-  #start(read: ShelfRead, queue: ReadQueue): void {
+  #start(read: FileRead, queue: ReadQueue): void {
     queue.flightCount++;
-    read.shelf.file.readLater(read.target, read.position, (error) => {
+    read.placed.file.readLater(read.target, read.position, (error) => {
       queue.flightCount--;
       this.#finish(read, error);
       this.#startReads(queue);
@@ -216,15 +216,15 @@ export class Loads {
   }
 
   /** Verifies the rows that are still wanted. */
-  #finish(read: ShelfRead, error: Error | undefined): void {
+  #finish(read: FileRead, error: Error | undefined): void {
     const history = this.#history;
-    const { buffer, shelf } = read;
+    const { buffer, placed } = read;
     for (const held of read.rows) {
       held.read = undefined;
       if (held.userCount === 0) continue;
       const start = read.offset + held.position - read.position;
       if (error !== undefined || updateCrc32c(0, buffer.bytes, start, start + held.size) !== held.checksum) {
-        held.error = this.#fail(shelf, held, error);
+        held.error = this.#fail(placed, held, error);
         continue;
       }
       if (read.isCheck) continue;
@@ -232,22 +232,22 @@ export class Loads {
       held.offset = start + held.size - framedSize(held.size);
       buffer.retain();
       writeFrame(buffer.bytes, held.offset, held.size);
-      const position = held.isPoint && !history.shelves.isClosed ? history.find(held.id) : -1;
+      const position = held.isPoint && !history.files.isClosed ? history.find(held.id) : -1;
       if (position >= 0) this.#cache.admit(history.chunk, position, buffer.bytes, held.offset);
     }
     buffer.release();
-    shelf.release();
+    placed.release();
   }
 
   /** Reports the damage, unless the row is not needed any more, and returns the error for its readers. */
-  #fail(shelf: Shelf, { id: row, position, size }: HeldRow, error: Error | undefined): Error {
+  #fail(placed: PlacedFile, { id: row, position, size }: HeldRow, error: Error | undefined): Error {
     const history = this.#history;
-    const at = history.shelves.isClosed || error instanceof CompactedError ? -1 : history.find(row);
+    const at = history.files.isClosed || error instanceof CompactedError ? -1 : history.find(row);
     if (at < 0) return new CompactedError();
     const { chunk } = history;
-    history.shelves.damaged.add(row);
+    history.files.damaged.add(row);
     history.readHeadAt(chunk, at, this.#view);
-    return shelf.file.onDamage({
+    return placed.file.onDamage({
       row,
       key: this.#view.key(),
       main: chunk.mainAt(at),
@@ -260,7 +260,7 @@ export class Loads {
   }
 
   #readBlocking(chunk: HistoryChunk, position: number): HeldRow {
-    if (this.#history.shelves.isClosed) throw new CompactedError();
+    if (this.#history.files.isClosed) throw new CompactedError();
     const row = chunk.rowAt(position);
     if (this.#lastRead?.id === row) return this.#lastRead;
     this.#history.readHeadAt(chunk, position, this.#view);
@@ -271,7 +271,7 @@ export class Loads {
     this.counts.blockingReads++;
     let error: Error | undefined;
     try {
-      read.shelf.file.read(read.target, read.position);
+      read.placed.file.read(read.target, read.position);
     } catch (thrown) {
       error = thrown as Error;
     }
@@ -285,18 +285,18 @@ export class Loads {
 class ReadQueue {
   readonly flightsMax: number;
   flightCount = 0;
-  #incoming: ShelfRead[] = [];
-  #outgoing: ShelfRead[] = [];
+  #incoming: FileRead[] = [];
+  #outgoing: FileRead[] = [];
 
   constructor(flightsMax: number) {
     this.flightsMax = flightsMax;
   }
 
-  push(read: ShelfRead): void {
+  push(read: FileRead): void {
     this.#incoming.push(read);
   }
 
-  shift(): ShelfRead | undefined {
+  shift(): FileRead | undefined {
     if (this.#outgoing.length === 0 && this.#incoming.length > 0) {
       [this.#incoming, this.#outgoing] = [this.#outgoing, this.#incoming.reverse()];
     }

@@ -29,17 +29,17 @@ export function writeStub(target: Uint8Array, offset: number, head: RecordView, 
 }
 
 /** The size of the KeyValue for which a stub stands. */
-export function shelvedSize(stub: RecordView): number {
+export function fullSize(stub: RecordView): number {
   return wordOf(stub, 0);
 }
 
 /** The size of its value. */
-export function shelvedValueSize(stub: RecordView): number {
+export function fullValueSize(stub: RecordView): number {
   return wordOf(stub, 1);
 }
 
 /** The checksum of that KeyValue. */
-export function shelvedChecksum(stub: RecordView): number {
+export function fullChecksum(stub: RecordView): number {
   return wordOf(stub, 2);
 }
 

@@ -5,8 +5,8 @@
  * A large row is in one of three states:
  *
  *     whole    its record is in a value slab                        written or restored
- *     stub     SHELVED: its record is a stub (stub.ts)              evicted, or restored without its value
- *     copied   SHELVED and COPIED: a value slab has a copy, too     read again by a point load
+ *     stub     STUB: its record is a stub (stub.ts)              evicted, or restored without its value
+ *     copied   STUB and COPIED: a value slab has a copy, too     read again by a point load
  *
  * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first; then
  * the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point reads set
@@ -14,7 +14,7 @@
  * towards the limit, or a burst of writes would displace every hot value.
  */
 
-import { COPIED, type HistoryChunk, HOT, SHELVED } from "../history_chunk.ts";
+import { COPIED, type HistoryChunk, HOT, STUB } from "../history_chunk.ts";
 import type { HistoryRows } from "./history_rows.ts";
 import { framedSize, recordSizeAt, RecordView } from "../record.ts";
 import { KEPT_VALUES, MOVED } from "../slab.ts";
@@ -141,7 +141,7 @@ export class ValueCache {
     const from = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
     const size = recordSizeAt(slabs.buffers[from], start);
     this.#keep(chunk, position, slabs.buffers[from].subarray(start, start + size));
-    if (chunk.isShelved(position)) chunk.setCopyPlace(position, slabs.slab, slabs.offset);
+    if (chunk.isStub(position)) chunk.setCopyPlace(position, slabs.slab, slabs.offset);
     else chunk.setPlace(position, slabs.slab, slabs.offset);
     this.#drop(chunk, position, from, size);
     return size;
@@ -149,16 +149,16 @@ export class ValueCache {
 
   /** Takes a large record out of memory, unless no file has it intact. Returns whether it did. */
   evict(chunk: HistoryChunk, position: number): boolean {
-    const { slabs, shelves } = this.#history;
+    const { slabs, files } = this.#history;
     const row = chunk.rowAt(position);
-    if (shelves.damaged.has(row)) return false;
+    if (files.damaged.has(row)) return false;
     const slab = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
     const bytes = slabs.buffers[slab];
     const size = recordSizeAt(bytes, start);
-    if (chunk.isShelved(position)) this.copiedSize -= size;
+    if (chunk.isStub(position)) this.copiedSize -= size;
     else if (!this.#writeStub(chunk, position, size)) return false;
     this.#onEvicting(row, bytes.subarray(start, start + size));
-    chunk.setFlags(position, chunk.flagsAt(position) & ~(COPIED | HOT) | SHELVED);
+    chunk.setFlags(position, chunk.flagsAt(position) & ~(COPIED | HOT) | STUB);
     this.#drop(chunk, position, slab, size);
     return true;
   }
@@ -207,8 +207,8 @@ export class ValueCache {
   }
 
   #writeStub(chunk: HistoryChunk, position: number, size: number): boolean {
-    const { slabs, shelves } = this.#history;
-    const { places } = shelves.newest!;
+    const { slabs, files } = this.#history;
+    const { places } = files.newest!;
     const index = places.indexOf(chunk.rowAt(position));
     if (index < 0) return false;
     const view = this.#view;
@@ -217,8 +217,8 @@ export class ValueCache {
     slabs.reserve(keptSize, MOVED);
     writeStub(slabs.buffers[slabs.slab], slabs.offset, view, places.checksumAt(index));
     chunk.setPlace(position, slabs.slab, slabs.offset);
-    shelves.stubCount++;
-    shelves.size += size - keptSize;
+    files.stubCount++;
+    files.size += size - keptSize;
     return true;
   }
 

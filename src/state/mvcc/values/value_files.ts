@@ -1,12 +1,12 @@
 /**
- * A *shelf* is a database file, with the places of the large rows in it. Their values may leave memory (value_cache.ts) and
+ * A *value file* is a database file, with the places of the large rows in it. Their values may leave memory (value_cache.ts) and
  * are then read from it (loads.ts).
  *
  * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
  * verified against it: whatever is wrong with a file or a place, no other bytes are ever served.
  */
 import type { Pins } from "../pin.ts";
-import type { Places } from "./locations.ts";
+import type { Places } from "./places.ts";
 
 /** A value that a file does not have as it was written. */
 export interface ValueDamage {
@@ -24,7 +24,7 @@ export interface ValueDamage {
 }
 
 /** A file whose bytes do not change while it is held. A read fails with CompactedError if the member has stopped. */
-export interface ShelfFile {
+export interface ValueFile {
   /** Bytes that the values of this file may take in memory. */
   readonly cacheSizeMax: number;
   /** Fills `target`, or throws. It blocks the thread. */
@@ -39,17 +39,17 @@ export interface ShelfFile {
   release(): void;
 }
 
-export class Shelf {
-  readonly file: ShelfFile;
+export class PlacedFile {
+  readonly file: ValueFile;
   readonly places: Places;
   /** The file lacks the rows that a compaction at this revision removes; -1: none. */
   readonly compactRevision: number;
-  /** Once a compaction at this revision has finished, a newer shelf has all rows of this one that are left. */
+  /** Once a compaction at this revision has finished, a newer value file has all rows of this one that are left. */
   neededUntil = Infinity;
   /** The store, and each read that is queued or in flight. */
   #userCount = 1;
 
-  constructor(file: ShelfFile, places: Places, compactRevision: number) {
+  constructor(file: ValueFile, places: Places, compactRevision: number) {
     this.file = file;
     this.places = places;
     this.compactRevision = compactRevision;
@@ -64,18 +64,18 @@ export class Shelf {
   }
 }
 
-export class Shelves {
-  /** Bytes by which shelved records are larger than their stubs. */
+export class ValueFiles {
+  /** Bytes by which evicted records are larger than their stubs. */
   size = 0;
   stubCount = 0;
   /** Rows of which a read has failed since they were last placed. */
   readonly damaged: Set<number> = new Set();
   /** The newest first. */
-  #shelves: Shelf[] = [];
+  #files: PlacedFile[] = [];
   #isClosed = false;
 
-  get newest(): Shelf | undefined {
-    return this.#shelves[0];
+  get newest(): PlacedFile | undefined {
+    return this.#files[0];
   }
 
   get isClosed(): boolean {
@@ -84,35 +84,35 @@ export class Shelves {
 
   /** Bytes of memory that the places take. */
   get placesSize(): number {
-    return this.#shelves.reduce((sum, { places }) => sum + places.size, 0);
+    return this.#files.reduce((sum, { places }) => sum + places.size, 0);
   }
 
-  /** The newest shelf that has the row. */
-  find(row: number): Shelf | undefined {
-    for (const shelf of this.#shelves) if (shelf.places.indexOf(row) >= 0) return shelf;
+  /** The newest value file that has the row. */
+  find(row: number): PlacedFile | undefined {
+    for (const placed of this.#files) if (placed.places.indexOf(row) >= 0) return placed;
     return undefined;
   }
 
   /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
-  add(file: ShelfFile, places: Places, compactRevision: number): void {
-    for (const shelf of this.#shelves) {
-      const isNeeded = this.stubCount > 0 && shelf.compactRevision !== compactRevision;
-      shelf.neededUntil = isNeeded ? Math.min(shelf.neededUntil, compactRevision) : -Infinity;
+  add(file: ValueFile, places: Places, compactRevision: number): void {
+    for (const placed of this.#files) {
+      const isNeeded = this.stubCount > 0 && placed.compactRevision !== compactRevision;
+      placed.neededUntil = isNeeded ? Math.min(placed.neededUntil, compactRevision) : -Infinity;
     }
-    this.#shelves.unshift(new Shelf(file, places, compactRevision));
+    this.#files.unshift(new PlacedFile(file, places, compactRevision));
   }
 
   /** Later rows were appended to the newest file. */
   extend(added: Places): void {
-    const { places } = this.#shelves[0];
+    const { places } = this.#files[0];
     for (let i = 0; i < added.count; i++) places.add(added.rowAt(i), added.positionAt(i), added.checksumAt(i));
   }
 
   /** Releases the files that are not needed after a compaction at this revision. They take disk space until then. */
   prune(finishedCompactRevision: number): void {
-    const isNeeded = ({ neededUntil }: Shelf) => neededUntil > finishedCompactRevision;
-    for (const shelf of this.#shelves) if (!isNeeded(shelf)) shelf.release();
-    this.#shelves = this.#shelves.filter(isNeeded);
+    const isNeeded = ({ neededUntil }: PlacedFile) => neededUntil > finishedCompactRevision;
+    for (const placed of this.#files) if (!isNeeded(placed)) placed.release();
+    this.#files = this.#files.filter(isNeeded);
   }
 
   /** See Store.retire. The function keeps nothing else of the store in memory. */
@@ -125,7 +125,7 @@ export class Shelves {
     };
   }
 
-  /** From now on shelved values count as compacted. Reads that have begun complete. */
+  /** From now on evicted values count as compacted. Reads that have begun complete. */
   close(): void {
     this.#isClosed = true;
     this.prune(Infinity);

@@ -1,19 +1,19 @@
 /** Lets the store read large values from the database file, and keeps its cache within the limit (see mvcc/value_cache). */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type ShelfFile, type Store } from "../../state/mvcc/mod.ts";
+import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type Store, type ValueFile } from "../../state/mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 import type { MemberOptions, Replica } from "../core/mod.ts";
 import { damagedValueText, LOST_VALUE_ADVICE } from "./damaged_value.ts";
 
-/** The database's present file as a shelf; undefined where all values are to stay in memory. */
-export function shelfOf(database: Database, options: MemberOptions): ShelfFile | undefined {
-  return options.keepsOldValues ? undefined : heldShelf(database.hold(), database.path, options);
+/** The database's present file as a value file; undefined where all values are to stay in memory. */
+export function valueFileOf(database: Database, options: MemberOptions): ValueFile | undefined {
+  return options.keepsOldValues ? undefined : heldValueFile(database.hold(), database.path, options);
 }
 
-/** Any database file as a shelf. */
-export function heldShelf(held: HeldFile, path: string, options: MemberOptions): ShelfFile {
+/** Any database file as a value file. */
+export function heldValueFile(held: HeldFile, path: string, options: MemberOptions): ValueFile {
   const { onFatal, onValueDamage, valueCacheSize } = options;
   return {
     cacheSizeMax: valueCacheSize ?? Infinity,
@@ -47,15 +47,15 @@ function errorOf(size: number | undefined, target: Uint8Array): Error | undefine
   return size < target.length ? new Error("the file ends too early") : undefined;
 }
 
-export interface ShelvingParts {
+export interface EvictionParts {
   readonly options: MemberOptions;
   readonly database: Database;
   readonly replica: Replica;
   readonly runJob: (job: Job) => void;
 }
 
-export class Shelving {
-  readonly #parts: ShelvingParts;
+export class Eviction {
+  readonly #parts: EvictionParts;
   #store: Store;
   /** Stores that a snapshot or a repair has replaced, in the order in which they are looked at next. */
   readonly #replaced: { readonly tryToClose: () => boolean; readonly lookMs: number }[] = [];
@@ -64,7 +64,7 @@ export class Shelving {
   #tickRevision = 0;
   #deliveredRevision = 0;
 
-  constructor(parts: ShelvingParts) {
+  constructor(parts: EvictionParts) {
     this.#parts = parts;
     this.#store = parts.replica.keyspace.store;
     // The replay at the start may have blocked, but no client or peer was waiting for the main loop yet.
@@ -74,11 +74,11 @@ export class Shelving {
   /** A checkpoint has made rows durable at these places: in a new file as after this compaction, or else behind the others. */
   onWritten(places: Places, isRewrite: boolean, compactRevision: number): void {
     const { options, database, replica: { keyspace: { store } } } = this.#parts;
-    if (isRewrite || !store.hasShelf) {
-      const file = shelfOf(database, options);
+    if (isRewrite || !store.hasFile) {
+      const file = valueFileOf(database, options);
       if (file === undefined) return;
-      store.addShelf(file, places, isRewrite ? compactRevision : -1);
-    } else store.extendShelf(places);
+      store.addFile(file, places, isRewrite ? compactRevision : -1);
+    } else store.addPlaces(places);
     this.#evict();
   }
 

@@ -1,5 +1,5 @@
 /** Database files in memory for a store, whose asynchronous reads end when a test says so. */
-import { type Places, type ShelfFile, type Store, type ValueDamage } from "../../../src/state/mvcc/mod.ts";
+import { type Places, type Store, type ValueDamage, type ValueFile } from "../../../src/state/mvcc/mod.ts";
 
 /** What a real file has between two KeyValues: the next row's key. */
 const GAP_SIZE = 17;
@@ -36,13 +36,13 @@ export class TestDisk {
 
   append(): void {
     if (this.files.length === 0) return this.rewrite();
-    this.#store.extendShelf(this.#write(this.file, this.#revision, -1));
+    this.#store.addPlaces(this.#write(this.file, this.#revision, -1));
   }
 
   rewrite(): void {
     const file = new TestFile(this);
     const { compactRevision } = this.#store;
-    this.#store.addShelf(file, this.#write(file, 0, compactRevision), compactRevision);
+    this.#store.addFile(file, this.#write(file, 0, compactRevision), compactRevision);
     this.files.push(file);
   }
 
@@ -74,7 +74,7 @@ export class TestDisk {
   }
 }
 
-export class TestFile implements ShelfFile {
+export class TestFile implements ValueFile {
   bytes: Uint8Array = new Uint8Array(1 << 16);
   isReleased = false;
   /** Every read fails with it. */

@@ -1,11 +1,11 @@
 /**
  * Where an `OfflineState` keeps its large values: those of its database stay in that file, and those of later entries are
- * spilled to a temporary one. To the store both are one shelf, in which the spill file follows the database.
+ * spilled to a temporary one. To the store both are one value file, in which the spill file follows the database.
  */
 
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
 import { DAMAGED_VALUE, type Disk, DiskError, type File } from "../../../io/disk.ts";
-import type { ShelfFile, Store, ValueDamage } from "../../../state/mvcc/mod.ts";
+import type { Store, ValueDamage, ValueFile } from "../../../state/mvcc/mod.ts";
 import type { BoltDatabase } from "../../../storage/bolt/mod.ts";
 import { NO_RESERVE, requireSpace } from "../../../storage/free_space.ts";
 import { damagedValueText } from "../damaged_value.ts";
@@ -25,7 +25,7 @@ export interface SpillPlace {
   readonly size?: number | undefined;
 }
 
-export class OfflineShelf implements ShelfFile {
+export class OfflineValueFile implements ValueFile {
   readonly cacheSizeMax: number;
   /** The error of the last read that failed. */
   error: Error | undefined;
@@ -97,7 +97,7 @@ export class OfflineShelf implements ShelfFile {
       filled += valueSize;
     }
     await flush();
-    store.extendShelf(cursor.places);
+    store.addPlaces(cursor.places);
     for (const job = store.evict(store.revision); !job.step(JOB_STEP_BUDGET););
   }
 

@@ -6,14 +6,14 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { RECORD_FULL } from "../../../src/state/mvcc/mod.ts";
-import { Places } from "../../../src/state/mvcc/values/locations.ts";
-import { type ShelfFile, Shelves } from "../../../src/state/mvcc/values/value_files.ts";
+import { Places } from "../../../src/state/mvcc/values/places.ts";
+import { type ValueFile, ValueFiles } from "../../../src/state/mvcc/values/value_files.ts";
 import { TestMember } from "../../harness/member.ts";
 import { open } from "../../state/mvcc/support.ts";
 
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
 const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
-/** Around the smallest that is shelved, two pages, a leaf, and the writer's buffer. */
+/** Around the smallest that is evicted, two pages, a leaf, and the writer's buffer. */
 const SIZES = [10, 1023, 1024, 3000, 8175, 8192, 70_000, 1_200_000];
 const ROUNDS = 4;
 const LAST_REVISION = 1 + ROUNDS * SIZES.length;
@@ -56,7 +56,7 @@ test("large values leave memory, and nobody can tell: after appends, a compactio
   let server = await filled(false);
   const model = await filled(true);
   const sizes = ({ member }: TestMember) => member.keyspace.store.sizes();
-  expect([sizes(model).shelved, sizes(server).slabLive < 30_000]).toEqual([0, true]);
+  expect([sizes(model).evicted, sizes(server).slabLive < 30_000]).toEqual([0, true]);
   expect(await seenOf(server, 2)).toEqual(await seenOf(model, 2));
   for (const each of [server, model]) {
     await each.call(KV.method.compact, { revision: 18n, physical: true });
@@ -70,7 +70,7 @@ test("large values leave memory, and nobody can tell: after appends, a compactio
   expect(sizes(server).slabLive).toBeLessThan(30_000);
   expect(await seenOf(server, 18)).toEqual(expected);
   await server.call(KV.method.compact, { revision: BigInt(LAST_REVISION), physical: true });
-  expect(sizes(server).shelved).toBeLessThan(1_300_000);
+  expect(sizes(server).evicted).toBeLessThan(1_300_000);
 });
 
 test("a slow reader gets its values out of the old file, in any pieces, after the database was written without them", async () => {
@@ -93,17 +93,17 @@ test("a slow reader gets its values out of the old file, in any pieces, after th
 test("a compaction finishes on a store that a snapshot has replaced", async () => {
   const server = await filled(false);
   const { store } = server.member.keyspace;
-  store.closeShelves();
+  store.closeFiles();
   await server.call(KV.method.compact, { revision: 18n, physical: true });
   expect([server.fatal, store.compactionHashes]).toEqual([[], []]);
 });
 
 test("of the files that were written while a compaction waits, only the first and the newest stay open", () => {
-  const shelves = new Shelves(), released: number[] = [];
-  shelves.stubCount = 1;
+  const files = new ValueFiles(), released: number[] = [];
+  files.stubCount = 1;
   for (const [number, compactRevision] of [5, 9, 9, 9].entries()) {
-    shelves.add({ release: () => void released.push(number) } as ShelfFile, new Places(), compactRevision);
-    shelves.prune(5);
+    files.add({ release: () => void released.push(number) } as ValueFile, new Places(), compactRevision);
+    files.prune(5);
   }
   expect(released).toEqual([1, 2]);
 });
