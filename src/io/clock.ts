@@ -16,3 +16,19 @@ export interface Clock {
   /** Runs `callback` in a later turn of the event loop, after pending input has been read. Not cancellable. */
   defer(callback: () => void): void;
 }
+
+/** Resolves after `delayMs`. Rejects with the signal's reason as soon as that is aborted. */
+export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const onAbort = (): void => {
+      timer.cancel();
+      reject(signal!.reason);
+    };
+    const timer = clock.after(delayMs, () => {
+      signal?.removeEventListener("abort", onAbort);
+      resolve();
+    });
+    signal?.addEventListener("abort", onAbort, { once: true });
+  });
+}

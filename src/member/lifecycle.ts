@@ -1,6 +1,6 @@
 /** How a member begins and ends. */
-import type { Timer } from "../io/clock.ts";
 import { idText } from "../cluster/membership/mod.ts";
+import { WriteGivenUp } from "../storage/database.ts";
 import type { Subsystems } from "./assemble.ts";
 import { advanceElection, defragmentAtStart } from "./startup/mod.ts";
 import { CorruptionError } from "./integrity/mod.ts";
@@ -24,8 +24,6 @@ export class Lifecycle {
   readonly #parts: Subsystems;
   readonly #database: MemberDatabase;
   readonly #ready = Promise.withResolvers<void>();
-  #ticks: Timer | undefined;
-  #purges: Timer | undefined;
   #onFailure: (reason: Error) => void = () => {};
   #hasFailed = false;
   #stopping: Promise<void> | undefined;
@@ -66,7 +64,7 @@ export class Lifecycle {
   }
 
   async #takeUpWork(): Promise<void> {
-    const { options } = this.#parts.core;
+    const { options, tasks } = this.#parts.core;
     const { bootstrapped } = this.#parts;
     const { ownMembership, peers } = this.#parts.cluster;
     const { checkpointer } = this.#parts.database;
@@ -79,7 +77,7 @@ export class Lifecycle {
       replica.failSteps();
       quarantine.onBroken(bootstrapped.breakage);
     }
-    this.#ticks = options.clock.every(options.tickMs, () => this.#tick());
+    tasks.every(options.tickMs, () => this.#tick());
     await this.#applyCommitted();
     ownMembership.update();
     await firstContact.prepare();
@@ -94,7 +92,7 @@ export class Lifecycle {
     if (options.transport === undefined) await ready;
     else ready.catch((error) => this.#ready.reject(error));
     this.#startDuties();
-    this.#purges = options.clock.every(PURGE_INTERVAL_MS, () => void checkpointer.purge());
+    tasks.every(PURGE_INTERVAL_MS, () => void checkpointer.purge());
     await checkpointer.purge();
     this.#onFailure = options.onFatal;
   }
@@ -213,7 +211,7 @@ export class Lifecycle {
     const { versions } = this.#parts.cluster;
     const { transfer: leaderTransfer } = this.#parts.leading;
     const { checks: corruptionChecks, firstContact, agreement, damage, scrub } = this.#parts.integrity;
-    this.#ticks?.cancel();
+    this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
     duties.stop();
     space.stop();
     figures.stop();
@@ -231,7 +229,6 @@ export class Lifecycle {
     const parts = this.#parts;
     const saveEndMs = endMs ?? parts.core.options.clock.monotonicMs() + SAVE_MS;
     if (transfersLeadership) await parts.leading.handOver();
-    this.#purges?.cancel();
     parts.cluster.ownMembership.stop();
     this.#stopDuties();
     parts.core.replica.stop();

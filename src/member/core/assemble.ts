@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 import { Keyspace } from "../../state/keyspace/mod.ts";
 import { Membership } from "../../cluster/membership/mod.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
@@ -44,6 +45,8 @@ export interface LoopUpcalls {
 
 export interface Core extends OpenedState, LoopUpcalls {
   readonly clock: Clock;
+  /** The member's background work. `Lifecycle` stops it. */
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly nowMs: () => number;
   /** The timeout of proposals and reads. */
@@ -72,6 +75,7 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     ...opened,
     ...upcalls,
     clock,
+    tasks: new TaskGroup(clock),
     log,
     nowMs,
     timeoutMs: requestTimeoutMs(options),
