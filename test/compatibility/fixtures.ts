@@ -7,6 +7,11 @@
  *                           killed.txt  stopped.txt   their state; the snapshot's is stopped.txt
  *   archive-COMMIT.tar.gz   plain/  encrypted/    backup archives of one member; `key` opens the second
  *                           earlier.txt  latest.txt   the state at a revision in the middle, and at the end
+ *   managed-COMMIT.tar.gz   data/                 a stopped self-managing member, with autopilot.json, an index file and
+ *                                                 the namespace "acme"; `secret` is its --secret-file
+ *                           certs/                the CA, and a certificate issued to root
+ *                           acme.export           an export of /acme/
+ *                           hash.txt              the KV hash
  *
  * A state is the output of test/interop/state: keys, events, the KV hash, leases, members, users and roles. Where
  * authentication is enabled, the user is root:root.
@@ -18,9 +23,24 @@ import { join } from "node:path";
 export const FIXTURE_DIRECTORY: string = join(import.meta.dirname, "fixtures");
 /** The members advertised this client port and the next as peer port; their ids are hashes of that URL. */
 export const FIXTURE_ADVERTISED_PORT = 21390;
+/** The peer address of the self-managing member; its client port is one less. */
+export const MANAGED_ADDRESS = "127.0.0.1:21393";
+export const MANAGED_ENDPOINT = "https://127.0.0.1:21392";
+/** Enough values of 1 MiB for an index file. */
+export const MANAGED_LARGE_COUNT = 80;
+
+export function managedLargeValue(number: number): string {
+  return `${number} `.padEnd(1 << 20, "x");
+}
+
+/** The command of the self-managing member in `folder`. */
+export function managedFlags(folder: string): string[] {
+  const cluster = ["--cluster-peers", MANAGED_ADDRESS, "--cluster-size", "1", "--cluster-address", MANAGED_ADDRESS];
+  return [...cluster, "--data-dir", join(folder, "data"), "--secret-file", join(folder, "secret")];
+}
 
 /** Such as "data-552e87d". */
-export function fixtureNames(kind: "data" | "archive"): string[] {
+export function fixtureNames(kind: "data" | "archive" | "managed"): string[] {
   return readdirSync(FIXTURE_DIRECTORY).filter((file) => file.startsWith(`${kind}-`)).sort()
     .map((file) => file.replace(".tar.gz", ""));
 }

@@ -2,6 +2,8 @@
  * Writes the fixtures of a release with that release's executable:
  *
  *   bun test/compatibility/record_fixtures.ts COMMIT EXECUTABLE [--without-archive] [--without-auth]
+ *
+ * record_managed.ts writes the fixture of a self-managing member.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -28,6 +28,18 @@ export class BackgroundProcess implements Running {
     }
   }
 
+  /** Resolves when the program has printed this text. */
+  async logs(text: string): Promise<void> {
+    while (!this.log().includes(text)) {
+      if (this.#isOver) throw new Error(`${this.#name} has ended\n${this.logTail()}`);
+      await delay(50);
+    }
+  }
+
+  log(): string {
+    return readFileSync(this.#logPath, "utf8");
+  }
+
   async stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     if (this.#isOver) return;
     const ended = new Promise((resolve) => this.#child.once("exit", resolve));
@@ -36,7 +48,7 @@ export class BackgroundProcess implements Running {
   }
 
   logTail(): string {
-    const lines = readFileSync(this.#logPath, "utf8").trimEnd().split("\n").slice(-10);
+    const lines = this.log().trimEnd().split("\n").slice(-10);
     return `--- last lines of ${this.#logPath}\n${lines.join("\n")}\n`;
   }
 }

@@ -1,8 +1,19 @@
+import { match } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { FIXTURE_ADVERTISED_PORT, fixtureNames, revisionOf, unpackFixture } from "../../compatibility/fixtures.ts";
+import {
+  FIXTURE_ADVERTISED_PORT,
+  fixtureNames,
+  MANAGED_ENDPOINT,
+  MANAGED_LARGE_COUNT,
+  managedFlags,
+  managedLargeValue,
+  revisionOf,
+  unpackFixture,
+} from "../../compatibility/fixtures.ts";
+import { BackgroundProcess } from "../background.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { etcdCommand, executeOrThrow, Server, type ServerKind } from "../process.ts";
+import { etcdCommand, execute, executeOrThrow, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const PEER_URL = `http://127.0.0.1:${FIXTURE_ADVERTISED_PORT + 1}`;
@@ -14,10 +25,11 @@ export const storedData: Case = {
   name: "stored_data",
   about: "data directories, snapshots and backup archives of earlier releases open whole, and etcd takes them back",
   async run(context) {
-    const data = fixtureNames("data"), archives = fixtureNames("archive");
+    const data = fixtureNames("data"), archives = fixtureNames("archive"), managed = fixtureNames("managed");
     for (const name of data) await openData(context, unpackFixture(name, context.directory));
     for (const name of archives) await openArchives(context, unpackFixture(name, context.directory));
-    return [...data, ...archives].join(", ");
+    for (const name of managed) await openManaged(context, unpackFixture(name, context.directory));
+    return [...data, ...archives, ...managed].join(", ");
   },
 };
 
@@ -53,6 +65,28 @@ async function openArchives(context: Context, folder: string): Promise<void> {
       await server.stop("SIGKILL");
     }
   }
+}
+
+/** etcd's client connects with the certificate of that release, so the secret still gives the same CA. */
+async function openManaged(context: Context, folder: string): Promise<void> {
+  const command = [...context.settings.subject.split(/\s+/), ...managedFlags(folder)];
+  const member = context.adopt(new BackgroundProcess(command, `${folder}.log`));
+  await member.logs("ready to serve client requests");
+  const certificate = (name: string) => join(folder, "certs", name);
+  const connection = [
+    ...["--endpoints", MANAGED_ENDPOINT, "--command-timeout", "60s", "--cacert", certificate("ca.crt")],
+    ...["--cert", certificate("root.crt"), "--key", certificate("root.key")],
+  ];
+  const etcdctl = async (...args: string[]) => await execute(programPath("etcdctl"), [...args, ...connection]);
+  const valueOf = async (key: string) => (await etcdctl("get", key, "--print-value-only")).stdout;
+  expectEqual("the hash has changed", recorded(folder, "hash"), (await etcdctl("endpoint", "hashkv")).stdout);
+  for (const i of [0, MANAGED_LARGE_COUNT - 1]) {
+    if (await valueOf(`/large/${i}`) !== `${managedLargeValue(i)}\n`) throw new Error(`/large/${i} has changed`);
+  }
+  match((await etcdctl("put", "/acme/third", "key")).stderr, /namespace.*acme/, "the namespace's key limit holds");
+  await keelson(context, ["import", join(folder, "acme.export"), "--prefix", "/copy/", "--yes", ...connection]);
+  expectEqual("the export has changed", "blue\nlarge\n", await valueOf("/copy/color") + await valueOf("/copy/size"));
+  await member.stop("SIGKILL");
 }
 
 /** A cluster that is restored from an archive has ids of its own. */

@@ -1,0 +1,50 @@
+/** Writes a release's fixture of a self-managing member: `bun test/compatibility/record_managed.ts COMMIT EXECUTABLE`. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { BackgroundProcess } from "../interop/background.ts";
+import { executeOrThrow } from "../interop/process.ts";
+import {
+  FIXTURE_DIRECTORY,
+  MANAGED_ENDPOINT,
+  MANAGED_LARGE_COUNT,
+  managedFlags,
+  managedLargeValue,
+} from "./fixtures.ts";
+
+const [commit, executable] = process.argv.slice(2);
+if (executable === undefined) throw new Error("usage: record_managed.ts COMMIT EXECUTABLE");
+
+const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-")), folder = join(directory, "output");
+const secret = ["--secret-file", join(folder, "secret")];
+const run = async (args: string[], input?: string) => (await executeOrThrow(executable, args, { input })).stdout;
+const call = (args: string[], input?: string) =>
+  run([...args, ...secret, "--endpoints", MANAGED_ENDPOINT, "--command-timeout", "60s"], input);
+
+mkdirSync(folder);
+writeFileSync(join(folder, "secret"), await run(["secret", "new"]), { mode: 0o600 });
+const member = new BackgroundProcess([executable, ...managedFlags(folder)], join(directory, "log"));
+try {
+  await member.logs("ready to serve client requests");
+  await call(["namespace", "create", "acme", "--prefix", "/acme/", "--keys", "2", "--bytes", "1MiB", "--role"]);
+  await call(["put", "/acme/color", "blue"]);
+  await call(["put", "/acme/size", "large"]);
+  await call(["export", "--prefix", "/acme/", join(folder, "acme.export")]);
+  for (let i = 0; i < MANAGED_LARGE_COUNT; i++) await call(["put", `/large/${i}`], managedLargeValue(i));
+  await call(["defrag"]);
+  await run(["cert", "issue", "root", ...secret, "--out", join(folder, "certs"), "--lifetime", "438000h"]);
+  writeFileSync(join(folder, "hash.txt"), await call(["endpoint", "hashkv"]));
+  await member.stop("SIGTERM");
+  const options = ["--sparse", "--sort=name", "--numeric-owner", "-I", "gzip -9"];
+  await executeOrThrow("tar", [
+    ...options,
+    "-cf",
+    join(FIXTURE_DIRECTORY, `managed-${commit}.tar.gz`),
+    "-C",
+    folder,
+    ".",
+  ]);
+} finally {
+  await member.stop("SIGKILL");
+  rmSync(directory, { recursive: true });
+}
