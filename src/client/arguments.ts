@@ -21,6 +21,7 @@ function conversionOf(name: string, given: unknown): string | undefined {
 
 function kindOf(given: unknown): string {
   if (given === undefined || given === null || Number.isNaN(given)) return String(given);
+  if (typeof given === "number" && !(Number.isSafeInteger(given) && given > 0)) return String(given);
   if (Array.isArray(given)) return given.length === 0 ? "an empty array" : "an array";
   const kind = typeof given === "object" ? tagOf(given).replace("Object", "object") : typeof given;
   return `${/^[aeio]/i.test(kind) ? "an" : "a"} ${kind}`;
@@ -33,6 +34,23 @@ function tagOf(given: unknown): string {
 /** Also true of one from another realm, as under Jest or from an iframe. */
 export function isUint8Array(given: unknown): given is Uint8Array {
   return given instanceof Uint8Array || tagOf(given) === "Uint8Array";
+}
+
+/** An object whose properties are its contents: no array, promise, map or the like. */
+export function isRecord(given: unknown): given is Record<string, unknown> {
+  return typeof given === "object" && given !== null && !(Symbol.iterator in given) && !("then" in given) &&
+    tagOf(given) !== "Date";
+}
+
+/** Also as a bigint, or in decimal digits, as it comes from JSON or the environment. */
+export function isInteger(given: unknown): given is number | bigint | string {
+  return typeof given === "bigint" || Number.isSafeInteger(given) ||
+    (typeof given === "string" && /^-?\d+$/.test(given));
+}
+
+/** Throws a TypeError for arguments that a function would ignore. */
+export function refuseMore(rest: readonly unknown[], advice: string): void {
+  if (rest.some((given) => given !== undefined)) throw new TypeError(`too many arguments: ${advice}`);
 }
 
 /** Throws a TypeError unless there is at least one. */

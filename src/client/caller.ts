@@ -7,7 +7,7 @@ import { hex } from "../base/bytes.ts";
 import { WireError } from "../base/varint.ts";
 import { Endpoints } from "./endpoints.ts";
 import { EtcdError, type StatusName } from "./error.ts";
-import { Login, type LoginOptions } from "./login.ts";
+import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { Auth, type Init, type Method } from "./messages/mod.ts";
 import { callUnary, type Headers, REQUIRES_LEADER, type Transport } from "./transport.ts";
@@ -104,7 +104,7 @@ export class Caller {
     options: CallOptions,
     make: (transport: Transport, headers: Headers) => Promise<Result>,
   ): Promise<Result> {
-    let token = "";
+    let token = "", refusals = 0;
     return this.#endpoints.attempt(
       async (transport) => {
         let headers = await this.headers(options.signal);
@@ -114,7 +114,9 @@ export class Caller {
         if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", randomKey()]];
         return await make(transport, headers);
       },
-      (error) => this.#login.renews(error, token) || (isRepeatable && MOMENTARY.includes(error.status)),
+      (error) =>
+        (isTokenError(error) && this.#login.renews(error, token, refusals++)) ||
+        (isRepeatable && MOMENTARY.includes(error.status)),
       options.signal,
       options.waitsForReady,
     );

@@ -1,19 +1,23 @@
+import { refuseMore, wrongType } from "./arguments.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
 import { type Held, hold, type HoldOptions } from "./held.ts";
 import { grant, type Lease } from "./lease.ts";
 import { observeLeader } from "./lock.ts";
-import { type Init, KV, type Method } from "./messages/mod.ts";
+import { type Init, KV, Lease as LeaseService, type Method } from "./messages/mod.ts";
 import { Observed } from "./observed.ts";
-import { type Bytes, type Keys, rangeOf, toBytes } from "./range.ts";
+import { BOOLEAN, CALL, CONDITIONAL, COUNT, ON_KEY, ON_KEYS, PARTIAL, SECONDS, UNSUPPORTED_READ } from "./options.ts";
+import { type Bytes, type KeyRange, type Keys, rangeOf, rangeToDelete, toBytes } from "./range.ts";
+import { checkMessage } from "./raw_request.ts";
 import type { Transport } from "./transport.ts";
-import { leaseOf, type PutOptions, Txn } from "./txn.ts";
+import { checkPut, leaseOf, PUT, type PutOptions, Txn } from "./txn.ts";
+import { update, type Updater } from "./update.ts";
 import { Watch, type WatchOptions } from "./watch.ts";
 
 export interface ReadOptions extends CallOptions {
-  /** As things were then. */
+  /** Reads the state at this revision. */
   readonly revision?: number;
-  /** Whatever the server asked knows, without asking the others: faster, and possibly old. */
+  /** Reads the member's local state: faster, but possibly stale. */
   readonly isSerializable?: boolean;
 }
 
@@ -21,7 +25,40 @@ export interface ListOptions extends ReadOptions {
   readonly limit?: number;
 }
 
-/** A client of one cluster. Every method rejects with an EtcdError. */
+export interface WriteOptions extends PutOptions, CallOptions {
+  /** Seconds after which the key is deleted. It gets a lease of its own, which is not renewed. */
+  readonly ttl?: number;
+}
+
+/** An array of entries. `revision` is not enumerable, so it compares equal to a plain array. */
+export interface EntryList extends Array<Entry> {
+  /**
+   * The revision that was read, always a number. Watch from `revision + 1` to miss no change. The loose type keeps
+   * `entries = entries.filter(...)` valid.
+   */
+  // deno-lint-ignore no-explicit-any
+  readonly revision?: any;
+}
+
+const READ = { revision: COUNT, isSerializable: BOOLEAN };
+const OPTIONS = {
+  get: ON_KEY.with(READ, UNSUPPORTED_READ),
+  list: ON_KEYS.with({ ...READ, limit: COUNT }, UNSUPPORTED_READ),
+  put: PUT.with({ ttl: SECONDS }),
+  delete: ON_KEY.with({}, { ...CONDITIONAL, value: "use a transaction with a condition" }),
+  deleteAll: ON_KEYS.with({}, { ...CONDITIONAL, ...PARTIAL }),
+  watch: ON_KEYS.with({ fromRevision: COUNT, hasPrevious: BOOLEAN }, {
+    "revision rev startRevision since after": "did you mean fromRevision?",
+    "prevKv prev": "did you mean hasPrevious?",
+    "filter filters noPut noDelete type events": "select the events in the loop",
+  }),
+  observe: ON_KEYS.with({}, {
+    "revision fromRevision limit filter": "observe holds the current state of all its keys",
+  }),
+  lease: CALL.with({}, { "id keepAlive autoKeepAlive": "use call(Lease.grant, request), or put with { ttl }" }),
+};
+
+/** A client of one cluster. Every method rejects with an EtcdError, or with a TypeError for an invalid argument. */
 export class Client implements Disposable {
   readonly #caller: Caller;
 
@@ -29,91 +66,130 @@ export class Client implements Disposable {
     this.#caller = new Caller(transports, options);
   }
 
-  /** Undefined where there is none. */
+  /** Undefined if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<Entry | undefined> {
-    return (await this.list({ key }, options))[0];
+    OPTIONS.get.check(options);
+    return (await this.#read(rangeOf({ key }), options))[0];
   }
 
-  /** In the order of their keys. */
-  async list(keys: Keys, options: ListOptions = {}): Promise<Entry[]> {
-    const { kvs } = await this.#caller.call(KV.range, {
-      ...rangeOf(keys),
-      revision: BigInt(options.revision ?? 0),
-      limit: BigInt(options.limit ?? 0),
-      serializable: options.isSerializable ?? false,
-    }, options);
-    return kvs.map((kv) => new Entry(kv));
+  /** In key order. */
+  async list(keys: Keys, options: ListOptions = {}): Promise<EntryList> {
+    OPTIONS.list.check(options);
+    return await this.#read(rangeOf(keys), options);
+  }
+
+  async #read(range: KeyRange, options: ListOptions): Promise<EntryList> {
+    const revision = BigInt(options.revision ?? 0);
+    const request = { ...range, revision, limit: BigInt(options.limit ?? 0), serializable: !!options.isSerializable };
+    const { kvs, header } = await this.#caller.call(KV.range, request, options);
+    const value = Number(revision || (header?.revision ?? 0));
+    return Object.defineProperty(kvs.map((kv) => new Entry(kv)), "revision", { value });
   }
 
   /** Returns the revision of the new value. */
-  async put(key: Bytes, value: Bytes, options: PutOptions & CallOptions = {}): Promise<number> {
+  async put(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<number> {
+    checkPut(OPTIONS.put, options);
     const request = { key: toBytes(key), value: toBytes(value, "value"), lease: leaseOf(options) };
+    if (options.ttl) request.lease = await this.#leaseFor(options);
     return Number((await this.#caller.call(KV.put, request, options)).header!.revision);
   }
 
-  /** Whether it was there. */
+  /**
+   * Replaces the value with the result of `change`, and returns the new entry. If another client changes the key in between,
+   * `change` runs again. The key keeps its lease unless the options name another.
+   */
+  async update(key: Bytes, change: Updater, options: WriteOptions = {}): Promise<Entry> {
+    checkPut(OPTIONS.put, options);
+    const lease = async () =>
+      options.ttl ? await this.#leaseFor(options) : options.lease === undefined ? undefined : leaseOf(options);
+    return await update(this.#caller, toBytes(key), change, lease, options);
+  }
+
+  async #leaseFor(options: WriteOptions): Promise<bigint> {
+    const TTL = BigInt(Math.ceil(Number(options.ttl))), given = leaseOf(options);
+    if (given === 0n) return (await this.#caller.call(LeaseService.grant, { TTL }, options)).ID;
+    if ((options.lease as Lease).ttl === Number(TTL)) return given;
+    throw new TypeError("the options ttl and lease contradict each other: a key expires with its lease");
+  }
+
+  /** Returns whether the key existed. */
   async delete(key: Bytes, options?: CallOptions): Promise<boolean> {
-    return await this.deleteAll({ key }, options) > 0;
+    OPTIONS.delete.check(options);
+    return (await this.#caller.call(KV.deleteRange, { key: toBytes(key) }, options)).deleted > 0n;
   }
 
-  /** Returns how many there were. */
+  /** Returns the number of deleted keys. */
   async deleteAll(keys: Keys, options?: CallOptions): Promise<number> {
-    return Number((await this.#caller.call(KV.deleteRange, rangeOf(keys), options)).deleted);
+    OPTIONS.deleteAll.check(options);
+    return Number((await this.#caller.call(KV.deleteRange, rangeToDelete(keys), options)).deleted);
   }
 
-  txn(): Txn {
+  txn(...rest: never[]): Txn {
+    refuseMore(rest, "use txn().when(...).do((t) => ...).commit()");
     return new Txn(this.#caller);
   }
 
   /** Every change from now on, in order, each once, across lost connections. Ends with the loop that reads it. */
-  watch(keys: Keys, options: WatchOptions = {}): Watch {
+  watch(keys: Keys, options: WatchOptions = {}, ...rest: never[]): Watch {
+    OPTIONS.watch.check(options);
+    refuseMore(rest, "read the events with `for await`");
     return new Watch(this.#caller, rangeOf(keys), options);
   }
 
   /** Resolves to what there is, as a map that follows every change. */
   observe(keys: Keys, options: CallOptions = {}): Promise<Observed> {
+    OPTIONS.observe.check(options);
     return Observed.open(this.#caller, rangeOf(keys), options);
   }
 
   /** `ttl` in seconds; renewed until it is revoked. */
-  lease(ttl: number, options?: CallOptions): Promise<Lease> {
-    return grant(this.#caller, ttl, options);
+  async lease(ttl: number, options?: CallOptions): Promise<Lease> {
+    OPTIONS.lease.check(options);
+    return await grant(this.#caller, ttl, options);
   }
 
-  /** Waits for its turn. Without a lease it makes one, which ends with the lock. */
-  lock(name: string, options?: HoldOptions): Promise<Held> {
-    return hold(this.#caller, name, "", options);
+  /** Resolves once the lock is held. Without a lease it grants one, which is revoked with the lock. */
+  async lock(name: string, options?: HoldOptions, ...rest: never[]): Promise<Held> {
+    refuseMore(rest, "do the work after `await lock(name)`, then release it");
+    return await hold(this.#caller, name, "", options);
   }
 
-  election(name: string): Election {
+  election(name: string, ...rest: never[]): Election {
+    if (typeof name !== "string") throw wrongType("the name", "a string", name);
+    refuseMore(rest, "pass the options to campaign");
     const caller = this.#caller;
     return {
       campaign: (value, options) => hold(caller, name, value, options),
-      async *observe({ signal }: CallOptions = {}) {
-        for await (const { kvs } of observeLeader(caller, name, signal)) yield new Entry(kvs[0]);
+      async *observe(options: CallOptions = {}) {
+        CALL.check(options);
+        for await (const { kvs } of observeLeader(caller, name, options.signal)) yield new Entry(kvs[0]);
       },
     };
   }
 
-  /** Any call of etcd's, as its messages. */
-  call<Request, Response>(
+  /** Any unary RPC. */
+  async call<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     options?: CallOptions,
   ): Promise<Response> {
-    return this.#caller.call(method, request, options);
+    CALL.check(options);
+    checkMessage(method.request, request);
+    return await this.#caller.call(method, request, options);
   }
 
-  /** Any call that has many answers. Ends with the loop that reads it. */
+  /** Any RPC with a stream of responses. Ends with the loop that reads it. */
   stream<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,
     options?: CallOptions,
   ): AsyncGenerator<Response, void, undefined> {
+    CALL.check(options);
+    checkMessage(method.request, request);
     return this.#caller.stream(method, request, options);
   }
 
-  /** Ends everything that is under way. */
+  /** Cancels all requests and watches, and stops renewing leases. */
   close(): void {
     this.#caller.close();
   }

@@ -5,6 +5,7 @@
 
 import { concatBytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
+import { fetchFailure, TELLS_REASONS } from "./failure.ts";
 import {
   type CallListener,
   enveloped,
@@ -19,10 +20,6 @@ const END_OF_STREAM = 2;
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** Node, Bun and Deno name the system's reason for a failed request. Browsers only say that it has failed. */
-const TELLS_REASONS =
-  (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node !== undefined;
-
 export class ConnectTransport implements Transport {
   readonly endpoint: string;
   readonly isBidirectional = false;
@@ -36,6 +33,12 @@ export class ConnectTransport implements Transport {
   constructor(endpoint: string, ownFetch?: Fetch) {
     const address = endpoint.replace(/\/$/, "");
     this.endpoint = address === "" || /^https?:\/\//i.test(address) ? address : `http://${address}`;
+    if (address !== "" && ownFetch === undefined && !isUrl(this.endpoint)) {
+      throw new TypeError(
+        `${JSON.stringify(endpoint)} is not an endpoint: use http://host:port or https://host:port, and an array for ` +
+          'several; Unix sockets need "keelson/grpc"',
+      );
+    }
     // Browsers refuse to call it as a method of something else.
     this.#fetch = (url, init) => (ownFetch ?? fetch)(url, init);
     this.#mayTunnel = !TELLS_REASONS && ownFetch === undefined && "location" in globalThis;
@@ -60,12 +63,7 @@ export class ConnectTransport implements Transport {
         if (isStream) await readStream(response, listener, gate, abort.signal);
         else listener.onMessage(new Uint8Array(await response.arrayBuffer()));
       } catch (reason) {
-        error = reason instanceof EtcdError
-          ? reason
-          : new EtcdError("UNAVAILABLE", failureText(reason as Error, this.endpoint), {
-            cause: reason,
-            isUnsent: isUnsent(reason),
-          });
+        error = reason instanceof EtcdError ? reason : fetchFailure(reason, this.endpoint);
       }
       if (this.#open.delete(abort)) listener.onEnd(error);
     };
@@ -101,7 +99,7 @@ export class ConnectTransport implements Transport {
     // Over TLS browsers use HTTP/2, which has no such limit.
     const tunneled = url?.protocol === "http:" ? await fetchThroughTunnel(url, request) : undefined;
     const response = tunneled ?? await this.#fetch(this.endpoint + path, request);
-    if (!response.ok) throw errorOf(await response.text(), response.status);
+    if (!response.ok) throw errorOf(await response.text(), response.status, this.endpoint);
     return response;
   }
 
@@ -110,27 +108,12 @@ export class ConnectTransport implements Transport {
   }
 }
 
-/** A browser reports a CORS refusal and an unreachable server alike, as a TypeError without a reason. */
-function failureText(reason: Error, endpoint: string): string {
-  if (TELLS_REASONS || !(reason instanceof TypeError) || !("location" in globalThis)) return reason.message;
-  const { origin } = location;
-  if (endpoint === "" || `${endpoint}/`.startsWith(`${origin}/`)) return reason.message;
-  const mixed = origin.startsWith("https:") && endpoint.startsWith("http:")
-    ? " An https page may also be barred from calling http."
-    : "";
-  return `${reason.message}: either ${endpoint} is unreachable, or the browser blocked the request (CORS). ` +
-    `To allow this page, start the server with --cors ${origin}.${mixed}`;
-}
-
-/** Whether the error of `fetch` says that there was no connection: by the system's code, in Deno by words. */
-function isUnsent(reason: unknown): boolean {
-  for (let cause = reason; cause instanceof Error; cause = cause.cause) {
-    const { code } = cause as { code?: unknown };
-    if (code === "ECONNREFUSED" || code === "ENOTFOUND" || cause.message.includes("client error (Connect)")) {
-      return true;
-    }
+function isUrl(endpoint: string): boolean {
+  try {
+    return !/^http:\/\/(?:\w+:\/|unixs?:)/.test(endpoint) && new URL(endpoint).host !== "";
+  } catch {
+    return false;
   }
-  return false;
 }
 
 /** Calls that stay open for as long as the caller listens. */
@@ -183,7 +166,7 @@ async function readStream(
   for (;;) {
     await gate.pass();
     const { done, value } = await reader.read();
-    if (done) throw new EtcdError("UNAVAILABLE", "the connection was lost");
+    if (done) throw new Error("the connection was lost");
     pieces.push(value);
     size += value.length;
     while (size >= wanted && !signal.aborted) {
@@ -196,7 +179,7 @@ async function readStream(
       if (bytes[0] === END_OF_STREAM) {
         const { error } = JSON.parse(utf8Text(message)) as { error?: unknown };
         if (error === undefined) return;
-        throw errorOf(JSON.stringify(error), response.status);
+        throw errorOf(JSON.stringify(error), response.status, response.url);
       }
       listener.onMessage(message);
       pieces = [bytes.subarray(wanted)];
@@ -207,7 +190,7 @@ async function readStream(
 }
 
 /** Connect names codes in small letters: "invalid_argument". */
-function errorOf(body: string, httpStatus: number): EtcdError {
+function errorOf(body: string, httpStatus: number, endpoint: string): EtcdError {
   try {
     const { code, message = "" } = JSON.parse(body) as { code: string; message?: string };
     const name = code.toUpperCase() as StatusName;
@@ -217,6 +200,9 @@ function errorOf(body: string, httpStatus: number): EtcdError {
     );
   } catch {
     const status = httpStatus >= 502 && httpStatus <= 504 ? "UNAVAILABLE" : "UNIMPLEMENTED";
-    return new EtcdError(status, `the endpoint is not Keelson (HTTP status ${httpStatus}); for etcd, use keelson/grpc`);
+    const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
+      ? "use https://"
+      : "for etcd, use keelson/grpc";
+    return new EtcdError(status, `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`);
   }
 }

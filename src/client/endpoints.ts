@@ -2,7 +2,7 @@
 
 import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../base/limits.ts";
 import { abortError, EtcdError } from "./error.ts";
-import { firstConnected, isHopeless } from "./reach.ts";
+import { failuresText, firstConnected, isHopeless } from "./reach.ts";
 import type { Transport } from "./transport.ts";
 import { pause, unlessAborted } from "./waiting.ts";
 
@@ -78,6 +78,7 @@ export class Endpoints {
   ): Promise<Result> {
     const { length } = this.#transports;
     const beganMs = performance.now();
+    const failures = new Map<Transport, string>();
     for (let count = 1, unreached = 0, hopeless = 0;; count++) {
       if (this.closed.aborted) throw abortError(this.closed);
       const reaching = this.reach(signal);
@@ -101,11 +102,16 @@ export class Endpoints {
         // Also where this call ends here: the next one had better ask another.
         if (isRepeated || error.status === "UNAVAILABLE") this.moveOn(transport);
         if (!isRepeated || (count >= CLIENT_ATTEMPTS_MAX && !error.isUnsent)) throw error;
-        if (error.code === "UNAVAILABLE") unreached++;
+        if (error.code === "UNAVAILABLE") {
+          unreached++;
+          failures.set(transport, error.message);
+        }
         if (isHopeless(error)) hopeless++;
-        if (hopeless >= length) throw error;
+        if (hopeless >= length) throw summaryOf(error, failures);
         const isPatient = waitsForReady && error.isUnsent;
-        if (!isPatient && unreached >= length && performance.now() - beganMs >= this.connectTimeoutMs) throw error;
+        if (!isPatient && unreached >= length && performance.now() - beganMs >= this.connectTimeoutMs) {
+          throw summaryOf(error, failures);
+        }
       }
       // As in Go's client: without a pause until a quorum was asked.
       if (count % (Math.floor(length / 2) + 1) !== 0) continue;
@@ -118,4 +124,10 @@ export class Endpoints {
     this.#closing.abort(new EtcdError("CANCELED", "the client was closed"));
     for (const transport of this.#transports) transport.close();
   }
+}
+
+/** The last error, with the failure of every endpoint that was tried. */
+function summaryOf(last: EtcdError, failures: ReadonlyMap<Transport, string>): EtcdError {
+  if (last.code !== "UNAVAILABLE" || new Set(failures.values()).size <= 1) return last;
+  return new EtcdError(last.status, failuresText([...failures]), { cause: last.cause, isUnsent: last.isUnsent });
 }

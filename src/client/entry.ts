@@ -1,4 +1,5 @@
 import { utf8Text } from "../base/bytes.ts";
+import { rawText } from "../base/raw_text.ts";
 import type { KeyValue } from "./messages/mod.ts";
 
 /** An entry as it is printed and serialized. A key or value that is not UTF-8 is there in base64 instead. */
@@ -27,54 +28,45 @@ function fieldOf(name: string, bytes: Uint8Array): object {
   }
 }
 
-/** A key with its value, as it was at one revision. */
+/** A key with its value, as it was at one revision. Plain data: it compares, spreads and clones by its contents. */
 export class Entry {
-  readonly #from: KeyValue;
+  /** A byte that is not UTF-8 is held as a lone surrogate, so that passing this string addresses the same key. */
+  readonly key: string;
+  readonly keyBytes: Uint8Array;
+  /** The value. */
+  readonly bytes: Uint8Array;
+  /** The revision that created the key. */
+  readonly createRevision: number;
+  /** The revision that put this value. */
+  readonly modRevision: number;
+  /** 1 for the first value, and one more with each. */
+  readonly version: number;
+  /** 0n: none. */
+  readonly lease: bigint;
 
   constructor(from: KeyValue) {
-    this.#from = from;
+    this.key = rawText(from.key);
+    // Copies: a view would retain, and clone, the whole response.
+    this.keyBytes = new Uint8Array(from.key);
+    this.bytes = new Uint8Array(from.value);
+    this.createRevision = Number(from.create_revision);
+    this.modRevision = Number(from.mod_revision);
+    this.version = Number(from.version);
+    this.lease = from.lease;
   }
 
-  get key(): string {
-    return utf8Text(this.#from.key);
-  }
-
-  /** For keys that are no text. */
-  get keyBytes(): Uint8Array {
-    return this.#from.key;
-  }
-
-  get bytes(): Uint8Array {
-    return this.#from.value;
+  /** The same as `text()`, under the name that a printed entry shows. */
+  get value(): string {
+    return this.text();
   }
 
   text(): string {
-    return utf8Text(this.#from.value);
+    return utf8Text(this.bytes);
   }
 
-  /** Throws a SyntaxError for what is no JSON. */
+  /** Throws a SyntaxError if the value is not JSON. */
   json<Value = unknown>(): Value {
     return JSON.parse(this.text());
-  }
-
-  /** When the key was made: the same for as long as it is not deleted. */
-  get createRevision(): number {
-    return Number(this.#from.create_revision);
-  }
-
-  /** When this value was put. */
-  get modRevision(): number {
-    return Number(this.#from.mod_revision);
-  }
-
-  /** 1 for the first value, and one more with each. */
-  get version(): number {
-    return Number(this.#from.version);
-  }
-
-  /** 0n: none. */
-  get lease(): bigint {
-    return this.#from.lease;
   }
 
   toJSON(): EntryContents {

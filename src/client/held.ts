@@ -1,9 +1,11 @@
 /** What a client holds alone: a lock, or an office it was elected to. */
 
+import { rawText } from "../base/raw_text.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { grant, type Lease } from "./lease.ts";
 import { Candidacy } from "./lock.ts";
+import { CALL, SECONDS } from "./options.ts";
 import { type Bytes, toBytes } from "./range.ts";
 import type { Condition } from "./txn.ts";
 
@@ -13,7 +15,14 @@ const TTL = 10;
 export interface HoldOptions extends CallOptions {
   /** What is held is lost with it. Default: one of its own. */
   readonly lease?: Lease;
+  /** Seconds, for a lease of its own. Default: 10. */
+  readonly ttl?: number;
 }
+
+const HOLD = CALL.with({
+  lease: ["the result of `await client.lease(ttl)`", (given) => typeof (given as Lease).stepInLine === "function"],
+  ttl: SECONDS,
+}, { "wait noWait nonBlocking try retries": "pass { signal: AbortSignal.timeout(ms) } to limit the wait" });
 
 export class Held implements AsyncDisposable {
   readonly #candidacy: Candidacy;
@@ -31,7 +40,7 @@ export class Held implements AsyncDisposable {
   }
 
   get key(): string {
-    return new TextDecoder().decode(this.#candidacy.key);
+    return rawText(this.#candidacy.key);
   }
 
   /** Aborted when it is lost, or its lease was given back. */
@@ -41,6 +50,7 @@ export class Held implements AsyncDisposable {
 
   /** Changes the value that others see. */
   async proclaim(value: Bytes, options?: CallOptions): Promise<void> {
+    CALL.check(options);
     await this.#candidacy.proclaim(toBytes(value, "value"), options);
   }
 
@@ -58,14 +68,15 @@ export class Held implements AsyncDisposable {
 /** Resolves when it is this client's turn. Rejects with an EtcdError. */
 export async function hold(caller: Caller, name: string, value: Bytes, options: HoldOptions = {}): Promise<Held> {
   if (typeof name !== "string") throw wrongType("the name", "a string", name);
+  HOLD.check(options);
   const bytes = toBytes(value, "value");
-  const lease = options.lease ?? await grant(caller, TTL, options);
+  const lease = options.lease ?? await grant(caller, options.ttl ?? TTL, options);
   const candidacy = new Candidacy(caller, name, lease);
   try {
     await candidacy.win(bytes, options);
   } catch (error) {
-    if (options.lease === undefined) lease.revoke().catch(() => {});
+    if (lease !== options.lease) lease.revoke().catch(() => {});
     throw error;
   }
-  return new Held(candidacy, options.lease === undefined);
+  return new Held(candidacy, lease !== options.lease);
 }

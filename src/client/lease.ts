@@ -2,6 +2,7 @@ import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { abortError, EtcdError } from "./error.ts";
 import { KeelsonLease, Lease as LeaseService, type LeaseKeepAliveResponse } from "./messages/mod.ts";
+import { CALL, SECONDS } from "./options.ts";
 import { pause, TIMER_MS_MAX, unlessAborted } from "./waiting.ts";
 
 /** Milliseconds before a lease whose renewal has failed is renewed again (etcd's figure). */
@@ -97,6 +98,7 @@ export class Lease implements AsyncDisposable {
 
   /** Gives the lease and all its keys back. */
   async revoke(options?: CallOptions): Promise<void> {
+    CALL.check(options);
     this.#end(new EtcdError("CANCELED", "the lease was revoked"));
     try {
       await this.#caller.call(LeaseService.revoke, { ID: this.id }, options);
@@ -123,7 +125,8 @@ export function renew(caller: Caller, id: bigint, options?: CallOptions): Promis
 
 /** `ttl` in seconds. */
 export async function grant(caller: Caller, ttl: number, options?: CallOptions): Promise<Lease> {
-  if (!Number.isFinite(Number(ttl ?? NaN))) throw wrongType("the TTL", "a number of seconds", ttl);
+  // For 0 the server grants its minimum.
+  if (ttl !== 0 && !SECONDS[1](ttl)) throw wrongType("the TTL", SECONDS[0], ttl);
   const askedMs = performance.now();
   const { ID, TTL } = await caller.call(LeaseService.grant, { TTL: BigInt(Math.ceil(ttl)) }, options);
   return new Lease(caller, ID, Number(TTL), askedMs);

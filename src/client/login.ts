@@ -1,5 +1,6 @@
 /** The token by which servers know who calls. A new one is asked for when a server refuses the old one. */
 
+import { wrongType } from "./arguments.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { EtcdError } from "./error.ts";
 import { Auth } from "./messages/mod.ts";
@@ -9,11 +10,14 @@ import { unlessAborted } from "./waiting.ts";
 export interface LoginOptions {
   readonly user?: string;
   readonly password?: string;
-  /** Instead of user and password. It is not renewed. */
-  readonly token?: string;
+  /** Instead of user and password. A function is called for the first token, and again when a server refuses that. */
+  readonly token?: string | (() => string | Promise<string>);
 }
 
-/** Somebody has changed users or roles since the token was given. */
+/** New tokens that one request asks a token function for. More would only load the identity provider. */
+const RENEWALS_MAX = 2;
+
+/** Users or roles have changed since the token was issued. */
 const OLD_REVISION = "etcdserver: revision of auth store is old";
 const TOKEN_ERRORS: readonly string[] = [
   OLD_REVISION,
@@ -30,7 +34,7 @@ export class Login {
   readonly #endpoints: Endpoints;
   readonly #options: LoginOptions;
   /** Empty: there is none, or none is needed. */
-  token: string;
+  token = "";
   #headers: Headers = [];
   #isDue: boolean;
   #running: Promise<void> | undefined;
@@ -38,24 +42,46 @@ export class Login {
   constructor(endpoints: Endpoints, options: LoginOptions) {
     this.#endpoints = endpoints;
     this.#options = options;
-    this.token = options.token ?? "";
-    if (this.token !== "") this.#headers = [["token", this.token]];
-    this.#isDue = this.#hasPassword;
+    if (typeof options.token === "string") this.#use(options.token);
+    this.#isDue = this.#hasPassword || typeof options.token === "function";
+  }
+
+  /** Throws a TypeError. `fetch` would throw one that shows the token. */
+  #use(token: string): void {
+    if (/[^\x20-\x7e]/.test(token.trim())) throw new TypeError("the token must be one line of ASCII text");
+    this.token = token.trim();
+    this.#headers = this.token === "" ? [] : [["token", this.token]];
   }
 
   get #hasPassword(): boolean {
     const { user, password, token } = this.#options;
-    return user !== undefined && password !== undefined && token === undefined;
+    return typeof user === "string" && typeof password === "string" && !token;
   }
 
   /** What each call has to say of its caller. Logs in first where that is due. Rejects with an EtcdError. */
   async headers(signal: AbortSignal | undefined): Promise<Headers> {
     if (this.#isDue) {
       // For all calls that wait for it: it goes on if one of them is given up.
-      this.#running ??= this.#run().finally(() => this.#running = undefined);
+      const { token } = this.#options;
+      this.#running ??= (typeof token === "function" ? this.#ask(token) : this.#run()).finally(() =>
+        this.#running = undefined
+      );
       await unlessAborted(this.#running, signal);
     }
     return this.#headers;
+  }
+
+  async #ask(source: () => string | Promise<string>): Promise<void> {
+    try {
+      const token = await source();
+      if (typeof token !== "string" || token === "") throw wrongType("its result", "a string that is not empty", token);
+      this.#use(token);
+    } catch (error) {
+      throw new EtcdError("UNAUTHENTICATED", `the token function failed: ${(error as Error)?.message}`, {
+        cause: error,
+      });
+    }
+    this.#isDue = false;
   }
 
   async #run(): Promise<void> {
@@ -67,21 +93,23 @@ export class Login {
         () => false,
         undefined,
       );
-      this.token = response.decode(answer).token;
-      this.#headers = [["token", this.token]];
+      this.#use(response.decode(answer).token);
     } catch (error) {
       // Without access control nobody needs a token.
       if (!(error instanceof EtcdError) || error.code !== "etcdserver: authentication is not enabled") throw error;
-      this.token = "";
-      this.#headers = [];
+      this.#use("");
     }
     this.#isDue = false;
   }
 
-  /** Whether a call that was refused with `error` may succeed if it is made again. It had shown the token `shown`. */
-  renews(error: EtcdError, shown: string): boolean {
+  /** Whether a request may succeed if it is repeated. It was refused with the token `shown`, after `refusals` others. */
+  renews(error: EtcdError, shown: string, refusals: number): boolean {
     if (!isTokenError(error)) return false;
-    // A client that is known by its certificate is refused while somebody changes users, and not a moment later.
+    if (typeof this.#options.token === "function") {
+      if (this.token === shown) this.#isDue = true;
+      return refusals < RENEWALS_MAX;
+    }
+    // A client that is known by its certificate is refused while users are being changed, and not a moment later.
     if (!this.#hasPassword) return error.code === OLD_REVISION && this.token === "";
     // Another call may have a new one already.
     if (this.token === shown) this.#isDue = true;

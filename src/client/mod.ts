@@ -11,17 +11,22 @@
  * Invariants
  * 1. Nothing that changes something is done twice: such a call is repeated only where no server can have seen it.
  * 2. A watch delivers every event once and in order, whatever becomes of connections; where history is gone it says so.
- * 3. Every failure is an EtcdError, whose `code` tells which; an argument of the wrong type is a TypeError.
+ * 3. Every failure is an EtcdError, whose `code` tells which. An argument that would be ignored or misread is a TypeError.
+ * 4. No error message holds a password or a token.
  *
- * Read in this order: error, arguments, messages/, transport, tunnel, connect_transport, grpc/, waiting, reach, endpoints,
- * login, message_queue;
- * watcher, watch_routes, watch_stream, watches; caller, and on it range, entry, watch, observed, lease, txn, lock, held, client.
+ * `Client` checks arguments and calls `Caller`, which retries over `Endpoints`, each with a `Transport`.
  */
 
 import { endpointList } from "./arguments.ts";
 import type { CallerOptions } from "./caller.ts";
 import { Client } from "./client.ts";
+import { CONNECT, separateLogin } from "./connect_options.ts";
 import { ConnectTransport, type Fetch } from "./connect_transport.ts";
+
+const WITH_FETCH = CONNECT.with({ fetch: ["a function", (given) => typeof given === "function"] });
+const WITHOUT_FETCH = WITH_FETCH.with({}, {
+  "tls ssl": 'use connect of "keelson/grpc", or pass a `fetch` that sets up TLS',
+});
 
 /**
  * One URL, or those of several members. Connects with the first call. `fetch` takes the place of the runtime's own where
@@ -31,12 +36,22 @@ export function connect(
   endpoints: string | readonly string[],
   options: CallerOptions & { readonly fetch?: Fetch } = {},
 ): Client {
-  return new Client(endpointList(endpoints).map((endpoint) => new ConnectTransport(endpoint, options.fetch)), options);
+  // Options that are shared with `client/grpc` may hold both.
+  (options?.fetch === undefined ? WITHOUT_FETCH : WITH_FETCH).check(options);
+  const [list, settings] = separateLogin(endpoints, options);
+  return new Client(list.map((endpoint) => new ConnectTransport(endpoint, options.fetch)), settings);
 }
 
-export { endpointList };
+export { CONNECT as CONNECT_OPTIONS, endpointList, separateLogin };
 export { Caller, type CallerOptions, type CallOptions } from "./caller.ts";
-export { Client, type Election, type ListOptions, type ReadOptions } from "./client.ts";
+export {
+  Client,
+  type Election,
+  type EntryList,
+  type ListOptions,
+  type ReadOptions,
+  type WriteOptions,
+} from "./client.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export { abortError, type ErrorCode, EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
 export { type Held, type HoldOptions } from "./held.ts";
@@ -57,4 +72,5 @@ export {
   value,
   version,
 } from "./txn.ts";
+export { type Updater } from "./update.ts";
 export { type Watch, type WatchEvent, type WatchOptions, watchResponses } from "./watch.ts";

@@ -16,7 +16,8 @@ type State = ReadonlyMap<string, Entry>;
  */
 export class Observed implements State, AsyncIterable<State>, Disposable {
   readonly #closing = new AbortController();
-  #entries = new Map<string, Entry>();
+  /** A property, so that two instances compare by their contents. */
+  private current = new Map<string, Entry>();
   #revision = -1n;
   #error: EtcdError | undefined;
   /** Those who wait for a change. */
@@ -41,7 +42,7 @@ export class Observed implements State, AsyncIterable<State>, Disposable {
   async #follow(caller: Caller, range: KeyRange, signal: AbortSignal): Promise<never> {
     let { kvs, header } = await caller.call(KV.range, range, { signal });
     for (;;) {
-      this.#entries = new Map(kvs.map((kv) => new Entry(kv)).map((entry) => [entry.key, entry]));
+      this.current = new Map(kvs.map((kv) => new Entry(kv)).map((entry) => [entry.key, entry]));
       this.#revision = header!.revision;
       this.#tell();
       const create = { ...range, ...HOW_TO_WATCH, start_revision: this.#revision + 1n };
@@ -52,8 +53,8 @@ export class Observed implements State, AsyncIterable<State>, Disposable {
         if (canceled) throw refusalOf(cancel_reason);
         for (const { type, kv } of events) {
           const entry = new Entry(kv!);
-          if (type === EVENT_DELETE) this.#entries.delete(entry.key);
-          else this.#entries.set(entry.key, entry);
+          if (type === EVENT_DELETE) this.current.delete(entry.key);
+          else this.current.set(entry.key, entry);
           this.#revision = kv!.mod_revision;
         }
         if (events.length > 0) this.#tell();
@@ -73,7 +74,7 @@ export class Observed implements State, AsyncIterable<State>, Disposable {
 
   get #state(): State {
     if (this.#error !== undefined) throw this.#error;
-    return this.#entries;
+    return this.current;
   }
 
   /** Of the last change. */
@@ -130,7 +131,7 @@ export class Observed implements State, AsyncIterable<State>, Disposable {
   }
 
   [INSPECT](_depth: number, options: unknown, inspect: Inspect): string {
-    return `Observed ${inspect(this.#entries, options)}`;
+    return `Observed ${inspect(this.current, options)}`;
   }
 
   /** Stops following. The map stays as it is, and loops end. */

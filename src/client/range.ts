@@ -1,7 +1,9 @@
 /** Which keys are meant. */
 
 import { prefixEnd } from "../base/bytes.ts";
-import { isUint8Array, notBytes, wrongType } from "./arguments.ts";
+import { rawBytes } from "../base/raw_text.ts";
+import { isRecord, isUint8Array, notBytes, wrongType } from "./arguments.ts";
+import { ANY, OptionSet } from "./options.ts";
 
 export type Bytes = string | Uint8Array;
 
@@ -11,16 +13,19 @@ export type Bytes = string | Uint8Array;
  */
 export type Keys = Bytes | { readonly key: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
-const encoder = new TextEncoder();
 /** As a key it is the first, as the end of a range it means that there is none. */
 const ZERO = new Uint8Array(1);
 const NO_END = new Uint8Array(0);
 
-/** Throws a TypeError, which calls the argument `name`. */
+/** In a key, U+DC80 to U+DCFF stand for bytes that are not UTF-8, as in `Entry.key`. */
+const UNENCODABLE = { key: /[\ud800-\udc7f\udd00-\udfff]/u, value: /[\ud800-\udfff]/u };
+
+/** A copy, since the caller may reuse its buffer before the request is sent. Throws a TypeError that says `name`. */
 export function toBytes(text: Bytes, name: "key" | "value" = "key"): Uint8Array {
-  if (typeof text === "string") return encoder.encode(text);
-  if (isUint8Array(text)) return text;
-  throw notBytes(name, text);
+  if (isUint8Array(text)) return new Uint8Array(text);
+  if (typeof text !== "string") throw notBytes(name, text);
+  if (!UNENCODABLE[name].test(text)) return rawBytes(text);
+  throw new TypeError(`the ${name} has half of a surrogate pair, which UTF-8 cannot hold: pass ${name}.toWellFormed()`);
 }
 
 export interface KeyRange {
@@ -28,14 +33,38 @@ export interface KeyRange {
   readonly range_end: Uint8Array;
 }
 
+const FORMS = "pass a prefix, { key } or { from, to }";
+const OTHER_FORMS = "prefix recursive rangeEnd end endKey toKey fromKey";
+const ONE_KEY = new OptionSet({ key: ANY }, { [`${OTHER_FORMS} from to`]: FORMS });
+const RANGE = new OptionSet({ from: ANY, to: ANY }, {
+  [`${OTHER_FORMS} until till upTo through before stop lt lte too limit except exclude filter inclusive`]: FORMS,
+});
+
+/** Throws a TypeError. */
 export function rangeOf(keys: Keys): KeyRange {
   if (typeof keys === "string" || isUint8Array(keys)) return prefixRange(toBytes(keys));
-  if (typeof keys !== "object" || keys === null || !("key" in keys || "from" in keys)) {
+  if (!isRecord(keys) || !("key" in keys || "from" in keys)) {
     throw wrongType("the keys", "a prefix, { key } or { from, to }", keys, 'pass "app/" for a prefix, "" for all keys');
   }
-  if ("key" in keys) return { key: toBytes(keys.key), range_end: NO_END };
-  const from = toBytes(keys.from);
-  return { key: from.length === 0 ? ZERO : from, range_end: keys.to === undefined ? ZERO : toBytes(keys.to) };
+  ("key" in keys ? ONE_KEY : RANGE).check(keys);
+  if ("key" in keys) return { key: toBytes(keys.key as Bytes), range_end: NO_END };
+  const from = toBytes(keys.from), to = keys.to === undefined ? ZERO : toBytes(keys.to);
+  // The server would take it for the single key `from`.
+  if (to.length === 0) throw new TypeError("the end of the range is empty: leave `to` out for all keys from `from` on");
+  return { key: from.length === 0 ? ZERO : from, range_end: to };
+}
+
+/** As `rangeOf`, but a range without an end must not look as if it was meant to have one. */
+export function rangeToDelete(keys: Keys): KeyRange {
+  const range = rangeOf(keys);
+  const given: unknown = keys;
+  if (!isRecord(given) || "key" in given || given.to !== undefined) return range;
+  const suspect = Object.entries(given).find(([name, value]) =>
+    name === "to" || (name !== "from" && (typeof value === "string" || isUint8Array(value)))
+  );
+  if (suspect === undefined) return range;
+  const problem = suspect[0] === "to" ? "`to` is undefined" : `the range has \`${suspect[0]}\` but no \`to\``;
+  throw new TypeError(`${problem}: to delete every key from \`from\` on, pass { from } alone`);
 }
 
 export function prefixRange(prefix: Uint8Array): KeyRange {

@@ -46,11 +46,18 @@ export async function firstConnected(
     return await Promise.any(attempts);
   } catch (error) {
     const errors = (error as AggregateError).errors as Error[];
-    const text = errors.map(({ message }, index) => `${transports[index].endpoint}: ${message}`).join("; ");
+    const text = failuresText(errors.map(({ message }, index) => [transports[index], message]));
     throw new EtcdError("UNAVAILABLE", text, { cause: error, isUnsent: true });
   } finally {
     over.abort();
   }
+}
+
+/** Each failure with its endpoint. */
+export function failuresText(failures: readonly (readonly [Transport, string])[]): string {
+  return failures.map(([{ endpoint }, text]) => text.includes(`to ${endpoint} `) ? text : `${endpoint}: ${text}`).join(
+    "; ",
+  );
 }
 
 /** Codes, and in Deno words, of what does not go away by itself: unknown names, certificates. */

@@ -1,10 +1,12 @@
 /** Transactions: conditions, and what to do where all of them hold or where one does not. */
 
-import { wrongType } from "./arguments.ts";
+import { isInteger, isRecord, isUint8Array, refuseMore, wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
 import { type Compare, type Init, KV, type RequestOp, type ResponseOp } from "./messages/mod.ts";
-import { type Bytes, type Keys, rangeOf, toBytes } from "./range.ts";
+import { ANY, CALL, CONDITIONAL, ON_KEY, type OptionSet } from "./options.ts";
+import { type Bytes, type Keys, rangeOf, rangeToDelete, toBytes } from "./range.ts";
+import { checkMessage } from "./raw_request.ts";
 
 /** A condition on one key. */
 export type Condition = Init<Compare>;
@@ -34,19 +36,38 @@ function comparison<Value>(
   return { is: compare("is"), isNot: compare("isNot"), isAbove: compare("isAbove"), isBelow: compare("isBelow") };
 }
 
+function integer(given: number): bigint {
+  if (isInteger(given)) return BigInt(given);
+  throw wrongType("the number to compare with", "an integer", given, "pass 0 for a key that does not exist");
+}
+
 /** How often the key was put since it was made: 0 where it is not there. */
-export const version = (key: Bytes): Comparison<number> => comparison(key, "version", BigInt);
+export const version = (key: Bytes): Comparison<number> => comparison(key, "version", integer);
 /** 0 where the key is not there. */
-export const createRevision = (key: Bytes): Comparison<number> => comparison(key, "create_revision", BigInt);
+export const createRevision = (key: Bytes): Comparison<number> => comparison(key, "create_revision", integer);
 /** 0 where the key is not there. */
-export const modRevision = (key: Bytes): Comparison<number> => comparison(key, "mod_revision", BigInt);
+export const modRevision = (key: Bytes): Comparison<number> => comparison(key, "mod_revision", integer);
 /** Of the lease that the key ends with; 0n: none. Never true of a key that is not there. */
-export const leaseId = (key: Bytes): Comparison<bigint> => comparison(key, "lease", (id) => id);
+export const leaseId = (key: Bytes): Comparison<bigint> =>
+  comparison(key, "lease", (id) => leaseOf({ lease: id ?? NaN }));
 /** Never true of a key that is not there. */
 export const value = (key: Bytes): Comparison<Bytes> => comparison(key, "value", (text) => toBytes(text, "value"));
 
 export interface PutOptions {
   readonly lease?: bigint | { readonly id: bigint };
+}
+
+export const PUT: OptionSet = ON_KEY.with({ lease: ANY }, {
+  ...CONDITIONAL,
+  "expire expires expiry expiresIn expiresAt expiration ex px ttlMs ttlSeconds maxAge leaseId":
+    "pass { ttl } in seconds, or { lease }",
+  "ignoreLease keepLease keepTtl ignoreValue": "update keeps the key's lease",
+});
+const PUT_IN_TXN = PUT.with({}, { ttl: "in a transaction, pass { lease: await client.lease(ttl) }" });
+
+/** An entry may be passed as the options, to keep its lease. */
+export function checkPut(set: OptionSet, options: PutOptions): void {
+  if (!(options instanceof Entry)) set.check(options);
 }
 
 export function leaseOf({ lease }: PutOptions): bigint {
@@ -55,34 +76,64 @@ export function leaseOf({ lease }: PutOptions): bigint {
   throw wrongType("the lease", "a lease or its id, a bigint", lease, "pass the result of `await client.lease(ttl)`");
 }
 
-/** The operations of one branch. Each `get` and `delete` has its place in the results, and so has each `put`. */
+/** The operations of one branch. Each has its place in the results. */
 export class Operations {
   readonly requests: Init<RequestOp>[] = [];
 
   put(key: Bytes, value: Bytes, options: PutOptions = {}): this {
-    this.requests.push({ request_put: { key: toBytes(key), value: toBytes(value, "value"), lease: leaseOf(options) } });
-    return this;
+    checkPut(PUT_IN_TXN, options);
+    return this.#add({ request_put: { key: toBytes(key), value: toBytes(value, "value"), lease: leaseOf(options) } });
   }
 
-  get(key: Bytes): this {
-    this.requests.push({ request_range: { key: toBytes(key) } });
-    return this;
+  get(key: Bytes, ...rest: never[]): this {
+    return this.#add({ request_range: { key: toBytes(key) } }, rest);
   }
 
-  list(keys: Keys): this {
-    this.requests.push({ request_range: rangeOf(keys) });
-    return this;
+  list(keys: Keys, ...rest: never[]): this {
+    return this.#add({ request_range: rangeOf(keys) }, rest);
   }
 
-  delete(key: Bytes): this {
-    this.requests.push({ request_delete_range: { key: toBytes(key) } });
-    return this;
+  delete(key: Bytes, ...rest: never[]): this {
+    return this.#add({ request_delete_range: { key: toBytes(key) } }, rest);
   }
 
-  deleteAll(keys: Keys): this {
-    this.requests.push({ request_delete_range: rangeOf(keys) });
+  deleteAll(keys: Keys, ...rest: never[]): this {
+    return this.#add({ request_delete_range: rangeToDelete(keys) }, rest);
+  }
+
+  #add(request: Init<RequestOp>, rest: readonly unknown[] = []): this {
+    // `keys.forEach(t.delete, t)` also passes an index and the array.
+    if (!Array.isArray(rest[1])) refuseMore(rest, "this operation takes one key or range, and no options");
+    if (Object.isFrozen(this.requests)) {
+      throw new TypeError("the transaction was already committed: await everything inside `do` and `otherwise`");
+    }
+    this.requests.push(request);
     return this;
   }
+}
+
+/** Adds operations to a branch. If it is async, `commit` waits for it. */
+type Builder = (operations: Operations) => unknown;
+
+interface Part {
+  readonly operations: Operations;
+  /** Undefined: the builder was synchronous. */
+  readonly built: Promise<void> | undefined;
+}
+
+function build(add: Builder, rest: readonly unknown[]): Part {
+  if (typeof add !== "function") throw wrongType("the branch", "a function", add, "pass (t) => t.put(key, value)");
+  refuseMore(rest, "chain the operations in one function, as in (t) => t.put(a, b).delete(c)");
+  const operations = new Operations();
+  const result = add(operations) as PromiseLike<unknown> | undefined;
+  if (typeof result?.then !== "function") return { operations, built: undefined };
+  const built = Promise.resolve(result).then(() => {
+    if (add.length > 0 || operations.requests.length > 0) return;
+    throw new TypeError("the branch ignores its argument, so it is not part of the transaction: use (t) => t.put(...)");
+  });
+  // `commit` reports it.
+  built.catch(() => {});
+  return { operations, built };
 }
 
 export interface TxnResult {
@@ -96,31 +147,53 @@ export interface TxnResult {
 export class Txn {
   readonly #caller: Caller;
   readonly #conditions: Condition[] = [];
-  readonly #then = new Operations();
-  readonly #else = new Operations();
+  readonly #then: Part[] = [];
+  readonly #else: Part[] = [];
+
+  static {
+    // Awaiting a transaction does not run it.
+    for (const name of ["succeeded", "results"]) {
+      Object.defineProperty(this.prototype, name, {
+        get() {
+          throw new TypeError(`the transaction has not run: \`${name}\` belongs to the result of commit()`);
+        },
+      });
+    }
+  }
 
   constructor(caller: Caller) {
     this.#caller = caller;
   }
 
   when(...conditions: Condition[]): this {
+    for (const condition of conditions) {
+      if (isRecord(condition) && isUint8Array(condition.key)) continue;
+      throw wrongType("a condition", "a comparison", condition, "pass version(key).is(0), lock.condition or the like");
+    }
+    checkMessage(KV.txn.request, { compare: conditions });
     this.#conditions.push(...conditions);
     return this;
   }
 
-  do(add: (operations: Operations) => unknown): this {
-    add(this.#then);
+  do(add: Builder, ...rest: never[]): this {
+    this.#then.push(build(add, rest));
     return this;
   }
 
-  otherwise(add: (operations: Operations) => unknown): this {
-    add(this.#else);
+  otherwise(add: Builder, ...rest: never[]): this {
+    this.#else.push(build(add, rest));
     return this;
   }
 
-  /** Rejects with an EtcdError. Never made twice, unless no server can have seen it. */
+  /** Rejects with an EtcdError, or with the error of an async branch. Retried only if no server can have received it. */
   async commit(options?: CallOptions): Promise<TxnResult> {
-    const request = { compare: this.#conditions, success: this.#then.requests, failure: this.#else.requests };
+    CALL.check(options);
+    const compare = [...this.#conditions], branches = [[...this.#then], [...this.#else]];
+    for (const { built } of branches.flat()) if (built !== undefined) await built;
+    const [success, failure] = branches.map((parts) =>
+      parts.flatMap((part) => Object.freeze(part.operations.requests))
+    );
+    const request = { compare, success, failure };
     const { header, succeeded, responses } = await this.#caller.call(KV.txn, request, options);
     return { succeeded, revision: Number(header?.revision ?? 0n), results: responses.map(resultOf) };
   }

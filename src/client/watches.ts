@@ -3,7 +3,7 @@
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { abortError, EtcdError } from "./error.ts";
-import type { Login } from "./login.ts";
+import { isTokenError, type Login } from "./login.ts";
 import type { Init, WatchCreateRequest } from "./messages/mod.ts";
 import { type Headers, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { openWatchStream, type WatchStream } from "./watch_stream.ts";
@@ -55,7 +55,7 @@ export class Watches implements WatcherOwner {
   async #run(): Promise<void> {
     const { closed } = this.#endpoints;
     this.#isRunning = true;
-    for (let failures = 0; this.#watchers.size > 0; failures++) {
+    for (let failures = 0, refusals = 0; this.#watchers.size > 0; failures++) {
       let { transport } = this.#endpoints;
       let token = "";
       try {
@@ -65,12 +65,12 @@ export class Watches implements WatcherOwner {
         await this.#endpoints.reach(closed);
         ({ transport } = this.#endpoints);
         if (this.#watchers.size === 0) break;
-        await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => failures = 0);
+        await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => failures = refusals = 0);
       } catch (reason) {
         const error = reason instanceof EtcdError
           ? reason
           : new EtcdError("INTERNAL", String(reason), { cause: reason });
-        if (!this.#login.renews(error, token)) {
+        if (!isTokenError(error) || !this.#login.renews(error, token, refusals++)) {
           this.#endpoints.moveOn(transport);
           for (const watcher of this.#watchers) this.#endIfHopeless(watcher, error);
         }

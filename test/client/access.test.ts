@@ -39,6 +39,29 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     alice.close();
   });
 
+  test(`${name}, a token function is asked again when its token is refused, but not without end`, async () => {
+    const tokens = ["stale.1", (await root.call(Auth.authenticate, { name: "alice", password: "wonder" })).token];
+    using alice = open(server.url, { token: () => Promise.resolve(`${tokens.shift()}\n`) });
+    await alice.put("app/a", "1");
+    await alice.get("app/a");
+    expect(tokens).toEqual([]);
+
+    let count = 0;
+    using stale = open(server.url, { token: () => `stale.${count++}` });
+    const error = { code: "etcdserver: invalid auth token" };
+    await expect(stale.get("app/a")).rejects.toMatchObject(error);
+    await expect(stale.watch("app/").next()).rejects.toMatchObject(error);
+    expect(count).toBe(6);
+
+    using failing = open(server.url, { token: () => Promise.reject(new Error("no provider")) });
+    await expect(failing.watch("app/").next()).rejects.toThrow("the token function failed: no provider");
+  });
+
+  test(`${name}, a login in the URL is used`, async () => {
+    using alice = open(server.url.replace("//", "//alice:w%6Fnder@"));
+    expect(await alice.put("app/a", "1")).toBeGreaterThan(0);
+  });
+
   test(`${name}, a wrong password is an error, also for a watch`, async () => {
     const alice = open(server.url, { user: "alice", password: "wrong" });
     const error = { code: "etcdserver: authentication failed, invalid user ID or password" };

@@ -42,7 +42,8 @@ test("a server that accepts connections and says nothing is left for the next on
   const silent = await listen(createServer());
   const server = await startServer();
   servers.push({ close: () => server.stop() });
-  const etcd = connect([silent, server.url], { connectTimeoutMs: 100 });
+  // Longer than the test may take, so waiting for the silent one fails it.
+  const etcd = connect([silent, server.url], { connectTimeoutMs: 600_000 });
   expect(await etcd.put("a", "b")).toBeGreaterThan(0);
   etcd.close();
 });
@@ -52,6 +53,6 @@ test("a program whose client is idle ends by itself", async () => {
   servers.push({ close: () => server.stop() });
   const module = JSON.stringify(join(import.meta.dirname, "../../src/client/grpc/mod.ts"));
   const script = `import { connect } from ${module}; console.log(await connect("${server.url}").put("a", "b") > 0);`;
-  const child = Bun.spawn([process.execPath, "-e", script], { stdout: "pipe", timeout: 60_000 });
+  const child = Bun.spawn([process.execPath, "-e", script], { stdout: "pipe" });
   expect([await new Response(child.stdout).text(), await child.exited]).toEqual(["true\n", 0]);
 });

@@ -19,7 +19,7 @@ import { compress, packFolder, packZip } from "./archive.ts";
 import { billOfMaterials, findParts, licenceTexts } from "./contents.ts";
 import { imagePackages, makeImages } from "./image.ts";
 import { signForMac } from "./mac_signature.ts";
-import { makeNpmPackage, makeNpxPackage } from "./npm.ts";
+import { makeClientPackage, makeNpmPackage, makeNpxPackage } from "./npm.ts";
 import { makePackages } from "./packages.ts";
 import { fetchRuntime, TARGETS } from "./runtimes.ts";
 
@@ -76,6 +76,7 @@ async function makeRelease(output: string): Promise<void> {
     console.log(`${output}: ${target.name} is made`);
   }
   await makeNpxPackage(output, version, date);
+  await makeClientPackage(output, version, date);
   await writeChecksums(output);
 }
 

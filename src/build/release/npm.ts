@@ -4,8 +4,10 @@
  * the packages. The name `keelson` is that of the client, which must not bring an executable along.
  */
 
+import { $ } from "bun";
 import { copyFile, mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import process from "node:process";
 import { compress, packFolder } from "./archive.ts";
 import { type Platform, TARGETS } from "./runtimes.ts";
 
@@ -47,18 +49,26 @@ export async function makeNpxPackage(output: string, version: string, date: Date
   });
 }
 
+/** The client alone, without dependencies. Its name is `keelson`, so imports are the same as with the whole package. */
+export async function makeClientPackage(output: string, version: string, date: Date): Promise<void> {
+  await pack(output, "client", version, date, undefined, async (contents) => {
+    await $`${process.execPath} ${join(import.meta.dirname, "../client.ts")} ${contents}`.quiet();
+  });
+}
+
 /** For Node, which people who call `npx` have. */
 export async function writeLauncher(path: string): Promise<void> {
   const { outputs } = await Bun.build({ entrypoints: [join(import.meta.dirname, "launcher.ts")], target: "node" });
   await writeFile(path, `#!/usr/bin/env node\n${await outputs[0]!.text()}`, { mode: 0o755 });
 }
 
+/** Without a `manifest`, `fill` writes package.json. */
 async function pack(
   output: string,
   name: string,
   version: string,
   date: Date,
-  manifest: object,
+  manifest: object | undefined,
   fill: (contents: string) => Promise<void>,
 ): Promise<void> {
   const work = join(output, "npm");
@@ -66,7 +76,9 @@ async function pack(
   await mkdir(contents, { recursive: true });
   await fill(contents);
   const common = { name: `${SCOPE}/${name}`, version, license: "Apache-2.0", type: "module" };
-  await writeFile(join(contents, "package.json"), `${JSON.stringify({ ...common, ...manifest }, undefined, 2)}\n`);
+  if (manifest !== undefined) {
+    await writeFile(join(contents, "package.json"), `${JSON.stringify({ ...common, ...manifest }, undefined, 2)}\n`);
+  }
   const archive = await packFolder(work, "package", join(work, "archive.tar"), date);
   await compress(archive);
   await rename(`${archive}.gz`, join(output, `keelson-${name}-${version}.tgz`));

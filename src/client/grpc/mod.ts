@@ -5,19 +5,41 @@
  */
 
 import { CLIENT_CONNECT_MS } from "../../base/limits.ts";
-import { type CallerOptions, Client, endpointList } from "../mod.ts";
+import { type CallerOptions, Client, CONNECT_OPTIONS, separateLogin } from "../mod.ts";
+import type { TlsOptions } from "./target.ts";
 import { type GrpcOptions, GrpcTransport } from "./transport.ts";
+
+const isPem = (given: unknown): boolean => !given || String(given).includes("-----BEGIN ");
+
+const OPTIONS = CONNECT_OPTIONS.with({
+  tls: [
+    "{ ca, cert, key } with PEM text, not paths, and with cert and key together",
+    (given) => {
+      const { ca, cert, key, ...rest } = given as TlsOptions;
+      return [ca, cert, key].every(isPem) && !cert === !key && typeof given !== "string" &&
+        !Object.keys(rest).some((name) =>
+          /^(?:ca|cert|key)_?(?:file|path|cert)$|^servername$/i.test(name) && name !== "serverName"
+        );
+    },
+  ],
+}, { ssl: "did you mean tls?" });
 
 /** "host:port", or URLs of scheme http, https, unix or unixs. Connects with the first call. */
 export function connect(endpoints: string | readonly string[], options: CallerOptions & GrpcOptions = {}): Client {
-  return new Client(openTransports(endpointList(endpoints), options), options);
+  OPTIONS.check(options);
+  const [list, settings] = separateLogin(endpoints, options);
+  return new Client(openTransports(list, options, true), settings);
 }
 
 /** Throws an EtcdError for what is no endpoint. */
-export function openTransports(endpoints: readonly string[], options: GrpcOptions): GrpcTransport[] {
+export function openTransports(
+  endpoints: readonly string[],
+  options: GrpcOptions,
+  explains: boolean = false,
+): GrpcTransport[] {
   // 0 stands for one attempt, not for one without time.
   const connectTimeoutMs = options.connectTimeoutMs || CLIENT_CONNECT_MS;
-  return endpoints.map((endpoint) => new GrpcTransport(endpoint, { ...options, connectTimeoutMs }));
+  return endpoints.map((endpoint) => new GrpcTransport(endpoint, { ...options, connectTimeoutMs }, explains));
 }
 
 export { type Target, targetOf, type TlsOptions } from "./target.ts";

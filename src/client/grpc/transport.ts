@@ -2,6 +2,7 @@
 
 import { readUint32 } from "../../transport/rpc/common/mod.ts";
 import { EtcdError, statusNamed } from "../error.ts";
+import { failureText } from "../failure.ts";
 import {
   type CallListener,
   enveloped,
@@ -33,11 +34,13 @@ export class GrpcTransport implements Transport {
   readonly mayRepeat = false;
   readonly #target: Target;
   readonly #options: GrpcOptions;
+  readonly #describe: (error: Error) => string;
   #connection: Http2ClientConnection | undefined;
   #connectionCount = 0;
 
-  /** Throws an EtcdError for what is no endpoint. */
-  constructor(endpoint: string, options: GrpcOptions = {}) {
+  /** Throws an EtcdError for what is no endpoint. Only if it `explains` do errors name the endpoint and a remedy. */
+  constructor(endpoint: string, options: GrpcOptions = {}, explains: boolean = false) {
+    this.#describe = (error) => explains ? failureText(error, endpoint) : error.message;
     this.endpoint = endpoint;
     this.#target = targetOf(endpoint, options.tls);
     this.#options = options;
@@ -49,7 +52,9 @@ export class GrpcTransport implements Transport {
 
   async connect(): Promise<void> {
     const error = await this.#connected().established();
-    if (error !== undefined) throw new EtcdError("UNAVAILABLE", error.message, { cause: error, isUnsent: true });
+    if (error !== undefined) {
+      throw new EtcdError("UNAVAILABLE", this.#describe(error), { cause: error, isUnsent: true });
+    }
   }
 
   /** Connections opened so far. Two responses with the same count came from the same run of the server. */
@@ -58,7 +63,7 @@ export class GrpcTransport implements Transport {
   }
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
-    const answer = new Answer(listener, this.#options.responseSizeMax ?? 0x7fff_ffff);
+    const answer = new Answer(listener, this.#options.responseSizeMax ?? 0x7fff_ffff, this.#describe);
     const stream = this.#connected().open(path, headers, answer, listener.isRepeatable);
     answer.onRefused = () => stream.cancel();
     return {
@@ -95,6 +100,7 @@ export class GrpcTransport implements Transport {
 class Answer implements StreamListener {
   readonly #listener: CallListener;
   readonly #sizeMax: number;
+  readonly #describe: (error: Error) => string;
   #headers: ReadonlyMap<string, string> = new Map();
   #trailers: ReadonlyMap<string, string> | undefined;
   /** The message that comes, with its prefix, as far as it has come. */
@@ -105,7 +111,8 @@ class Answer implements StreamListener {
   #isOver = false;
   onRefused: () => void = () => {};
 
-  constructor(listener: CallListener, sizeMax: number) {
+  constructor(listener: CallListener, sizeMax: number, describe: (error: Error) => string) {
+    this.#describe = describe;
     this.#listener = listener;
     this.#sizeMax = sizeMax;
   }
@@ -174,7 +181,7 @@ class Answer implements StreamListener {
     if (status === "0" && kind === "complete") return undefined;
     if (status !== undefined) return new EtcdError(statusNamed(Number(status)), decoded(trailers.get("grpc-message")));
     if (kind !== "complete") {
-      return new EtcdError("UNAVAILABLE", error!.message, { cause: error, isUnsent: isUnseen });
+      return new EtcdError("UNAVAILABLE", this.#describe(error!), { cause: error, isUnsent: isUnseen });
     }
     const httpStatus = this.#headers.get(":status") ?? trailers.get(":status");
     return new EtcdError(

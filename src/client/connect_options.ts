@@ -1,0 +1,46 @@
+/** The arguments of `connect`, over either protocol. */
+
+import { endpointList } from "./arguments.ts";
+import type { CallerOptions } from "./caller.ts";
+import { OptionSet, type Rule, STRING } from "./options.ts";
+
+const AMOUNT: Rule = ["a number of at least 0", (given) => typeof given !== "object" && Number(given) >= 0];
+
+export const CONNECT: OptionSet = new OptionSet({
+  user: STRING,
+  password: STRING,
+  token: ["a string, or a function that returns one", (given) => ["string", "function"].includes(typeof given)],
+  connectTimeoutMs: AMOUNT,
+  requestSizeMax: AMOUNT,
+}, {
+  "username auth credentials": "pass { user, password } or { token }",
+  "namespace": "put the namespace's prefix into each key",
+  "ca cert cacert rootCertificate secretFile": 'pass { tls: { ca, cert, key } } to connect of "keelson/grpc"',
+});
+
+/** A password may hold an unescaped "/", but an "@" in a path is not the end of one. */
+const CREDENTIALS = /^(?!unixs?:)(\w+:\/\/|(?!\w+:\/\/))([^/]*|[^/:[]*:(?!\d+\/).*)@/is;
+
+/** Checks the login, and moves one out of the URLs, so that no error message shows a password. Throws a TypeError. */
+export function separateLogin<Options extends CallerOptions>(
+  endpoints: string | readonly string[],
+  options: Options,
+): [endpoints: string[], options: Options] {
+  const list = endpointList(endpoints);
+  const { user, password, token } = options;
+  if (!token && (user ? typeof password !== "string" : password)) {
+    throw new TypeError("the options user and password must be given together");
+  }
+  const inUrl = list.map((endpoint) => CREDENTIALS.exec(endpoint)?.[2]).find((text) => text?.includes(":"));
+  const [name, ...rest] = inUrl?.split(":").map(unescaped) ?? [];
+  const login = name === undefined || user || token ? options : { ...options, user: name, password: rest.join(":") };
+  return [list.map((endpoint) => endpoint.replace(CREDENTIALS, "$1")), login];
+}
+
+function unescaped(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

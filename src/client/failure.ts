@@ -1,0 +1,53 @@
+/** Describes a failed connection by its endpoint and its cause. On Node.js, `fetch` itself says only "fetch failed". */
+
+import { EtcdError } from "./error.ts";
+
+/** Node, Bun and Deno name the system's reason for a failed request. Browsers only say that it has failed. */
+export const TELLS_REASONS: boolean =
+  (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node !== undefined;
+
+/** By codes, and in Deno by words. */
+const NOT_CONNECTED = /ECONNREFUSED|ConnectionRefused|ENOTFOUND|client error \(Connect\)/;
+const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)|UnknownIssuer/;
+const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|InvalidContentType|before secure TLS connection/;
+const CLOSED =
+  /UND_ERR_SOCKET|ECONNRESET|HPE_|HTTPParserError|Malformed_HTTP|invalid HTTP version|was lost|speak HTTP\/2/;
+
+export function fetchFailure(reason: unknown, endpoint: string): EtcdError {
+  const isUnsent = NOT_CONNECTED.test(textOf(causesOf(reason)));
+  return new EtcdError("UNAVAILABLE", failureText(reason, endpoint), { cause: reason, isUnsent });
+}
+
+export function failureText(reason: unknown, endpoint: string): string {
+  const causes = causesOf(reason), all = textOf(causes);
+  const cause = causes.findLast(({ message }) => message !== "");
+  // OpenSSL's message is a line of its own source; `reason` is the readable part.
+  const text = (cause as { reason?: unknown } | undefined)?.reason ?? cause?.message.trim() ?? reason;
+  return `request to ${endpoint || "this page's server"} failed: ${text}${adviceFor(all, reason, endpoint)}`;
+}
+
+function textOf(causes: readonly Error[]): string {
+  return causes.map((cause) => `${(cause as { code?: unknown }).code} ${cause.name} ${cause.message}`).join("\n");
+}
+
+/** Outermost first. Node.js aggregates the failures of a name with several addresses. */
+function causesOf(error: unknown): Error[] {
+  if (typeof error !== "object" || error === null || !("message" in error)) return [];
+  const { cause, errors } = error as AggregateError;
+  return [error as Error, ...causesOf(cause ?? errors?.at(-1))];
+}
+
+function adviceFor(causes: string, reason: unknown, endpoint: string): string {
+  if (UNTRUSTED.test(causes)) return "; pass the cluster's CA as tls.ca (keelson/grpc) or in NODE_EXTRA_CA_CERTS";
+  if (NOT_TLS.test(causes)) return "; if the member has no TLS, use http://";
+  if (CLOSED.test(causes) && !/^(?:https|unixs):/.test(endpoint)) return "; if the member uses TLS, use https://";
+  // A browser reports a CORS refusal and an unreachable server alike, as a TypeError without a reason.
+  if (TELLS_REASONS || !(reason instanceof TypeError) || !("location" in globalThis)) return "";
+  const { origin } = location;
+  if (endpoint === "" || `${endpoint}/`.startsWith(`${origin}/`)) return "";
+  const mixed = origin.startsWith("https:") && endpoint.startsWith("http:")
+    ? " An https page may also be barred from calling http."
+    : "";
+  return `: either ${endpoint} is unreachable, or the browser blocked the request (CORS). ` +
+    `To allow this page, start the server with --cors ${origin}.${mixed}`;
+}
