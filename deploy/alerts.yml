@@ -140,6 +140,14 @@ groups:
           summary: "{{ $labels.instance }} is predicted to exceed its quota within four hours"
           description: "The prediction extrapolates the last four hours. Find the writer with keelson_quota_prefix_bytes and grpc_server_started_total."
 
+      - alert: KeelsonMemoryFilling
+        expr: keelson_unevictable_bytes / keelson_unevictable_limit_bytes > 0.75
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its memory for keys and history"
+          description: "Puts are rejected at 100%. Compact the history (--auto-compaction-retention), delete keys, or raise the memory limit."
+
       - alert: KeelsonNamespaceQuotaFilling
         expr: keelson_namespace_quota_ratio > 0.9
         for: 10m

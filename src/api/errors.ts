@@ -56,6 +56,10 @@ export const ApiError = {
   UNKNOWN_METHOD: etcdError(Code.UNKNOWN, "unknown method"),
   RANGE_STREAM_SORT: new RpcError(Code.UNIMPLEMENTED, "RangeStream does not support custom sort orders"),
   RANGE_STREAM_FILTER: new RpcError(Code.UNIMPLEMENTED, "RangeStream does not support revision filters"),
+  NO_MEMORY: new RpcError(
+    Code.RESOURCE_EXHAUSTED,
+    "keelson: keys and history have filled this member's memory; compact the history, delete keys, or raise its memory limit",
+  ),
   /** Ours: clients go on at another member. */
   IN_QUARANTINE: new RpcError(
     Code.UNAVAILABLE,

@@ -11,6 +11,8 @@ export const QUOTA_WARNING_RATIO = 0.8;
 export const FSYNC_WARNING_MS = 10;
 /** A value cache above this fraction of the memory limit may not fit: a member holds two while it installs a snapshot. */
 export const VALUE_CACHE_WARNING_RATIO = 0.5;
+/** What cannot leave memory is close to its limit from this fraction on: a second state, from a snapshot, may not fit. */
+export const MEMORY_WARNING_RATIO = 0.75;
 
 const DAY_MS = 86_400_000;
 

@@ -29,7 +29,7 @@ export function chooseValueCacheSize(
   if (valueCacheBytes > memoryLimit * VALUE_CACHE_WARNING_RATIO) {
     log.warn("--value-cache-bytes exceeds half of the memory limit; the member may run out of memory", fields);
   } else if (valueCacheBytes > 0 && valueCacheBytes < PLAUSIBLE_SIZE_MIN) {
-    log.warn("--value-cache-bytes is very small; most large values will be read from the disk", fields);
+    log.warn("--value-cache-bytes is very small; most values will be read from the disk", fields);
   } else log.info("sized the value cache", fields);
   return size;
 }

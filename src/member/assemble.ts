@@ -201,7 +201,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
 
   /** A snapshot has replaced the state, in which a compaction may have been scheduled. */
   function onInstalled(compaction: CompactionJob | undefined): void {
-    database.shelving.onStoreReplaced();
+    database.eviction.onStoreReplaced();
     publication.onInstalled();
     cluster.ownMembership.update();
     facade.onAccessChanged();

@@ -170,8 +170,8 @@ export class Lifecycle {
     const { loop, requests } = this.#parts;
     const { leadership, diskWatch } = this.#parts.leading;
     const { reconfiguration } = this.#parts.cluster;
-    const { appliedWaits, tokenWaits, timeoutMs } = this.#parts.core;
-    const { checkpointer } = this.#parts.database;
+    const { appliedWaits, tokenWaits, timeoutMs, memory } = this.#parts.core;
+    const { checkpointer, eviction } = this.#parts.database;
     loop.tick();
     const nowMs = clock.monotonicMs();
     leadership.tick(nowMs);
@@ -182,7 +182,8 @@ export class Lifecycle {
     appliedWaits.expire(nowMs);
     tokenWaits.expire(nowMs);
     checkpointer.consider(nowMs);
-    this.#parts.database.shelving.tick(nowMs);
+    eviction.tick(nowMs);
+    memory.tick();
   }
 
   #startDuties(): void {

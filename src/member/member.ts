@@ -17,6 +17,7 @@ import {
   type DatabaseSizes,
   measuredDisk,
   type MemberOptions,
+  type MemoryBudget,
   newKeyspace,
   newMembership,
   type Phases,
@@ -46,6 +47,7 @@ export class Member implements MemberDatabase {
   readonly name: string;
   /** The limit of the value cache in bytes; Infinity: none. */
   readonly valueCacheSize: number;
+  readonly memory: MemoryBudget;
   /** The state that this member serves: the door for whatever is asked about keys, leases and watches. */
   readonly facade: StateFacade;
   /** The replicated state itself, for tests that compare members. Services and metrics ask `facade` and `members`. */
@@ -66,6 +68,7 @@ export class Member implements MemberDatabase {
     this.clusterId = clusterId;
     this.name = foundation.options.name;
     this.valueCacheSize = foundation.options.valueCacheSize ?? Infinity;
+    this.memory = parts.core.memory;
     this.facade = parts.serving.facade;
     this.keyspace = parts.core.keyspace;
     this.membership = parts.core.membership;

@@ -28,7 +28,7 @@
  * applied_operations, kv_hash, corruption, quarantine (quarantine_record, majority, state_rebuild, replayed_state,
  * successor), space_alarm, space_monitor (prefix_survey), compactions (compaction),
  * auto_compaction, versions, leader_transfer, checkpoints (buckets with lease_rows, v2_store, checkpoint_state,
- * checkpoint_policy, opened_snapshot, checkpointer, shelving, state_hash, shared_work), starts (restore, database_start,
+ * checkpoint_policy, opened_snapshot, checkpointer, eviction, state_hash, shared_work), starts (restore, database_start,
  * bootstrap_defragment, force_new_cluster, bootstrap), joining (peer_urls), assemble, lifecycle (initial_election,
  * publication), facade (callers, verified_passwords, logins, state_access, watch_rights, response_headers,
  * state_reads, state_leases, state_usage, inspection/), statistics with measured_disk, raft_details, figures/,

@@ -284,7 +284,8 @@ interface MemberStart {
 
 function startMember(start: MemberStart): Promise<Member> {
   const { config, live, security, log, transport, figures, onFatal, piloted } = start;
-  const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
+  const memorySize = memoryLimit();
+  const valueCacheSize = chooseValueCacheSize(config, memorySize, log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     clock: systemClock,
@@ -336,6 +337,7 @@ function startMember(start: MemberStart): Promise<Member> {
     downgradeCheckMs: config.downgradeCheckTimeMs,
     keepsOldValues: valueCacheSize === Infinity,
     valueCacheSize,
+    memoryLimit: memorySize,
     savesRevisionTimes: true,
     refreshesDatabase: true,
     processFigures: figures,

@@ -1,5 +1,5 @@
 /**
- * The index file, `member/index`: what a start needs of the database's revisions, so that it reads no large value. This
+ * The index file, `member/index`: what a start needs of the database's revisions, so that it reads no evictable value. This
  * is the container; mvcc/restore/row_batch.ts defines the payloads. Integers are little endian.
  *
  *   file    | header, 512 bytes | block | block | ... | beyond the header's end: ignored

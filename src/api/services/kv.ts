@@ -174,11 +174,15 @@ function compact(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Ui
 }
 
 /**
- * Refuses what the quota has no room for, before anything else of the request is looked at, and raises the alarm. True: it
- * has been answered, or will be once the alarm is raised.
+ * Refuses what exceeds the memory or the quota, before the request is validated; the quota raises the alarm. True: it
+ * has its response, or will have once the alarm is raised.
  */
 export function refuseForSpace(facade: StateFacade, caller: Caller, call: UnaryCall, cost: number): boolean {
-  if (facade.hasRoomFor(cost)) return false;
+  if (facade.hasRoomFor(cost)) {
+    if (facade.hasMemoryFor(cost)) return false;
+    fail(call, ApiError.NO_MEMORY);
+    return true;
+  }
   // The alarm stops everybody's writes: nobody who could not write anyway may raise it by asking for too much.
   if (facade.access.checkUser(caller) !== undefined) fail(call, ApiError.NO_SPACE);
   else facade.raiseSpaceAlarm(() => fail(call, ApiError.NO_SPACE));

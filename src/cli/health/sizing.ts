@@ -3,7 +3,7 @@
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "../../base/size.ts";
-import { VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
+import { MEMORY_WARNING_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import type { Finding } from "../overview/mod.ts";
 
 /** The runtime, the Raft log in memory, values that no checkpoint has written, and the garbage collector's slack. */
@@ -32,6 +32,8 @@ export function memoryFindings(about: string, page: string): Finding[] {
     quota: valueOf("etcd_server_quota_backend_bytes"),
   };
   if (Object.values(use).some(Number.isNaN)) return [];
+  const unevictableMax = valueOf("keelson_unevictable_limit_bytes");
+  if (use.unevictable >= MEMORY_WARNING_RATIO * unevictableMax) return [fullFinding(about, use, unevictableMax)];
   const needed = neededMemory(use, 1);
   const isProjected = use.data >= PROJECTED_DATA_SIZE_MIN && use.quota > use.data;
   const neededAtQuota = isProjected ? neededMemory(use, use.quota / use.data) : needed;
@@ -41,6 +43,13 @@ export function memoryFindings(about: string, page: string): Finding[] {
   if (neededAtQuota <= use.limit) return [{ severity: "fine", about, text }, ...cacheFindings(about, use)];
   const remedy = "raise the memory limit, lower --value-cache-bytes or --quota-backend-bytes, or compact more often";
   return [{ severity: "warning", about, text, remedy }];
+}
+
+function fullFinding(about: string, { unevictable, limit }: MemoryUse, unevictableMax: number): Finding {
+  const text = `holds ${formatSize(unevictable)} of keys and history in memory, and refuses puts from ` +
+    `${formatSize(unevictableMax)}; its memory limit is ${formatSize(limit)}`;
+  const remedy = "compact the history, delete keys, or raise the memory limit";
+  return { severity: unevictable >= unevictableMax ? "problem" : "warning", about, text, remedy };
 }
 
 /** A cache that is too large does no harm until the data fills it. One without a limit was asked for by --memory-mlock. */

@@ -89,7 +89,7 @@ const MEMBER = group("Member", [
     "value-cache-bytes",
     "size",
     "0",
-    "Memory for values of 1 KiB or more, such as 512MiB (0: a quarter of the memory limit; unlimited with --memory-mlock).",
+    "Memory for cached values, such as 512MiB (0: a quarter of the memory limit; unlimited with --memory-mlock).",
   ),
   etcd("quota-backend-bytes", "int", "0", "Space quota for keys, history and leases (0: 2 GiB; negative: unlimited).", {
     schema: v.number(),

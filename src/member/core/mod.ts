@@ -4,7 +4,7 @@
  *
  * It knows nothing of the parts that use it.
  *
- * Read: options, replica, request_ids, pending_proposals, pending_reads, applied_waits, inbox, jobs (shared_work),
+ * Read: options, memory_budget, replica, request_ids, pending_proposals, pending_reads, applied_waits, inbox, jobs (shared_work),
  * turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
  * process_figures), progress_log; assemble.
  */
@@ -16,6 +16,7 @@ export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.
 export { Inbox } from "./inbox.ts";
 export { Jobs } from "./jobs.ts";
 export { measuredDisk } from "./measured_disk.ts";
+export { backlogSizeMax, cacheSizeMax, type MemoryBudget } from "./memory_budget.ts";
 export type {
   AccessOptions,
   ClusterOrigin,
@@ -25,7 +26,6 @@ export type {
   InitialMember,
   MemberOptions,
 } from "./options.ts";
-export { backlogSizeMax } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError, Proposals, type Settle } from "./pending_proposals.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";

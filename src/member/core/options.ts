@@ -151,18 +151,12 @@ export interface MemberOptions extends AccessOptions {
   readonly onValueDamage?: (damage: ValueDamage) => void;
   /** All values stay in memory, so that no read ever waits for the disk. Default: false. */
   readonly keepsOldValues?: boolean;
-  /** Bytes of memory for large values that the database file has. Default: no limit; only outdated values leave. */
+  /** Bytes that the process may use: see memory_budget.ts. Default: no limit. */
+  readonly memoryLimit?: number;
+  /** Bytes of memory for values that the database file has. Default: no limit; only large outdated values leave. */
   readonly valueCacheSize?: number;
   /** See `backlogSizeMax`. */
   readonly backlogSizeMax?: number;
-}
-
-/** Twice what a bulk load leaves in memory while checkpoints work. */
-const BACKLOG_SIZE_MIN = 256 << 20;
-
-/** Bytes of large values that may wait for a checkpoint, and of entries that may wait to be applied. */
-export function backlogSizeMax({ backlogSizeMax, valueCacheSize = Infinity }: MemberOptions): number {
-  return backlogSizeMax ?? Math.max(BACKLOG_SIZE_MIN, Number.isFinite(valueCacheSize) ? valueCacheSize / 2 : 0);
 }
 
 /** How long etcd waits for a proposal or a leader: 5 s, and two elections on top. */

@@ -18,7 +18,7 @@ export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" 
 }
 
 export interface DatabaseSubsystem {
-  readonly shelving: Eviction;
+  readonly eviction: Eviction;
   readonly checkpointer: Checkpointer;
   readonly backPressure: BackPressure;
   readonly install: SnapshotInstall;
@@ -35,12 +35,12 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     saved.then(() => statistics.snapshotSaveSeconds.observe((nowMs() - startMs) / 1000), () => {});
     return saved;
   };
-  const shelving = new Eviction({ ...core, database: directory.database });
+  const eviction = new Eviction({ ...core, database: directory.database });
   const backPressure = new BackPressure({ ...core, wal: links.wal });
   const checkpointer = new Checkpointer({
     ...core,
     backPressure,
-    shelving,
+    eviction,
     confState: () => raft.confState,
     wal: links.wal,
     state: links.checkpoint,
@@ -58,5 +58,5 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     onInstalled: links.onInstalled,
   });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);
-  return { shelving, checkpointer, backPressure, install, saveSnapshot, sizes };
+  return { eviction, checkpointer, backPressure, install, saveSnapshot, sizes };
 }

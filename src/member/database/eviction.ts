@@ -1,10 +1,10 @@
-/** Lets the store read large values from the database file, and keeps its cache within the limit (see mvcc/value_cache). */
+/** Lets the store read evictable values from the database file, and keeps its cache within the limit (see mvcc/values/value_cache). */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type Store, type ValueFile } from "../../state/mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { Job, JobState } from "../../base/steps.ts";
-import type { MemberOptions, Replica } from "../core/mod.ts";
+import { cacheSizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
 import { damagedValueText, LOST_VALUE_ADVICE } from "./damaged_value.ts";
 
 /** The database's present file as a value file; undefined where all values are to stay in memory. */
@@ -14,9 +14,9 @@ export function valueFileOf(database: Database, options: MemberOptions): ValueFi
 
 /** Any database file as a value file. */
 export function heldValueFile(held: HeldFile, path: string, options: MemberOptions): ValueFile {
-  const { onFatal, onValueDamage, valueCacheSize } = options;
+  const { onFatal, onValueDamage } = options;
   return {
-    cacheSizeMax: valueCacheSize ?? Infinity,
+    cacheSizeMax: (otherSize) => cacheSizeMax(options, otherSize),
     read(target, position) {
       const error = errorOf(held.readNow(target, position), target);
       if (error !== undefined) throw error;
@@ -97,10 +97,18 @@ export class Eviction {
   tick(nowMs: number): void {
     this.#deliveredRevision = this.#tickRevision;
     this.#tickRevision = this.#store.revision;
+    this.#store.resizeCache(this.#incomingSize());
     this.#evict();
     if (this.#replaced.length === 0 || this.#replaced[0].lookMs > nowMs) return;
     const { tryToClose } = this.#replaced.shift()!;
     if (!tryToClose()) this.#replaced.push({ tryToClose, lookMs: nowMs + PIN_LOOK_INTERVAL_MS });
+  }
+
+  /** Bytes to leave to the state of a snapshot that is being loaded. It is taken to be like the present one. */
+  #incomingSize(): number {
+    const { replica, options: { valueCacheSize = Infinity } } = this.#parts;
+    const store = this.#store;
+    return replica.phase === "installing" ? store.unevictableSize + Math.min(valueCacheSize, store.storedSize) : 0;
   }
 
   #evict(): void {

@@ -31,7 +31,7 @@ import { describes } from "./index_start.ts";
 const INDEXED_SIZE_MIN = 64 << 20;
 /**
  * A database gets an index only if that takes at most this share of its size, and loses it at twice the share. With
- * mostly small values the index would repeat the database's writes, and a start would be no faster.
+ * values not much larger than their keys the index would repeat the database's writes, and a start would be no faster.
  */
 const INDEX_SHARE_MAX = 0.25;
 /** That estimate passes over all rows, so after a refusal it is repeated only when the database has grown by this factor. */

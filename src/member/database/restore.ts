@@ -49,9 +49,9 @@ export interface RestoreTarget {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
   readonly log: Logger;
-  /** The file that is read, if large values may stay in it. Default: all come into memory. */
+  /** The file that is read, if evictable values may stay in it. Default: all come into memory. */
   readonly valueFile?: ValueFile;
-  /** With a value file: gives rows without reading their large values, as far as it describes the database. */
+  /** With a value file: gives rows without reading their evictable values, as far as it describes the database. */
   readonly index?: IndexFile;
 }
 
@@ -165,6 +165,7 @@ async function restoreRevisions(
   };
   while (scan !== undefined && await scan.step(visit)) {
     await turn();
+    store.resizeCache();
     // Outdated values make space for the newer ones that follow.
     if (store.isEvictionDue) { for (const job = store.evict(lastMain); !job.step(JOB_STEP_BUDGET);) await turn(); }
   }

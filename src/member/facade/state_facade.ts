@@ -12,7 +12,7 @@ import { Callers, type CallersParts } from "./callers.ts";
 import type { Compactions, SpaceAlarm } from "../space/mod.ts";
 import { Inspection } from "../inspection/mod.ts";
 import type { Job } from "../../base/steps.ts";
-import { type Begin, type Caller, type Settle, SharedWork, type WaitingCall } from "../core/mod.ts";
+import { type Begin, type Caller, type MemoryBudget, type Settle, SharedWork, type WaitingCall } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
@@ -36,6 +36,7 @@ export interface StateFacadeParts extends StateReadsParts, StateLeasesParts, Cal
   readonly headers: ResponseHeaders;
   readonly compactions: Compactions;
   readonly spaceAlarm: SpaceAlarm;
+  readonly memory: MemoryBudget;
   readonly hash: (settle: HashSettle) => void;
   readonly hashKv: (revision: number, settle: KvHashSettle, isCancelled?: () => boolean) => void;
   readonly wake: () => void;
@@ -157,6 +158,11 @@ export class StateFacade {
   /** Whether the quota has room for a request of that cost. */
   hasRoomFor(cost: number): boolean {
     return this.#keyspace.quota.hasRoomFor(cost);
+  }
+
+  /** Whether this member's memory allows a request of that cost. One that stores nothing always may proceed. */
+  hasMemoryFor(cost: number): boolean {
+    return cost === 0 || !this.#parts.memory.isExhausted;
   }
 
   /** Raises this member's NOSPACE alarm, and calls back when that is decided. */

@@ -25,9 +25,7 @@ export interface StateUsage {
   readonly slabAllocated: number;
   readonly slabLive: number;
   readonly evicted: number;
-  /** Memory of the store that no cache limit reduces: keys, rows, index and small values. */
-  readonly unevictableSize: number;
-  /** Large values: see StoreSizes and Store.unplacedSize. */
+  /** Evictable values: see StoreSizes and Store.unplacedSize. */
   readonly values: Readonly<Keyspace["store"]["valueCounts"]> & {
     readonly cachedSize: number;
     readonly loadedSize: number;
@@ -59,7 +57,6 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
     slabAllocated,
     slabLive,
     evicted,
-    unevictableSize: sizes.unevictable + sizes.history + sizes.index + sizes.places,
     values: {
       ...store.valueCounts,
       cachedSize: sizes.cached,

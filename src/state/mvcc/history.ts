@@ -16,7 +16,7 @@
  * chunk with one hop. The two names share a word with the flags:
  *
  *     bit 0      5                12                      26
- *         flags  first in block   first in chunk          flags of large rows
+ *         flags  first in block   first in chunk          flags of evictable rows
  *                (both as ids relative to the start)
  */
 
@@ -59,7 +59,7 @@ export class History {
 
   constructor(slabs: Slabs) {
     this.slabs = slabs;
-    this.cache = new ValueCache(this, (row, record) => this.loads.onEvicting(row, record));
+    this.cache = new ValueCache(this, (row, bytes, start, size) => this.loads.onEvicting(row, bytes, start, size));
     this.loads = new Loads(this, this.cache);
     this.#tail = new HistoryChunk(0, HISTORY_CHUNK_ROWS);
     // Id 0 stands for "no row", so a removed row takes its place.
@@ -247,7 +247,7 @@ export class History {
     view.valueSize = fullValueSize(view);
   }
 
-  /** The CRC-32C of a large row's KeyValue. It is computed only if no file has the row yet. */
+  /** The CRC-32C of an evictable row's KeyValue. It is computed only if no file has the row yet. */
   checksumOf(row: number): number {
     const position = this.get(row);
     const view = this.#stub;

@@ -1,7 +1,7 @@
 /**
  * The MVCC store: every revision of every key since the last compaction, each record once and in the bytes in which it is
- * served. Keys and small values are in memory. Large values are cached (`value_cache`), and otherwise loaded (`loads`) from a
- * file that the caller reads (`files`).
+ * served. Keys and the smallest values are in memory. All other rows are *evictable*: once a *value file* (the database, which the
+ * caller reads) has a *place* for one, its value may leave the cache, and a *stub* stays. A *load* brings it back.
  *
  * It knows nothing of leases (an id in a record is just a number), watchers, users, the log, formats of files or time. It is
  * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
@@ -21,9 +21,8 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
- * Read: types, record, slab, history (history_chunk, history_rows), key_index, state, write_transaction, range_job (row_sort, value_sort, page_counts), found_key, compaction
- * (revision_key, revision_hash, slab_packing), files (places, stub), value_cache (value_segment, eviction_job), loads
- * (file_read), value_source, value_window, deferred_copy, hash_job, revision_cursor, row_restore (row_batch, row_links, key_table, key_sort), row_walk, pin, store.
+ * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has the cache and
+ * the loads, and `restore` fills an empty store from a database or an index file.
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";

@@ -4,7 +4,7 @@
  *
  * There are four streams of appends: FRESH for records that transactions write, MOVED for stubs and for records that
  * compaction moves out of mostly dead slabs. Old records together in slabs of their own are not moved again with every
- * compaction. FRESH_VALUES and KEPT_VALUES are the same for large records, whose slabs are the value cache.
+ * compaction. FRESH_VALUES and KEPT_VALUES are the same for evictable records, whose slabs are the value cache.
  *
  * A slab counts its dead bytes and is freed when everything in it is dead and no stream appends to it. Freeing detaches
  * the buffer instead of leaving it to the garbage collector: a dropped 4 MiB buffer may otherwise stay resident for

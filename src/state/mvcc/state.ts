@@ -3,8 +3,8 @@
 import { History } from "./history.ts";
 import { CREATE, EVICTABLE, HAS_LEASE, TOMBSTONE } from "./history_chunk.ts";
 import { KeyIndex } from "./key_index.ts";
-import { EVICTABLE_SIZE_MIN } from "./limits.ts";
 import type { Load, LoadKind } from "./values/loads.ts";
+import { EVICTABLE_SIZE_MIN } from "./values/stub.ts";
 import { PageCounts } from "./range/page_counts.ts";
 import { Pins } from "./pin.ts";
 import { deleteEventSize, framedSize, RecordView, writeDeleteEvent } from "./record.ts";

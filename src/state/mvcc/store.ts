@@ -103,6 +103,13 @@ export class Store {
     return slabs.live - history.cache.copiedSize + history.files.size + history.rowCount * DATABASE_ROW_OVERHEAD;
   }
 
+  /** Bytes of memory outside the value cache: stubs, records that are not evictable, rows, places and the index. */
+  get unevictableSize(): number {
+    const { slabs, history, index } = this.#state;
+    const { cache, files } = history;
+    return slabs.live + slabs.dead - cache.usedSize + cache.listsSize + history.size + index.size + files.placesSize;
+  }
+
   sizes(): StoreSizes {
     const { slabs, history, index } = this.#state;
     return {
@@ -112,7 +119,6 @@ export class Store {
       cached: history.cache.size,
       unevictable: slabs.live + slabs.dead - history.cache.usedSize,
       loaded: history.loads.heldSize,
-      places: history.files.placesSize,
       slabDead: slabs.dead,
       history: history.size,
       index: index.size,
@@ -429,7 +435,7 @@ export class Store {
   }
 
   /**
-   * Makes the rows resident until the load is released; see loads.ts. Small rows and those that do not exist are ignored.
+   * Makes the rows resident until the load is released; see loads.ts. Rows that are not evictable or do not exist are ignored.
    * `onDone` is called only if the load is not done on return, and not after its release. A load pins no revision.
    */
   load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
@@ -440,7 +446,7 @@ export class Store {
     return this.#state.history.loads.counts;
   }
 
-  /** Bytes of large records that stay in memory until a checkpoint has written them. */
+  /** Bytes of evictable records that stay in memory until a checkpoint has written them. */
   get unplacedSize(): number {
     return this.#state.history.cache.unplacedSize;
   }
@@ -454,7 +460,7 @@ export class Store {
     return this.#state.history.files.newest !== undefined;
   }
 
-  /** The large rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
+  /** The evictable rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
   get places(): Places | undefined {
     return this.#state.history.files.newest?.places;
   }
@@ -463,7 +469,7 @@ export class Store {
     return this.#state.history.find(row) >= 0;
   }
 
-  /** The next large rows of the newest file behind `afterRow`, in file order: about `sizeMax` bytes, and none at its end. */
+  /** The next evictable rows of the newest file behind `afterRow`, in file order: about `sizeMax` bytes, and none at its end. */
   placedRows(afterRow: number, sizeMax: number): number[] {
     const { places } = this;
     const { history } = this.#state;
@@ -482,14 +488,14 @@ export class Store {
     return rows;
   }
 
-  /** Bytes of a large row's stub, framed like a record. */
+  /** Bytes of an evictable row's stub, framed like a record. */
   stubSize(row: number): number {
     const { history, view } = this.#state;
     history.readHead(row, view);
     return framedSize(stubSize(view));
   }
 
-  /** The rows of a cursor for `restoreBatch`, large ones as stubs for these places. */
+  /** The rows of a cursor for `restoreBatch`, evictable ones as stubs for these places. */
   openBatches(cursor: RevisionCursor, places: Places): RowBatches {
     return new RowBatches(this.#state, cursor, places);
   }
@@ -500,7 +506,7 @@ export class Store {
     files.add(file, places, compactRevision);
     files.prune(finishedCompactRevision);
     for (const row of files.damaged) if (places.indexOf(row) >= 0) files.damaged.delete(row);
-    cache.sizeMax = file.cacheSizeMax;
+    this.resizeCache();
     cache.onPlaced(places.lastRow);
   }
 
@@ -510,13 +516,19 @@ export class Store {
     cache.onPlaced(places.lastRow);
   }
 
+  /** Asks the newest file for the cache's limit, which falls as the store grows. `otherSize`: bytes to leave to another store. */
+  resizeCache(otherSize = 0): void {
+    const { files, cache } = this.#state.history;
+    if (files.newest !== undefined) cache.sizeMax = files.newest.file.cacheSizeMax(this.unevictableSize + otherSize);
+  }
+
   /** Whether `evict` may have something to do. */
   get isEvictionDue(): boolean {
     const { cache } = this.#state.history;
     return cache.size > 0 && (cache.isFull || cache.hasManyOutdated);
   }
 
-  /** The job that lets large values leave memory. See EvictionJob for the revision. */
+  /** The job that lets evictable values leave memory. See EvictionJob for the revision. */
   evict(deliveredRevision: number): EvictionJob {
     return new EvictionJob(this.#state.history, deliveredRevision);
   }
@@ -539,7 +551,7 @@ export class Store {
   /**
    * Appends a revision from a database, in revision order: `source[start, start + size)` is the KeyValue as etcd's key
    * bucket holds it. Throws WireError where it is not what etcd writes. Then `finishRestore`.
-   * `position`: where the newest value file has it, or 0. A large value that has one stays in memory only if the cache has space.
+   * `position`: where the newest value file has it, or 0. An evictable value that has one stays in memory only if the cache has space.
    */
   restoreRow(
     main: number,

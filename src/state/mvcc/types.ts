@@ -79,12 +79,10 @@ export interface StoreSizes {
   readonly evicted: number;
   /** The part of the slabs that counts towards the limit of the value cache. */
   readonly cached: number;
-  /** Used bytes of the other slabs: stubs and small records, dead ones included. */
+  /** Used bytes of the other slabs: stubs and records that are not evictable, dead ones included. */
   readonly unevictable: number;
   /** Records that loads hold. */
   readonly loaded: number;
-  /** The positions and checksums of large rows. */
-  readonly places: number;
   /** Records removed by compaction whose slabs are not yet freed. */
   readonly slabDead: number;
   readonly history: number;
@@ -95,7 +93,7 @@ export interface StoreSizes {
   readonly indexedCount: number;
 }
 
-/** Reads of large values. */
+/** Reads of evictable values. */
 export interface ValueCounts {
   /** Copied out of the cache. */
   hits: number;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { CERTIFICATE_WARNING_DAYS, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
+import { CERTIFICATE_WARNING_DAYS, MEMORY_WARNING_RATIO, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
 import { clockOffsetOf, DAMAGED_STATUS_TEXT, type Measurements } from "../../../src/cluster/membership/mod.ts";
 import { type Finding, findingsOf, summaryOf } from "../../../src/cli/overview/findings.ts";
 import { withAutopilots } from "../../../src/cli/health/autopilot.ts";
@@ -148,6 +148,7 @@ test("the alerts warn when `doctor` and the console do", () => {
   const thresholdOf = (alert: string) =>
     Number(new RegExp(`alert: ${alert}\\n.*? [<>] ([\\d.]+)\\n`, "s").exec(alerts)![1]);
   expect(thresholdOf("KeelsonCertificateExpires")).toBe(CERTIFICATE_WARNING_DAYS);
+  expect(thresholdOf("KeelsonMemoryFilling")).toBe(MEMORY_WARNING_RATIO);
   expect(thresholdOf("etcdDatabaseQuotaFilling")).toBe(QUOTA_WARNING_RATIO);
 });
 

@@ -26,6 +26,10 @@ const SITUATIONS: readonly { values: Record<string, number[]>; firing: string[] 
   { values: { keelson_backup_restorable_timestamp_seconds: [0, 890, 0] }, firing: [] },
   { values: { keelson_backup_restorable_timestamp_seconds: [0, 0, 0] }, firing: ["KeelsonBackupNotRestorable"] },
   { values: { keelson_namespace_quota_ratio: [0.95, 0.5, 0] }, firing: ["KeelsonNamespaceQuotaFilling"] },
+  {
+    values: { keelson_unevictable_bytes: [80, 70, 70], keelson_unevictable_limit_bytes: [100, 100, 100] },
+    firing: ["KeelsonMemoryFilling"],
+  },
   { values: { keelson_namespaces_ignored: [1, 0, 0] }, firing: ["KeelsonNamespaceIgnored"] },
   { values: { etcd_server_has_leader: [1, 1, 0] }, firing: ["etcdNoLeader"] },
   {

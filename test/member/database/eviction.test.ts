@@ -1,4 +1,4 @@
-/** A member that reads large values from its database file, beside one that keeps them in memory. */
+/** A member that reads values from its database file, beside one that keeps them in memory. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../src/gen/etcdserverpb/kv_pb.ts";
@@ -14,7 +14,7 @@ import { open } from "../../state/mvcc/support.ts";
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
 const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
 /** Around the smallest that is evicted, two pages, a leaf, and the writer's buffer. */
-const SIZES = [10, 1023, 1024, 3000, 8175, 8192, 70_000, 1_200_000];
+const SIZES = [40, 41, 900, 3000, 8175, 8192, 70_000, 1_200_000];
 const ROUNDS = 4;
 const LAST_REVISION = 1 + ROUNDS * SIZES.length;
 
@@ -52,7 +52,7 @@ async function seenOf(server: TestMember, from: number): Promise<unknown[]> {
   return [...seen, events, (await server.call(Maintenance.method.hashKV, {})).hash];
 }
 
-test("large values leave memory, and nobody can tell: after appends, a compaction, a rewrite and a restart", async () => {
+test("values leave memory, and no client can tell: after appends, a compaction, a rewrite and a restart", async () => {
   let server = await filled(false);
   const model = await filled(true);
   const sizes = ({ member }: TestMember) => member.keyspace.store.sizes();

@@ -1,5 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
+import { updateCrc32c } from "../../../src/base/crc32c.ts";
+import { ROW_BATCH_FORMAT } from "../../../src/state/mvcc/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import {
@@ -31,6 +33,16 @@ describe("a start", () => {
     expect(indexedCount(again)).toBe(3 * ROWS);
     expect(again.server.member.keyspace.store.sizes().cached).toBe(0);
     expect(await stateOf(again.server)).toEqual(before);
+  });
+
+  test("takes values of a few hundred bytes as stubs, too", async () => {
+    const { server } = await start();
+    for (let i = 0; i < 20; i++) await put(server, `key${i}`, large(`value${i}`, 300));
+    await checkpoint(server);
+    expect(text(filesOf(server).get(INDEX)!)).not.toContain("value");
+    const again = await start(server.disk.kill({ seed: 1 }));
+    expect(indexedCount(again)).toBe(20);
+    expect(await stateOf(again.server)).toEqual(await stateOf(server));
   });
 
   test("reads no part of the database that holds only large values", async () => {
@@ -113,6 +125,18 @@ describe("an index is not used", () => {
     await expectIgnored(diskWith(filesOf(other), filesOf(one).get(INDEX)), await stateOf(other));
   });
 
+  test("if another release has written it in its own format, and the next checkpoint replaces it", async () => {
+    const { server } = await filled();
+    const files = filesOf(server);
+    const header = new DataView(files.get(INDEX)!.buffer);
+    header.setUint32(8, ROW_BATCH_FORMAT - 1, true);
+    header.setUint32(508, updateCrc32c(0, files.get(INDEX)!, 0, 508), true);
+    await expectIgnored(diskWith(files, files.get(INDEX)), await stateOf(server));
+    const again = await start(diskWith(files, files.get(INDEX)));
+    await checkpoint(again.server);
+    expect(indexedCount(await start(again.server.disk.kill({ seed: 1 })))).toBeGreaterThan(0);
+  });
+
   test("once another program has written the database's meta pages", async () => {
     const { server } = await filled();
     const files = filesOf(server);
@@ -129,10 +153,10 @@ describe("no index is written", () => {
     expect(filesOf(again.server).has(INDEX)).toBe(false);
   });
 
-  test("while most bytes are in small values", async () => {
+  test("while most bytes are in keys", async () => {
     const { server } = await start();
     await put(server, "large", large("value"));
-    for (let i = 0; i < 10; i++) await put(server, `key${i}`, large("small", 900));
+    for (let i = 0; i < 10; i++) await put(server, large(`key${i}`, 900), "small");
     await checkpoint(server);
     expect(server.disk.trace.filter((line) => line.includes(INDEX))).toEqual([]);
     await put(server, "larger", large("value", 50_000));

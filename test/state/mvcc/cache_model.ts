@@ -7,8 +7,8 @@ import { TestDisk } from "./test_disk.ts";
 import { put, Random, remove } from "./support.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => utf8(`k${i}`));
-/** Around the smallest large value, and around the largest that shares a slab. */
-const SIZES = [0, 10, 1023, 1024, 1100, 1500, 2100, 5000, 17_000];
+/** Around the smallest evictable value, and around the largest that shares a slab. */
+const SIZES = [0, 10, 40, 41, 300, 1100, 1500, 2100, 5000, 17_000];
 const SLAB_SIZE = 16_384;
 
 interface Reader {

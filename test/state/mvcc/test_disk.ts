@@ -79,13 +79,15 @@ export class TestFile implements ValueFile {
   isReleased = false;
   /** Every read fails with it. */
   error: Error | undefined;
-  readonly cacheSizeMax: number;
   readonly #disk: TestDisk;
   #size = 0;
 
   constructor(disk: TestDisk) {
     this.#disk = disk;
-    this.cacheSizeMax = disk.cacheSizeMax;
+  }
+
+  cacheSizeMax(): number {
+    return this.#disk.cacheSizeMax;
   }
 
   reserve(size: number): number {

@@ -98,6 +98,41 @@ describe("the value cache", () => {
   });
 });
 
+describe("small values", () => {
+  /** 500 values of 100 bytes. */
+  function small(keyCount: number, cacheSize: number) {
+    const store = new Store(new SlabPool(4096));
+    const disk = new TestDisk(store, cacheSize);
+    const rows = numbers(500).map((i) => put(store, key(i % keyCount), new Uint8Array(100).fill(i)));
+    disk.checkpoint();
+    return { store, disk, rows };
+  }
+
+  test("stay in memory while the cache has space, even if they are outdated", () => {
+    const { store } = small(10, 80_000);
+    expect([store.hasStubs, store.isEvictionDue]).toEqual([false, false]);
+  });
+
+  test("leave a full cache, the outdated ones first", () => {
+    const { store, rows } = small(100, 20_000);
+    expect(store.sizes().cached).toBeLessThan(20_000);
+    expect(rows.slice(400).every((row) => store.isInMemory(row))).toBe(true);
+  });
+
+  test("enter the free space of the cache by a scan, which evicts nothing", () => {
+    const { store: from, disk, rows } = small(500, 40_000);
+    const store = new Store();
+    store.addFile(disk.file, new Places(), -1);
+    store.beginBulkRestore();
+    store.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.places!).next()!);
+    store.endBulkRestore();
+    disk.isCached = () => true;
+    store.load(rows, "scan", () => {}).release();
+    expect(rows.filter((row) => store.isInMemory(row)).length).toBeWithin(300, 400);
+    expect(store.isEvictionDue).toBe(false);
+  });
+});
+
 describe("a load", () => {
   test("reads neighbours together, shares its read with a second load, and is done at once from the page cache", () => {
     const { store, disk, rows, load } = filled(100, 2);

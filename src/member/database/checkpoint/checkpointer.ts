@@ -64,7 +64,7 @@ export interface CheckpointerParts {
   readonly directory: DataDirectory;
   readonly state: CheckpointState;
   readonly statistics: Statistics;
-  readonly shelving: Eviction;
+  readonly eviction: Eviction;
   readonly backPressure: BackPressure;
   /** Writes the file that says where a snapshot stands; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;

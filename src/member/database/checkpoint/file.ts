@@ -55,7 +55,7 @@ export interface CheckpointFileParts {
   readonly options: MemberOptions;
   readonly replica: Replica;
   readonly database: Database;
-  readonly shelving: Eviction;
+  readonly eviction: Eviction;
   readonly state: CheckpointState;
 }
 
@@ -136,7 +136,7 @@ export class CheckpointFile {
 
   /** Leaves in the file what compactions have removed since; a start carries them out again. */
   async append(capture: Capture, pace: WritePace): Promise<Written> {
-    const { database, replica, shelving } = this.#parts;
+    const { database, replica, eviction } = this.#parts;
     const { state } = capture;
     const { revision, finishedCompactRevision: finished, storedSize } = this.#state;
     const leases = await prepareLeases(state, pace);
@@ -148,7 +148,7 @@ export class CheckpointFile {
       pace,
     );
     this.#onWritten(capture, finished, storedSize + keys.passedSize);
-    shelving.onWritten(keys.places, false, state.compactRevision);
+    eviction.onWritten(keys.places, false, state.compactRevision);
     return written;
   }
 
@@ -163,7 +163,7 @@ export class CheckpointFile {
     catchUp: () => Promise<Capture>,
     onRound?: (file: WrittenFile) => Promise<void>,
   ): Promise<Written & { readonly capture: Capture }> {
-    const { options, database, replica: { keyspace: { store } }, shelving } = this.#parts;
+    const { options, database, replica: { keyspace: { store } }, eviction } = this.#parts;
     const finished = first.state.compactRevision;
     const leases = await prepareLeases(first.state, pace);
     const parts = [KeyBucket.whole(store, first.state)];
@@ -192,7 +192,7 @@ export class CheckpointFile {
     try {
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
       this.#onWritten(capture, finished, storedSize);
-      shelving.onWritten(parts[0].places, true, finished);
+      eviction.onWritten(parts[0].places, true, finished);
       return { ...written, capture };
     } finally {
       parts.at(-1)!.release();

@@ -1,5 +1,5 @@
 /**
- * Where an `OfflineState` keeps its large values: those of its database stay in that file, and those of later entries are
+ * Where an `OfflineState` keeps its evictable values: those of its database stay in that file, and those of later entries are
  * spilled to a temporary one. To the store both are one value file, in which the spill file follows the database.
  */
 
@@ -26,7 +26,6 @@ export interface SpillPlace {
 }
 
 export class OfflineValueFile implements ValueFile {
-  readonly cacheSizeMax: number;
   /** The error of the last read that failed. */
   error: Error | undefined;
   readonly #database: BoltDatabase;
@@ -38,7 +37,10 @@ export class OfflineValueFile implements ValueFile {
   constructor(database: BoltDatabase, place: SpillPlace | undefined) {
     this.#database = database;
     this.#place = place;
-    this.cacheSizeMax = Math.min(OFFLINE_CACHE_SIZE, place?.size ?? Infinity);
+  }
+
+  cacheSizeMax(): number {
+    return Math.min(OFFLINE_CACHE_SIZE, this.#place?.size ?? Infinity);
   }
 
   read(target: Uint8Array, position: number): void {
@@ -74,7 +76,7 @@ export class OfflineValueFile implements ValueFile {
     return this.#place !== undefined && store.unplacedSize >= (this.#place.size ?? SPILL_SIZE);
   }
 
-  /** Writes the large values after `revision`, the newest one that the files have, and evicts. Rejects with DiskError. */
+  /** Writes the evictable values after `revision`, the newest one that the files have, and evicts. Rejects with DiskError. */
   async spill(store: Store, revision: number): Promise<void> {
     const { disk, path } = this.#place!;
     const file = this.#spill ??= await openNameless(disk, path);

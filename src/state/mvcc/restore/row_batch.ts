@@ -3,13 +3,13 @@
  * one piece, and what the history needs of each is beside them, so none is parsed. Integers are little endian.
  *
  *     batch        record | record | ... | descriptor | descriptor | ... | u32 number of rows
- *     record       as in a slab (record.ts); for a large row that the database has at a known position, its stub (stub.ts)
+ *     record       as in a slab (record.ts); for an evictable row that the database has at a known position, its stub (stub.ts)
  *     descriptor   0  f64 main revision
  *                  8  f64 position of the KeyValue in the database; 0 unless the record is a stub
  *                 16  u32 sub revision
  *                 20  u32 flags of the row (history_chunk.ts), and in bits 8 to 15 the size of a stub's lease field
  *
- * Small values are included because a start needs them in memory, and in the database they lie between the large ones.
+ * Values that are not evictable are included, because a start needs them in memory.
  */
 
 import { CREATE, EVICTABLE, HAS_LEASE, STUB, TOMBSTONE } from "../history_chunk.ts";
@@ -19,8 +19,8 @@ import type { RevisionCursor } from "../revision_cursor.ts";
 import type { StoreState } from "../state.ts";
 import { stubSize, writeStub } from "../values/stub.ts";
 
-/** Changes with this layout, with the flags in it, with that of a stub, and with the size from which a value is large. */
-export const ROW_BATCH_FORMAT = 2;
+/** Changes with this layout, with the flags in it, with that of a stub, and with the size from which a value is evictable. */
+export const ROW_BATCH_FORMAT = 3;
 
 export const DESCRIPTOR_MAIN = 0;
 export const DESCRIPTOR_POSITION = 8;

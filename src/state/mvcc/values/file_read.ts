@@ -32,7 +32,7 @@ export class LoadBuffer {
   }
 }
 
-/** A large row that loads hold. Without `buffer`, `read` and `error`, its record is in the cache. */
+/** An evictable row that loads hold. Without `buffer`, `read` and `error`, its record is in the cache. */
 export class HeldRow {
   /** The row. */
   readonly id: number;

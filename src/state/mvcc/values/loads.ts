@@ -23,13 +23,13 @@ const POINT_READS_MAX = 32;
 const SCAN_READS_MAX = 8;
 
 /**
- * "point": the values may enter the cache, and are read first. "scan": the cache stays as it is. "verify": reads the
+ * "point": the values may enter the cache, and are read first. "scan": nothing leaves the cache. "verify": reads the
  * rows from the disk even if they are in memory, reports damage, and holds nothing.
  */
 export type LoadKind = "point" | "scan" | "verify";
 
 export class Load {
-  /** Bytes of the large KeyValues among its rows. */
+  /** Bytes of the evictable KeyValues among its rows. */
   size = 0;
   /** For Loads only. */
   readonly rows: HeldRow[] = [];
@@ -133,12 +133,12 @@ export class Loads {
   }
 
   /** A record is about to leave the cache. Loads that hold it get a copy. */
-  onEvicting(row: number, record: Uint8Array): void {
+  onEvicting(row: number, bytes: Uint8Array, start: number, size: number): void {
     const held = this.#held.get(row);
     if (held === undefined || held.buffer !== undefined || held.read !== undefined) return;
-    held.buffer = new LoadBuffer(record.length);
+    held.buffer = new LoadBuffer(size);
     held.buffer.retain();
-    held.buffer.bytes.set(record);
+    held.buffer.bytes.set(bytes.subarray(start, start + size));
   }
 
   #hold(load: Load, row: number, kind: LoadKind, missing: HeldRow[]): void {
@@ -232,7 +232,8 @@ export class Loads {
       held.offset = start + held.size - framedSize(held.size);
       buffer.retain();
       writeFrame(buffer.bytes, held.offset, held.size);
-      const position = held.isPoint && !history.files.isClosed ? history.find(held.id) : -1;
+      const isWanted = held.isPoint || this.#cache.wantsScanned(framedSize(held.size));
+      const position = isWanted && !history.files.isClosed ? history.find(held.id) : -1;
       if (position >= 0) this.#cache.admit(history.chunk, position, buffer.bytes, held.offset);
     }
     buffer.release();

@@ -12,7 +12,7 @@ interface Page {
   readonly checksums: Uint32Array;
 }
 
-/** For each large row in a database file: where its KeyValue begins, and that KeyValue's CRC-32C. Rows and positions ascend. */
+/** For each evictable row in a database file: where its KeyValue begins, and that KeyValue's CRC-32C. Rows and positions ascend. */
 export class Places {
   readonly #pages: Page[] = [];
   #count = 0;

@@ -11,6 +11,11 @@ import { type RecordView, sizeWithValue, writeWithValue } from "../record.ts";
 
 export const STUB_VALUE_SIZE = 12;
 export const STUB_CHECKSUM_OFFSET = 8;
+/**
+ * A value of at least this size is *evictable*: it may leave memory once the database has it. A smaller one would save
+ * nothing: its stub takes 12 bytes, its place 20, and the entry for a cached copy 8.
+ */
+export const EVICTABLE_SIZE_MIN = 41;
 
 const value = new Uint8Array(STUB_VALUE_SIZE);
 const words = new DataView(value.buffer);

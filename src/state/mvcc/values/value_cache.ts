@@ -1,16 +1,16 @@
 /**
- * The large records that are in memory. They have slabs of their own, so a write is not copied again to be cached, and the
+ * The evictable records that are in memory. They have slabs of their own, so a write is not copied again to be cached, and the
  * garbage collector sees a few objects for each slab and none for a value.
  *
- * A large row is in one of three states:
+ * An evictable row is in one of three states:
  *
  *     whole    its record is in a value slab                        written or restored
  *     stub     STUB: its record is a stub (stub.ts)              evicted, or restored without its value
- *     copied   STUB and COPIED: a value slab has a copy, too     read again by a point load
+ *     copied   STUB and COPIED: a value slab has a copy, too     read again by a load
  *
  * Eviction sweeps one slab at a time, and reads nothing from the disk. Slabs that mostly hold outdated values go first; then
  * the oldest, from which HOT records move to the newest instead of leaving (FIFO with a second chance). Only point reads set
- * HOT or add copies, so a scan evicts nothing. Records that no checkpoint has written cannot leave; they do not count
+ * HOT, and a scan adds copies only of small records and only into free space, so it evicts nothing. Records that no checkpoint has written cannot leave; they do not count
  * towards the limit, or a burst of writes would displace every hot value.
  */
 
@@ -19,9 +19,9 @@ import type { HistoryRows } from "./history_rows.ts";
 import { framedSize, recordSizeAt, RecordView } from "../record.ts";
 import { KEPT_VALUES, MOVED } from "../slab.ts";
 import { stubSize, writeStub } from "./stub.ts";
-import { ValueSegment } from "./value_segment.ts";
+import { SMALL_RECORD_SIZE_MAX, ValueSegment } from "./value_segment.ts";
 
-/** Outdated values are rarely read. Above this size, or this share of the limit, they leave even if there is space. */
+/** Outdated values are rarely read. Above this size, or this share of the limit, large ones leave even if there is space. */
 const OUTDATED_SIZE_MAX = 32 * 1024 * 1024;
 const OUTDATED_SHARE_MAX = 1 / 4;
 /** Eviction frees this share of the limit for the values that are read until it runs again. */
@@ -30,7 +30,7 @@ const HEADROOM_SHARE = 1 / 16;
 const COPY_SHARE_MAX = 1 / 2;
 
 /** Gets a record just before it leaves memory. */
-type EvictionListener = (row: number, record: Uint8Array) => void;
+type EvictionListener = (row: number, bytes: Uint8Array, start: number, size: number) => void;
 
 export class ValueCache {
   /** Bytes of value slabs that count towards the limit, with the dead records between the others. */
@@ -47,7 +47,6 @@ export class ValueCache {
   /** The segments that have unplaced records. */
   #unplaced: ValueSegment[] = [];
   #sequence = 0;
-  #currentSize = 0;
   /** The size of the largest copy for which there was no space since the last eviction. */
   #wantedSize = 0;
   readonly #view = new RecordView();
@@ -68,6 +67,11 @@ export class ValueCache {
     return this.#segments.reduce((sum, segment) => sum + (segment?.offsetAt(segment.count) ?? 0), 0);
   }
 
+  /** Bytes of the lists that the segments keep of their records. */
+  get listsSize(): number {
+    return this.#segments.reduce((sum, segment) => sum + (segment?.listSize ?? 0), 0);
+  }
+
   /** Whether eviction is near enough that point reads should mark their rows. */
   get isTracking(): boolean {
     return 2 * (this.size + this.unplacedSize) > this.sizeMax;
@@ -78,11 +82,12 @@ export class ValueCache {
   }
 
   get hasManyOutdated(): boolean {
-    const outdatedSize = this.size + this.unplacedSize - this.#currentSize;
+    let outdatedSize = 0;
+    for (const segment of this.#segments) if (segment?.hasLargeRecords) outdatedSize += segment.outdatedSize;
     return outdatedSize > Math.min(OUTDATED_SIZE_MAX, this.sizeMax * OUTDATED_SHARE_MAX);
   }
 
-  /** Whether a restored record of this size can stay in memory. */
+  /** Whether a record of this size can be added without causing an eviction. */
   fits(size: number): boolean {
     return this.size + size <= this.sizeMax * (1 - HEADROOM_SHARE);
   }
@@ -93,10 +98,10 @@ export class ValueCache {
     if (segment.placed === segment.count) this.#unplaced.push(segment);
     segment.push(row, size);
     this.unplacedSize += size;
-    this.#addCurrent(segment, size);
+    segment.currentSize += size;
   }
 
-  /** The newest file has the large rows up to `lastRow`, except those that are compacted. */
+  /** The newest file has the evictable rows up to `lastRow`, except those that are compacted. */
   onPlaced(lastRow: number): void {
     let keptCount = 0;
     for (const segment of this.#unplaced) {
@@ -110,16 +115,21 @@ export class ValueCache {
     this.#unplaced.length = keptCount;
   }
 
-  /** A large row's key was written again. Watchers may still need its value as `prev_kv`. */
+  /** An evictable row's key was written again. Watchers may still need its value as `prev_kv`. */
   onOutdated(chunk: HistoryChunk, position: number): void {
     if (!chunk.isInMemory(position)) return;
     const slab = chunk.valueSlabAt(position);
     const size = recordSizeAt(this.#history.slabs.buffers[slab], chunk.valueOffsetAt(position));
-    this.#addCurrent(this.#segments[slab]!, -size);
+    this.#segments[slab]!.currentSize -= size;
     chunk.setFlags(position, chunk.flagsAt(position) | HOT);
   }
 
-  /** Keeps a copy of a stub's record, which a point load has read, if there is space. It moves no other record. */
+  /** Whether a record that a scan has read is worth a copy. Without it, every list would read each small value again. */
+  wantsScanned(size: number): boolean {
+    return size < SMALL_RECORD_SIZE_MAX && this.fits(size);
+  }
+
+  /** Keeps a copy of a stub's record, which a load has read, if there is space. It moves no other record. */
   admit(chunk: HistoryChunk, position: number, bytes: Uint8Array, start: number): void {
     const size = recordSizeAt(bytes, start);
     if (chunk.isInMemory(position) || chunk.endsAt(position) !== Infinity) return;
@@ -135,7 +145,7 @@ export class ValueCache {
     this.copiedSize += size;
   }
 
-  /** Moves a large record that is in memory to the newest slab, and returns its size. */
+  /** Moves an evictable record that is in memory to the newest slab, and returns its size. */
   move(chunk: HistoryChunk, position: number): number {
     const { slabs } = this.#history;
     const from = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
@@ -147,7 +157,7 @@ export class ValueCache {
     return size;
   }
 
-  /** Takes a large record out of memory, unless no file has it intact. Returns whether it did. */
+  /** Takes an evictable record out of memory, unless no file has it intact. Returns whether it did. */
   evict(chunk: HistoryChunk, position: number): boolean {
     const { slabs, files } = this.#history;
     const row = chunk.rowAt(position);
@@ -157,7 +167,7 @@ export class ValueCache {
     const size = recordSizeAt(bytes, start);
     if (chunk.isStub(position)) this.copiedSize -= size;
     else if (!this.#writeStub(chunk, position, size)) return false;
-    this.#onEvicting(row, bytes.subarray(start, start + size));
+    this.#onEvicting(row, bytes, start, size);
     chunk.setFlags(position, chunk.flagsAt(position) & ~(COPIED | HOT) | STUB);
     this.#drop(chunk, position, slab, size);
     return true;
@@ -185,8 +195,10 @@ export class ValueCache {
   mostOutdated(sequenceEnd: number): ValueSegment | undefined {
     let best: ValueSegment | undefined;
     let bestShare = 1 / 2;
+    const { isFull } = this;
     for (const segment of this.#segments) {
       if (segment === undefined || segment.swept === segment.placed || segment.sequence >= sequenceEnd) continue;
+      if (!isFull && !segment.hasLargeRecords) continue;
       const share = segment.currentSize / segment.sizeOf(segment.swept, segment.count);
       if (share >= bestShare) continue;
       best = segment;
@@ -233,17 +245,12 @@ export class ValueCache {
     // A slab that fills slowly would otherwise be the oldest, and the record would be evicted next.
     segment.sequence = this.#sequence++;
     this.size += record.length;
-    if (chunk.endsAt(position) === Infinity) this.#addCurrent(segment, record.length);
+    if (chunk.endsAt(position) === Infinity) segment.currentSize += record.length;
   }
 
   #drop(chunk: HistoryChunk, position: number, slab: number, size: number): void {
-    if (chunk.endsAt(position) === Infinity) this.#addCurrent(this.#segments[slab]!, -size);
+    if (chunk.endsAt(position) === Infinity) this.#segments[slab]!.currentSize -= size;
     this.#history.slabs.markDead(slab, size);
-  }
-
-  #addCurrent(segment: ValueSegment, size: number): void {
-    segment.currentSize += size;
-    this.#currentSize += size;
   }
 
   #segmentOf(slab: number): ValueSegment {

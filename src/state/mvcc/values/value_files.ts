@@ -1,5 +1,5 @@
 /**
- * A *value file* is a database file, with the places of the large rows in it. Their values may leave memory (value_cache.ts) and
+ * A *value file* is a database file, with the places of the evictable rows in it. Their values may leave memory (value_cache.ts) and
  * are then read from it (loads.ts).
  *
  * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
@@ -25,8 +25,8 @@ export interface ValueDamage {
 
 /** A file whose bytes do not change while it is held. A read fails with CompactedError if the member has stopped. */
 export interface ValueFile {
-  /** Bytes that the values of this file may take in memory. */
-  readonly cacheSizeMax: number;
+  /** Bytes that the values of this file may take in memory, beside `otherSize` bytes that cannot be evicted. */
+  cacheSizeMax(otherSize: number): number;
   /** Fills `target`, or throws. It blocks the thread. */
   read(target: Uint8Array, position: number): void;
   /** Fills `target` if that needs no disk I/O, and returns whether it did. It never throws. */

@@ -1,7 +1,9 @@
 const ENTRIES_MIN = 4;
+/** For a smaller record the read costs far more than its bytes, so it stays in memory for as long as the cache has space. */
+export const SMALL_RECORD_SIZE_MAX = 1024;
 
 /**
- * The large records of one slab, in the order in which they were appended. An entry is stale once its row is removed or
+ * The evictable records of one slab, in the order in which they were appended. An entry is stale once its row is removed or
  * its record has moved.
  *
  *     0 ... evicted or moved ... swept ... in a database file ... placed ... in memory only ... count
@@ -21,6 +23,21 @@ export class ValueSegment {
   constructor(slab: number, sequence: number) {
     this.slab = slab;
     this.sequence = sequence;
+  }
+
+  /** On average. */
+  get hasLargeRecords(): boolean {
+    return this.sizeOf(0, this.count) >= this.count * SMALL_RECORD_SIZE_MAX;
+  }
+
+  /** Bytes of the entries that are not swept yet, and outdated or stale. */
+  get outdatedSize(): number {
+    return this.sizeOf(this.swept, this.count) - this.currentSize;
+  }
+
+  /** Bytes of memory that the entries take. */
+  get listSize(): number {
+    return this.#rows.byteLength + this.#offsets.byteLength;
   }
 
   rowAt(index: number): number {
@@ -45,8 +62,8 @@ export class ValueSegment {
   }
 
   #grow(): void {
-    const rows = new Float64Array(4 * this.count);
-    const offsets = new Uint32Array(4 * this.count + 1);
+    const rows = new Float64Array(2 * this.count);
+    const offsets = new Uint32Array(2 * this.count + 1);
     rows.set(this.#rows);
     offsets.set(this.#offsets);
     this.#rows = rows;
