@@ -11,6 +11,7 @@ import { KUBERNETES_GROUPS, KUBERNETES_ROWS } from "./kubernetes_rows.ts";
 import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
+import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
 import { STORAGE_GROUPS, STORAGE_ROWS } from "./storage_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
 
@@ -19,6 +20,7 @@ export const ROWS: Row[] = [
   ...CONSOLE_ROWS,
   ...COMMAND_ROWS,
   ...MEMORY_ROWS,
+  ...SMALL_VALUE_ROWS,
   ...TLS_ROWS,
   ...FRONT_ROWS,
   ...ACCESS_ROWS,
@@ -34,6 +36,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...CONSOLE_GROUPS,
   ...COMMAND_GROUPS,
   ...MEMORY_GROUPS,
+  ...SMALL_VALUE_GROUPS,
   ...TLS_GROUPS,
   ...FRONT_GROUPS,
   ...ACCESS_GROUPS,
