@@ -25,7 +25,6 @@ import { type Places, type RevisionCursor, revisionKey, type Store } from "../..
 import type { ConfState } from "../../cluster/raft/mod.ts";
 import { type BoltRow, bucketOfRows, type BucketSource } from "../../storage/bolt/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
-import { ReadAhead } from "./read_ahead.ts";
 
 /** Names of the buckets. */
 export const Bucket = {
@@ -141,19 +140,16 @@ export function otherBuckets(
 /** Revisions of a captured state: all that a compaction at the state's leaves, or those behind one that a file has. */
 export class KeyBucket implements BucketSource {
   readonly name = utf8(Bucket.KEY);
-  readonly #store: Store;
   readonly #open: () => RevisionCursor;
   #cursor: RevisionCursor | undefined;
-  #readAhead: ReadAhead | undefined;
 
-  private constructor(store: Store, open: () => RevisionCursor) {
-    this.#store = store;
+  private constructor(open: () => RevisionCursor) {
     this.#open = open;
   }
 
   /** The caller pins the state's compact revision. */
   static whole(store: Store, { endRow, compactRevision }: CapturedState): KeyBucket {
-    return new KeyBucket(store, () => store.openRevisions(0, endRow, compactRevision));
+    return new KeyBucket(() => store.openRevisions(0, endRow, compactRevision));
   }
 
   /**
@@ -161,7 +157,7 @@ export class KeyBucket implements BucketSource {
    * `afterRevision`.
    */
   static behind(afterRevision: number, store: Store, { endRow }: CapturedState): KeyBucket {
-    return new KeyBucket(store, () => store.openRevisions(afterRevision, endRow, 0));
+    return new KeyBucket(() => store.openRevisions(afterRevision, endRow, 0));
   }
 
   open(): RevisionCursor {
@@ -170,13 +166,12 @@ export class KeyBucket implements BucketSource {
 
   /** A writer that calls this calls `release` in the end. */
   prepare(size: number): Promise<void> | undefined {
-    this.#readAhead ??= new ReadAhead(this.#store, this.#open());
-    return this.#readAhead.prepare(this.passedSize, size);
+    return this.#cursor!.prepare(size);
   }
 
   /** Releases the values that `prepare` has loaded. */
   release(): void {
-    this.#readAhead?.release();
+    this.#cursor?.release();
   }
 
   /** Where in the file its rows are, once it is written. */

@@ -8,10 +8,13 @@ import { EVICTABLE, type HistoryChunk, survivesCompaction, TOMBSTONE } from "./h
 import { framedSize } from "./record.ts";
 import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
 import { Places } from "./values/places.ts";
+import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";
 import type { StoreState } from "./state.ts";
 
 /** What a page says about each of its rows. */
 const ELEMENT_SIZE = 16;
+/** Windows of values that `prepare` reads ahead, so that the disk works while the caller copies. */
+export const READ_AHEAD_WINDOWS = 8;
 
 export class RevisionCursor {
   readonly #state: StoreState;
@@ -21,6 +24,9 @@ export class RevisionCursor {
   #chunk: HistoryChunk | undefined;
   #position = -1;
   #isEvictable = false;
+  /** The loaded rows, with `passedSize` before and after each window, and the cursor at the last of them. */
+  readonly #windows: { readonly start: number; readonly end: number; readonly values: ValueWindow }[] = [];
+  #scout: RevisionCursor | undefined;
   keySize = 0;
   /** Bytes of the KeyValue. */
   valueSize = 0;
@@ -67,6 +73,51 @@ export class RevisionCursor {
       if (from >= this.#endRow) return false;
     }
     return false;
+  }
+
+  /**
+   * Loads the values of this row and the next `size` bytes, so that copying them does not block. If it returns a promise, wait
+   * and call it again. Call `release` in the end.
+   */
+  prepare(size: number): Promise<void> | undefined {
+    const windows = this.#windows;
+    while (windows.length > 0 && windows[0].end < this.passedSize) windows.shift()!.values.close();
+    if (windows.length === 0 && !this.#state.hasStubs) return undefined;
+    const end = this.passedSize + size;
+    // One window a call beyond those that are needed, so that no call takes long.
+    while ((windows.at(-1)?.end ?? -1) < end && this.#loadWindow());
+    const aheadSize = (windows.at(-1)?.end ?? Infinity) - this.passedSize;
+    if (windows.length < READ_AHEAD_WINDOWS && aheadSize < READ_AHEAD_WINDOWS * VALUE_WINDOW_SIZE) this.#loadWindow();
+    return windows.find(({ start, values }) => start <= end && values.wait !== undefined)?.values.wait;
+  }
+
+  /** After `prepare`: why a value near this row could not be read. */
+  get error(): Error | undefined {
+    return this.#windows.at(0)?.values.error;
+  }
+
+  release(): void {
+    for (const { values } of this.#windows.splice(0)) values.close();
+  }
+
+  /** Returns false at the end of the rows. */
+  #loadWindow(): boolean {
+    const rows: number[] = [];
+    if (this.#windows.length === 0) {
+      this.#scout = new RevisionCursor(this.#state, 0, this.#endRow, this.#compactRevision);
+      this.#scout.#row = this.#row;
+      this.#scout.passedSize = this.passedSize;
+      if (this.#isEvictable) rows.push(this.#row);
+    }
+    const scout = this.#scout!, start = scout.passedSize;
+    while (rows.length < VALUE_WINDOW_ROWS && scout.passedSize < start + VALUE_WINDOW_SIZE && scout.next()) {
+      rows.push(scout.#row);
+    }
+    if (rows.length === 0) return false;
+    const values = new ValueWindow(this.#state, "scan");
+    values.load(rows);
+    this.#windows.push({ start, end: scout.passedSize, values });
+    return true;
   }
 
   /** This row and the following ones, until they are `countMax` or have `sizeMax` bytes. The cursor stays where it is. */

@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { REWRITE_RETRY_MS } from "../../../src/member/database/checkpoint/writer.ts";
-import { READ_AHEAD_SIZE } from "../../../src/member/database/read_ahead.ts";
+import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
+import { READ_AHEAD_WINDOWS } from "../../../src/state/mvcc/revision_cursor.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -117,7 +118,7 @@ test("a long rewrite never blocks, holds few values, and lets checkpoints and sn
     heldSizeMax = Math.max(heldSizeMax, store.sizes().loaded);
   });
   expect(unplacedSizeMax).toBeLessThan((store.revision - before) * 2000 / 3);
-  expect(heldSizeMax).toBeWithin(1, READ_AHEAD_SIZE + 3 * 1024 * 1024);
+  expect(heldSizeMax).toBeWithin(1, READ_AHEAD_WINDOWS * VALUE_WINDOW_SIZE + 3 * 1024 * 1024);
   expect([store.valueCounts.blockingReads, store.sizes().loaded, story.rewriteCount]).toEqual([0, 0, 1]);
   expect(Object.keys(log.with("still rewriting the database")[0].fields)).toEqual(
     expect.arrayContaining(["bytes", "total-bytes", "rate", "remaining"]),
