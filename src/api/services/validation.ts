@@ -2,6 +2,7 @@
  * Finds faults of a KV request that show without looking at any state, with etcd's texts (api.md section 3 of the
  * reference).
  */
+import { hasFilters, isIndexOrder } from "../../base/range_request.ts";
 import type { Steps } from "../../base/steps.ts";
 import {
   type Objection,
@@ -14,8 +15,6 @@ import {
   type DeleteRangeRequest,
   type PutRequest,
   type RangeRequest,
-  SortOrder,
-  SortTarget,
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
@@ -38,12 +37,8 @@ export function checkRange(request: RangeRequest): ApiError | undefined {
 export function checkRangeStream(request: RangeRequest): ApiError | undefined {
   const objection = checkRange(request);
   if (objection !== undefined) return objection;
-  const isDefaultOrder = request.sortOrder === SortOrder.NONE ||
-    (request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.ASCEND);
-  if (!isDefaultOrder) return ApiError.RANGE_STREAM_SORT;
-  const isFiltered = request.minModRevision !== 0 || request.maxModRevision !== 0 || request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0;
-  return isFiltered ? ApiError.RANGE_STREAM_FILTER : undefined;
+  if (!isIndexOrder(request)) return ApiError.RANGE_STREAM_SORT;
+  return hasFilters(request) ? ApiError.RANGE_STREAM_FILTER : undefined;
 }
 
 export function checkPut(request: PutRequest): ApiError | undefined {

@@ -1,11 +1,12 @@
 /** Put and delete inside a write transaction, with the lease attachments they change. */
 import { assert } from "../../base/assert.ts";
+import { newRangeRequest } from "../../base/range_request.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { WIRE_BYTES, wireTag } from "../../base/varint.ts";
 import type { Keyspace } from "../keyspace/mod.ts";
-import { NO_ROW, type RangeJob, type RangeQuery, RecordView, type WriteTransaction } from "../mvcc/mod.ts";
+import { NO_ROW, type RangeJob, RecordView, type WriteTransaction } from "../mvcc/mod.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { DeletedResult } from "./response.ts";
@@ -81,7 +82,7 @@ export function* previousRecords(
   rangeEnd: Uint8Array,
   answer: Reservation,
 ): Steps<RangeJob> {
-  const job = write.openRange(rangeOf(key, rangeEnd));
+  const job = write.openRange(newRangeRequest(key, rangeEnd));
   assert(typeof job !== "string", "the head can be read");
   const state = yield* finishRange(job, answer);
   assert(state === "done", "nothing is compacted while an entry is applied");
@@ -97,20 +98,4 @@ function* detachDeleted(keyspace: Keyspace, firstRow: number, endRow: number): S
   }
 }
 
-/** A plain range at the head. */
-export function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): RangeQuery {
-  return {
-    key,
-    rangeEnd,
-    revision: 0,
-    limit: 0,
-    sortOrder: 0,
-    sortTarget: 0,
-    keysOnly: false,
-    countOnly: false,
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: 0,
-  };
-}
+export { newRangeRequest as rangeOf };

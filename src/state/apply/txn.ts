@@ -2,6 +2,7 @@
  * Transactions with etcd's rules: the branches of the whole tree are chosen on the state before it, then the chosen
  * operations are checked, and only when all of them can succeed is anything written.
  */
+import { newRangeRequest } from "../../base/range_request.ts";
 import { assert } from "../../base/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
@@ -29,7 +30,7 @@ import {
 } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type ApplyError, failed, type Outcome, Pace, succeeded } from "./outcome.ts";
-import { deleteSteps, finishRange, previousRecords, putIn, rangeOf } from "./operations.ts";
+import { deleteSteps, finishRange, previousRecords, putIn } from "./operations.ts";
 import {
   deleteResult,
   nestedTxnResult,
@@ -199,7 +200,7 @@ function* compareValue(choice: Choice, compare: Compare): Steps<boolean | undefi
 
 function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefined> {
   const { store, view, answer, pace } = choice;
-  const job = view.openRange(rangeOf(compare.key, compare.rangeEnd));
+  const job = view.openRange(newRangeRequest(compare.key, compare.rangeEnd));
   if (typeof job === "string") return undefined;
   answer?.keep(job);
   const window = new ValueWindow(store, "scan");

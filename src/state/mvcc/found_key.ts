@@ -1,5 +1,6 @@
+import { hasFilters } from "../../base/range_request.ts";
 import type { StoreState } from "./state.ts";
-import { hasFilters, NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
+import { NO_ROW, type RangeQuery, RECORD_FULL } from "./types.ts";
 
 /** Whether a query asks for the whole record of one key, without a filter. Limit and order change nothing for one key. */
 export function isPlainGet(query: RangeQuery): boolean {

@@ -220,6 +220,11 @@ export class History {
     this.keySize = size;
   }
 
+  copyKey(row: number): Uint8Array {
+    this.locateKey(row);
+    return this.keyBytes.slice(this.keyStart, this.keyStart + this.keySize);
+  }
+
   /** Reads a row's record. That blocks if it is not resident. */
   readRecord(row: number, view: RecordView): void {
     const position = this.get(row);

@@ -398,19 +398,13 @@ export class KeyIndex {
   /** Gives a leaf the longest prefix its keys share: what the first and the last of sorted keys have in common. */
   #lengthenLeafPrefix(leaf: Leaf): void {
     const history = this.#history;
-    const first = this.#keyOf(leaf.rows[0]);
+    const first = history.copyKey(Math.abs(leaf.rows[0]));
     const last = leaf.rows[leaf.count - 1];
     history.locateKey(last < 0 ? -last : last);
     const common = commonSize(first, 0, first.length, history.keyBytes, history.keyStart, history.keySize);
     leaf.prefix = first.slice(0, common);
     leaf.prefixSize = common;
     this.#computeLeafHeads(leaf);
-  }
-
-  #keyOf(row: number): Uint8Array {
-    const history = this.#history;
-    history.locateKey(row < 0 ? -row : row);
-    return history.keyBytes.slice(history.keyStart, history.keyStart + history.keySize);
   }
 
   #splitLeaf(): void {

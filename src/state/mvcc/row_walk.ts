@@ -56,7 +56,7 @@ export class RowWalk {
           left = this.#visitFrom(newest, left, visit);
           if (this.#row === Infinity) continue;
         }
-        this.#stopAtKeyOf(newest);
+        this.#key = this.#state.history.copyKey(newest);
         return left;
       }
       slot = 0;
@@ -89,12 +89,6 @@ export class RowWalk {
     history.locateKey(row);
     return history.keySize >= length &&
       compareRanges(history.keyBytes, history.keyStart, length, this.#prefix, 0, length) === 0;
-  }
-
-  #stopAtKeyOf(row: number): void {
-    const { history } = this.#state;
-    history.locateKey(row);
-    this.#key = history.keyBytes.slice(history.keyStart, history.keyStart + history.keySize);
   }
 
   #finish(left: number): number {

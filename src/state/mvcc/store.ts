@@ -204,9 +204,7 @@ export class Store {
 
   /** A copy of a row's key. */
   key(row: number): Uint8Array {
-    const history = this.#state.history;
-    history.locateKey(row);
-    return history.keyBytes.slice(history.keyStart, history.keyStart + history.keySize);
+    return this.#state.history.copyKey(row);
   }
 
   /** The row of the same key before this one, a tombstone or not; NO_ROW if there was none or it has been removed. */

@@ -1,34 +1,6 @@
-/** The vocabulary of the store's door: queries, outcomes, forms of a record, sizes. */
+/** The vocabulary of the store's interface: queries, outcomes, forms of a record, sizes. */
 
-/** RangeRequest.SortOrder and SortTarget (frozen: on the wire). */
-export const SORT_NONE = 0;
-export const SORT_ASCEND = 1;
-export const SORT_DESCEND = 2;
-export const SORT_BY_KEY = 0;
-export const SORT_BY_VERSION = 1;
-export const SORT_BY_CREATE = 2;
-export const SORT_BY_MOD = 3;
-export const SORT_BY_VALUE = 4;
-
-/** The fields of a RangeRequest. A decoded request is a RangeQuery. int64 fields are clamped numbers. */
-export interface RangeQuery {
-  readonly key: Uint8Array;
-  /** Empty: the single key. One zero byte: every key from `key` on. Otherwise exclusive. */
-  readonly rangeEnd: Uint8Array;
-  /** 0 or negative: the head. */
-  readonly revision: number;
-  /** 0 or negative: no limit. */
-  readonly limit: number;
-  readonly sortOrder: number;
-  readonly sortTarget: number;
-  readonly keysOnly: boolean;
-  readonly countOnly: boolean;
-  /** Filters; 0 is off. */
-  readonly minModRevision: number;
-  readonly maxModRevision: number;
-  readonly minCreateRevision: number;
-  readonly maxCreateRevision: number;
-}
+export type { RangeQuery } from "../../base/range_request.ts";
 
 /** Why a revision cannot be read, compacted or hashed. Each has its error text at the api. */
 export type RevisionError = "compacted" | "future";
@@ -51,7 +23,7 @@ export const NO_ROW = 0;
  */
 /** The KeyValue as it is stored. */
 export const RECORD_FULL = 0;
-/** Without value and lease: keys_only as etcd 3.7 answers it from its index. */
+/** Without value and lease: keys_only as etcd 3.7 serves it from its index. */
 export const RECORD_KEYS_ONLY = 1;
 /** Without value: keys_only when sorted by value. */
 export const RECORD_WITHOUT_VALUE = 2;
@@ -115,7 +87,7 @@ export interface OperationCounts {
   putSize: number;
 }
 
-/** A HashKV answer. */
+/** A HashKV result. */
 export interface KeyValueHash {
   readonly hash: number;
   readonly hashRevision: number;
@@ -125,9 +97,4 @@ export interface KeyValueHash {
    * (as in etcd), so the two must not be compared.
    */
   readonly hasNoLiveKeys?: true;
-}
-
-export function hasFilters(query: RangeQuery): boolean {
-  return query.minModRevision !== 0 || query.maxModRevision !== 0 || query.minCreateRevision !== 0 ||
-    query.maxCreateRevision !== 0;
 }

@@ -161,7 +161,7 @@ export class DeleteJob {
   readonly #main: number;
   readonly #transactionRow: number;
   #rangeEnd: Uint8Array;
-  // Where the walk goes on: at this key, or after it.
+  // Where the walk continues: at this key, or after it.
   #key: Uint8Array;
   #isAfter = false;
   #isDone = false;
@@ -176,7 +176,7 @@ export class DeleteJob {
     this.endRow = this.firstRow;
   }
 
-  /** Goes on for about `budget` units: an entry visited is one, a tombstone written two more. True when done. */
+  /** Works for about `budget` units: an entry visited is one, a tombstone written two more. True when done. */
   step(budget: number): boolean {
     if (this.#isDone) return true;
     assert(this.#state.history.nextRow === this.endRow, "nothing else is written while a range is deleted");
@@ -211,7 +211,7 @@ export class DeleteJob {
       const leaf = index.leaf;
       const stop = leaf === endLeaf ? endSlot : leaf.count;
       let deleted = 0;
-      // A step visits at least one entry; the next step goes on after it.
+      // A step visits at least one entry; the next step continues after it.
       for (; slot < stop && (left >= 0 || visited === 0); slot++) {
         left--;
         visited = leaf.rows[slot];
@@ -223,7 +223,7 @@ export class DeleteJob {
       if (deleted > 0) index.addLive(-deleted);
       if (slot === stop && leaf === endLeaf) return true;
       if (slot < stop || (left < 0 && visited !== 0)) {
-        this.#goOnAfter(visited);
+        this.#continueAfter(visited);
         return false;
       }
       if (!index.nextLeaf()) return true;
@@ -232,11 +232,9 @@ export class DeleteJob {
   }
 
   // Copies the place, because the request's buffer is used again and the index may change before the next step.
-  #goOnAfter(entry: number): void {
-    const history = this.#state.history;
+  #continueAfter(entry: number): void {
     if (!this.#isAfter) this.#rangeEnd = this.#rangeEnd.slice();
-    history.locateKey(entry < 0 ? -entry : entry);
-    this.#key = history.keyBytes.slice(history.keyStart, history.keyStart + history.keySize);
+    this.#key = this.#state.history.copyKey(Math.abs(entry));
     this.#isAfter = true;
   }
 

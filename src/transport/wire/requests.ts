@@ -1,6 +1,9 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { newRangeRequest, type RangeRequest } from "../../base/range_request.ts";
 import { WireError, WireReader } from "../../base/varint.ts";
+
+export { type RangeRequest, SortOrder, SortTarget } from "../../base/range_request.ts";
 
 /**
  * Levels of nested transactions that are decoded, well within the stack of every runtime. Deeper ones are answered "too
@@ -9,26 +12,6 @@ import { WireError, WireReader } from "../../base/varint.ts";
 export const TXN_DEPTH_MAX = 1000;
 /** Deeper still it is malformed input: Go's parser counts two messages a level and stops at 10,000. */
 export const TXN_DEPTH_VALID_MAX = 4999;
-
-/** RangeRequest.SortOrder and SortTarget (frozen). Unknown numbers are kept as they came, for the validation to refuse. */
-export const SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
-export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as const;
-
-export interface RangeRequest {
-  key: Uint8Array;
-  rangeEnd: Uint8Array;
-  limit: number;
-  revision: number;
-  sortOrder: number;
-  sortTarget: number;
-  serializable: boolean;
-  keysOnly: boolean;
-  countOnly: boolean;
-  minModRevision: number;
-  maxModRevision: number;
-  minCreateRevision: number;
-  maxCreateRevision: number;
-}
 
 export interface PutRequest {
   key: Uint8Array;
@@ -219,24 +202,6 @@ export function decodeCompactionRequest(bytes: Uint8Array): CompactionRequest {
     else reader.skip(tag);
   }
   return request;
-}
-
-function newRangeRequest(): RangeRequest {
-  return {
-    key: EMPTY_BYTES,
-    rangeEnd: EMPTY_BYTES,
-    limit: 0,
-    revision: 0,
-    sortOrder: 0,
-    sortTarget: 0,
-    serializable: false,
-    keysOnly: false,
-    countOnly: false,
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: 0,
-  };
 }
 
 function newPutRequest(): PutRequest {

@@ -4,7 +4,7 @@
  * throw DiskError.
  */
 
-import { rangeOf } from "../../../state/apply/mod.ts";
+import { newRangeRequest } from "../../../base/range_request.ts";
 import { utf8Text } from "../../../base/bytes.ts";
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
@@ -128,7 +128,7 @@ export class OfflineState {
 
   /** Up to `limit` keys of a range, encoded as the `kvs` of a RangeResponse. `revision` must be in the history. */
   range(key: Uint8Array, rangeEnd: Uint8Array, revision: number, limit: number): Uint8Array {
-    const job = this.#keyspace.store.openRange({ ...rangeOf(key, rangeEnd), revision, limit }, false);
+    const job = this.#keyspace.store.openRange({ ...newRangeRequest(key, rangeEnd), revision, limit }, false);
     if (typeof job === "string") throw new Error(`no range at revision ${revision}: ${job}`);
     try {
       while (job.step(JOB_STEP_BUDGET) !== "done");

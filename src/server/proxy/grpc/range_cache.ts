@@ -3,10 +3,10 @@
  * needed, or after CACHE_TTL_MS. The proxy learns of other writes, and of revoked permissions and tokens, only by asking.
  */
 
-import { isFromKey, latin1, successor } from "../../../base/bytes.ts";
+import { isFromKey, successor } from "../../../base/bytes.ts";
 import { type Interval, IntervalTree } from "../../../base/interval_tree.ts";
 import { PROXY_CACHE_SIZE_MAX, PROXY_CACHED_RANGE_SIZE_MAX, PROXY_CACHED_RANGES_MAX } from "./limits.ts";
-import type { RangeRequest } from "../../../transport/wire/mod.ts";
+import { rangeQueryId, type RangeRequest } from "../../../base/range_request.ts";
 
 /** How long a response is served without asking the cluster again, counted from when the request for it was sent. */
 export const CACHE_TTL_MS = 2000;
@@ -40,7 +40,7 @@ export class RangeCache {
 
   /** `asker` distinguishes callers who may not see the same keys. */
   get(request: RangeRequest, asker: string, nowMs: number): Uint8Array | undefined {
-    const id = idOf(request, asker);
+    const id = rangeQueryId(request) + asker;
     const found = this.#cached.get(id);
     if (found === undefined || nowMs >= found.untilMs) {
       this.#remove(id);
@@ -59,7 +59,7 @@ export class RangeCache {
    */
   add(request: RangeRequest, asker: string, answer: Uint8Array, answerRevision: number, askedMs: number): void {
     const { revision } = request;
-    const id = idOf(request, asker);
+    const id = rangeQueryId(request) + asker;
     if (answerRevision < this.#changeRevision || !(request.serializable || this.#cached.has(id))) return;
     this.#remove(id);
     const size = answer.length + 3 * id.length;
@@ -104,15 +104,6 @@ export class RangeCache {
     sameKeys.delete(id);
     if (sameKeys.size === 0) this.#present.delete(start, end);
   }
-}
-
-/** Equal for requests that have equal answers; whether an old one is accepted makes no difference to it. */
-function idOf(request: RangeRequest, asker: string): string {
-  const { key, rangeEnd, limit, revision, sortOrder, sortTarget, keysOnly, countOnly } = request;
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
-  const numbers = [key.length, rangeEnd.length, limit, revision, sortOrder, sortTarget, Number(keysOnly)];
-  numbers.push(Number(countOnly), minModRevision, maxModRevision, minCreateRevision, maxCreateRevision);
-  return `${numbers.join(" ")} ${latin1(key)}${latin1(rangeEnd)}${asker}`;
 }
 
 function intervalOf(key: Uint8Array, rangeEnd: Uint8Array): Interval {

@@ -4,9 +4,9 @@
  */
 
 import { MergeSort } from "../../../base/merge_sort.ts";
+import { SortTarget } from "../../../base/range_request.ts";
 import { RecordView } from "../record.ts";
 import type { StoreState } from "../state.ts";
-import { SORT_BY_CREATE, SORT_BY_MOD } from "../types.ts";
 
 export class RowSort {
   readonly #state: StoreState;
@@ -60,8 +60,8 @@ export class RowSort {
 
   #numberOf(row: number): number {
     const history = this.#state.history;
-    if (this.#target === SORT_BY_MOD) return history.mainOf(row);
+    if (this.#target === SortTarget.MOD) return history.mainOf(row);
     history.readHead(row, this.#view);
-    return this.#target === SORT_BY_CREATE ? this.#view.createRevision : this.#view.version;
+    return this.#target === SortTarget.CREATE ? this.#view.createRevision : this.#view.version;
   }
 }

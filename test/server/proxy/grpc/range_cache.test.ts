@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
+import { ScalarType } from "@bufbuild/protobuf";
 import { utf8 } from "../../../../src/base/bytes.ts";
+import { RangeRequestSchema } from "../../../../src/gen/etcdserverpb/kv_pb.ts";
 import { PROXY_CACHED_RANGE_SIZE_MAX, PROXY_CACHED_RANGES_MAX } from "../../../../src/server/proxy/grpc/limits.ts";
 import { CACHE_TTL_MS, RangeCache } from "../../../../src/server/proxy/grpc/range_cache.ts";
 import { decodeRangeRequest, type RangeRequest } from "../../../../src/transport/wire/mod.ts";
@@ -9,6 +11,16 @@ const NONE = new Uint8Array(0);
 function range(key: string, rangeEnd = "", rest: Partial<RangeRequest> = {}): RangeRequest {
   return { ...decodeRangeRequest(NONE), key: utf8(key), rangeEnd: utf8(rangeEnd), serializable: true, ...rest };
 }
+
+test("requests that differ in any field of the protocol but `serializable` do not share a response", () => {
+  const cache = new RangeCache();
+  cache.add(range(""), "", utf8("plain"), 5, 0);
+  const sharing = RangeRequestSchema.fields.filter(({ number, scalar }) => {
+    const bytes = scalar === ScalarType.BYTES ? [number << 3 | 2, 1, 97] : [number << 3, 1];
+    return cache.get(decodeRangeRequest(Uint8Array.from(bytes)), "", 0) !== undefined;
+  });
+  expect(sharing.map(({ name }) => name)).toEqual(["serializable"]);
+});
 
 test("an answer is kept until one of its keys changes", () => {
   const cache = new RangeCache();
