@@ -10,13 +10,15 @@ export class MemoryCgroup implements Disposable {
   readonly #path: string;
   readonly #version: typeof V1;
 
+  /** Removes one that a killed process has left behind. */
+  static remove(name: string): void {
+    const { path } = placeOf(name);
+    if (existsSync(path)) rmdirSync(path);
+  }
+
   /** Throws a MissingRequirement where this process may not create one. */
-  constructor(size: number) {
-    const own = readFileSync("/proc/self/cgroup", "utf8");
-    const parentV1 = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(own)?.[1];
-    this.#version = parentV1 === undefined ? V2 : V1;
-    const parent = parentV1 ?? /^0::(.*)$/m.exec(own)?.[1] ?? "";
-    this.#path = join(this.#version.root, parent, "keelson-bench");
+  constructor(size: number, name: string = "keelson-bench") {
+    ({ path: this.#path, version: this.#version } = placeOf(name));
     try {
       // An interrupted run may have left it. This fails while it is in use.
       this[Symbol.dispose]();
@@ -41,6 +43,16 @@ export class MemoryCgroup implements Disposable {
     return `sh ${script} ${command}`;
   }
 
+  /** Like `wrap`, as words to put before a command. */
+  get entering(): string[] {
+    return ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(this.#path, "cgroup.procs")];
+  }
+
+  /** Where the hierarchy is mounted. A process reads its limit there. */
+  get root(): string {
+    return this.#version.root;
+  }
+
   /** Whether the kernel has killed a process at the limit. */
   get hasKilled(): boolean {
     return /^oom_kill [1-9]/m.test(readFileSync(join(this.#path, this.#version.events), "utf8"));
@@ -54,6 +66,13 @@ export class MemoryCgroup implements Disposable {
   #set(file: string, value: number): void {
     writeFileSync(join(this.#path, file), String(value), { flag: "r+" });
   }
+}
+
+function placeOf(name: string): { path: string; version: typeof V1 } {
+  const own = readFileSync("/proc/self/cgroup", "utf8");
+  const parentV1 = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(own)?.[1];
+  const version = parentV1 === undefined ? V2 : V1;
+  return { path: join(version.root, parentV1 ?? /^0::(.*)$/m.exec(own)?.[1] ?? "", name), version };
 }
 
 export const MEMORY_CGROUP: Requirement = { provide: () => new MemoryCgroup(2 ** 30)[Symbol.dispose]() };

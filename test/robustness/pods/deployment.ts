@@ -1,4 +1,4 @@
-/** Members that manage themselves: each in a pod, all with the same command, a secret, and a size file. */
+/** Members in pods. By default they manage themselves, all with the same command, a secret, and a size file. */
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type TlsOptions } from "../../../src/client/grpc/mod.ts";
@@ -6,7 +6,7 @@ import { Cluster, KV, Maintenance, type Member } from "../../../src/client/messa
 import { type Client, EtcdError } from "../../../src/client/mod.ts";
 import { bytes, prefixEnd } from "../client.ts";
 import { check, type Context } from "../context.ts";
-import { delay } from "../server.ts";
+import { delay, type End } from "../server.ts";
 import { Tool } from "../tool.ts";
 import type { CommandResult, Mount, Pod } from "./pod.ts";
 import { PodNetwork } from "./pod_network.ts";
@@ -26,17 +26,24 @@ const WITNESS_PREFIX = "/witness/";
 export interface DeploymentOptions {
   /** Members are NAME-0, NAME-1, and so on. Default: "db". */
   readonly name?: string;
-  /** Whether `--cluster-peers` lists three hosts, or is one name beside a size file. */
-  readonly peers: "list" | "one name";
+  /** Whether `--cluster-peers` lists three hosts, or is one name beside a size file. "none": each start has its flags. */
+  readonly peers: "list" | "one name" | "none";
+  /** Members get no secret, and so use neither TLS nor authentication. */
+  readonly isPlaintext?: boolean;
   readonly flags?: readonly string[];
   /** Another deployment, whose network and secret this one shares. */
   readonly beside?: Deployment;
 }
 
 export interface StartOptions {
+  /** Default: the subject. */
+  readonly command?: readonly string[];
+  /** Default: that of the index. */
+  readonly hostName?: string;
   /** After the common flags, so they override those. */
   readonly flags?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
+  /** One at /data replaces the member's own volume. */
   readonly mounts?: readonly Mount[];
   /** DNS keeps the records that it has, until `publish`. */
   readonly isUnpublished?: boolean;
@@ -46,8 +53,8 @@ export class Deployment {
   readonly network: PodNetwork;
   /** The directory that pods see as /config. */
   readonly config: string;
-  /** The credentials of root, from `keelson cert issue`. */
-  readonly tls: TlsOptions;
+  /** The directory that pods see as /backup. */
+  readonly backup: string;
   readonly #context: Context;
   readonly #options: DeploymentOptions;
   readonly #name: string;
@@ -68,18 +75,27 @@ export class Deployment {
     this.#name = options.name ?? "db";
     this.network = network;
     this.config = join(context.directory, `${this.#name}-config`);
-    mkdirSync(this.config);
+    this.backup = join(context.directory, `${this.#name}-backup`);
+    for (const path of [this.config, this.backup]) mkdirSync(path, { recursive: true, mode: 0o700 });
     const secret = join(this.config, "secret");
     const text = options.beside === undefined
       ? new Tool(context, ["secret", "new"]).succeeds().output
       : readFileSync(join(options.beside.config, "secret"));
     writeFileSync(secret, text, { mode: 0o600 });
     new Tool(context, ["cert", "issue", "root", "--secret-file", secret, "--out", this.config]).succeeds();
+    this.setSize(3);
+  }
+
+  get isPlaintext(): boolean {
+    return this.#options.isPlaintext ?? false;
+  }
+
+  /** The credentials of root, from `keelson cert issue`. */
+  get tls(): TlsOptions {
     const [ca, cert, key] = ["ca.crt", "root.crt", "root.key"].map((file) =>
       readFileSync(join(this.config, file), "utf8")
     );
-    this.tls = { ca, cert, key };
-    this.setSize(3);
+    return { ca, cert, key };
   }
 
   nameOf(index: number): string {
@@ -108,11 +124,17 @@ export class Deployment {
 
   /** Starts a member in a new pod, and so at a new address. Its old pod is killed first. */
   async start(index: number, options: StartOptions = {}): Promise<void> {
+    await this.createPod(index, options);
+    void this.run(index, options);
+  }
+
+  /** Like `start`, but the pod has no process yet. */
+  async createPod(index: number, options: StartOptions = {}): Promise<Pod> {
     await this.#pods.get(index)?.delete();
-    const volumes = { "/data": this.volumeOf(index), "/backup": join(this.#context.directory, `${this.#name}-backup`) };
+    const volumes = { "/data": this.volumeOf(index), "/backup": this.backup };
     for (const source of Object.values(volumes)) mkdirSync(source, { recursive: true, mode: 0o700 });
     const pod = await this.network.createPod({
-      name: this.nameOf(index),
+      name: options.hostName ?? this.nameOf(index),
       domain: DOMAIN,
       search: [DOMAIN],
       mounts: [
@@ -123,20 +145,27 @@ export class Deployment {
     });
     this.#pods.set(index, pod);
     if (!options.isUnpublished) this.publish(index);
-    this.run(index, options);
+    return pod;
   }
 
   async startAll(count = 3, options: StartOptions = {}): Promise<void> {
     for (let index = 0; index < count; index++) await this.start(index, options);
   }
 
-  /** Starts the member's process in the pod that it has. */
-  run(index: number, { flags = [], environment = {} }: StartOptions = {}): void {
-    const peers = this.#options.peers === "list"
-      ? ["--cluster-peers", [0, 1, 2].map((i) => this.nameOf(i)).join(",")]
-      : ["--cluster-peers", DOMAIN, "--cluster-size-file", "/config/size"];
-    const common = [...peers, "--secret-file", SECRET_FILE, "--data-dir", "/data", ...this.#options.flags ?? []];
-    void this.pod(index).start([...this.#context.settings.subject, ...common, ...flags], { environment });
+  /** Starts the member's process in the pod that it has. Resolves when it has ended. */
+  run(index: number, options: StartOptions = {}): Promise<End> {
+    const command = options.command ?? this.#context.settings.subject;
+    return this.pod(index).start([...command, ...this.flagsOf(options)], { environment: options.environment });
+  }
+
+  flagsOf({ flags = [] }: StartOptions): string[] {
+    const peers = {
+      "list": ["--cluster-peers", [0, 1, 2].map((i) => this.nameOf(i)).join(",")],
+      "one name": ["--cluster-peers", DOMAIN, "--cluster-size-file", "/config/size"],
+      "none": [],
+    }[this.#options.peers];
+    const secret = this.isPlaintext ? [] : ["--secret-file", SECRET_FILE];
+    return [...peers, ...secret, "--data-dir", "/data", ...this.#options.flags ?? [], ...flags];
   }
 
   /** Points the member's own name, and its part of the name for all, to an address. Default: that of its pod. */

@@ -3,6 +3,7 @@
  * own /etc/hosts and /etc/resolv.conf, and volumes. The namespaces belong to a process that ends with the test's.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -13,6 +14,7 @@ import type { End } from "../server.ts";
 const SHARED = ["/bin", "/sbin", "/lib", "/lib64", "/usr", PROJECT_DIRECTORY];
 const UNKNOWN_HARDWARE = "02:00:00:00:ff:ff";
 const COMMAND_MS_MAX = 60_000;
+const OUTPUT_SIZE_MAX = 16 << 20;
 
 export interface Mount {
   /** A file or directory of this machine. */
@@ -39,8 +41,15 @@ export interface ContainerOptions {
   readonly user?: number;
 }
 
+export interface CommandOptions extends ContainerOptions {
+  /** Default: a minute. */
+  readonly timeoutMs?: number;
+  /** Gets the process as soon as it has started. */
+  readonly onStart?: (child: ChildProcess) => void;
+}
+
 export interface CommandResult {
-  /** Null: it hung. */
+  /** Null: it hung, or a signal ended it. */
   readonly code: number | null;
   readonly output: string;
   readonly errors: string;
@@ -100,6 +109,11 @@ export class Pod {
     return this.#container !== undefined;
   }
 
+  /** Of the container, while it runs. */
+  get processId(): number | undefined {
+    return this.#container?.pid;
+  }
+
   get isDeleted(): boolean {
     return this.#isDeleted;
   }
@@ -120,18 +134,30 @@ export class Pod {
     });
   }
 
+  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+    this.#container?.kill(signal);
+  }
+
   async stop(signal: "SIGTERM" | "SIGKILL"): Promise<End> {
     this.#container?.kill(signal);
     return await this.#end;
   }
 
   /** Runs a command beside the container, like `kubectl exec`. */
-  exec(command: readonly string[], options: ContainerOptions = {}): Promise<CommandResult> {
-    const settings = { env: environmentOf(options), timeout: COMMAND_MS_MAX, killSignal: "SIGKILL" as const };
+  exec(command: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
+    const timeout = options.timeoutMs ?? COMMAND_MS_MAX;
+    const settings = {
+      env: environmentOf(options),
+      timeout,
+      killSignal: "SIGKILL" as const,
+      maxBuffer: OUTPUT_SIZE_MAX,
+    };
     return new Promise((resolve) => {
-      execFile("nsenter", this.#entering(command, options), settings, (error, output, errors) => {
+      const child = execFile("nsenter", this.#entering(command, options), settings, (error, output, errors) => {
         resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : null, output, errors });
-      }).stdin?.end();
+      });
+      child.stdin?.end();
+      options.onStart?.(child);
     });
   }
 
@@ -155,7 +181,9 @@ export class Pod {
     this.#isDeleted = true;
     await this.stop("SIGKILL");
     await ip(["link", "del", this.#link]);
-    this.#holder.kill("SIGKILL");
+    // Its mounts keep the volumes in use until it has ended.
+    const ended = once(this.#holder, "exit");
+    if (this.#holder.kill("SIGKILL")) await ended;
   }
 
   #entering(command: readonly string[], { user }: ContainerOptions): string[] {

@@ -1,5 +1,5 @@
-/** A fixed plaintext address on loopback for a member whose address changes. It adds mTLS, as a service mesh does. */
-import { type AddressInfo, createServer, type Socket } from "node:net";
+/** A fixed plaintext address on loopback for a member whose address changes. It adds any mTLS, as a service mesh does. */
+import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
 import { connect } from "node:tls";
 import type { Context } from "../context.ts";
 import { delay } from "../server.ts";
@@ -58,13 +58,17 @@ export class Sidecar {
   }
 
   #open(): Promise<Socket | undefined> {
-    const host = this.#deployment.addressOf(this.#index), { ca, cert, key } = this.#deployment.tls;
+    const host = this.#deployment.addressOf(this.#index);
     if (host === undefined) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      const socket = connect({ host, port: CLIENT_PORT, ca, cert, key, ALPNProtocols: ["h2"] }, () => {
+      const opened = () => {
         clearTimeout(timer);
         resolve(socket.setNoDelay());
-      });
+      };
+      const { ca, cert, key } = this.#deployment.tls;
+      const socket: Socket = this.#deployment.isPlaintext
+        ? createConnection({ host, port: CLIENT_PORT }, opened)
+        : connect({ host, port: CLIENT_PORT, ca, cert, key, ALPNProtocols: ["h2"] }, opened);
       const giveUp = () => {
         socket.destroy();
         resolve(undefined);
