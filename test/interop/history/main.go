@@ -15,6 +15,8 @@
 // the verdict; so does the end of input). It prints one line of JSON and exits with 0, or with 1 after a violation, whose
 // history and picture are left in --directory.
 //
+// With --prefix it is one application among others, in a drill: see shared.go.
+//
 // Files in reading order: main, record (operations), registers (their clients), watches, serializable, leases, compactions, replay (the
 // history by revision), model (porcupine's), judge.
 package main
@@ -50,6 +52,8 @@ type settings struct {
 	timeout   time.Duration
 	directory string
 	seed      int64
+	prefix    string
+	user      string
 }
 
 // report is what the program prints.
@@ -82,6 +86,7 @@ type run struct {
 	settings
 	began     time.Time
 	stopped   chan struct{}
+	stopping  sync.Once
 	lives     []atomic.Int64 // Per member: how often its process was started.
 	mutex     sync.Mutex
 	faults    []fault
@@ -101,18 +106,24 @@ func main() {
 	timeout := flag.Duration("timeout", 1500*time.Millisecond, "deadline of an operation")
 	directory := flag.String("directory", ".", "where a violation is written to")
 	seed := flag.Int64("seed", 1, "of the clients' choices")
+	prefix := flag.String("prefix", "", "use only keys with this prefix, in a cluster that others write to and compact")
+	user := flag.String("user", "", "NAME:PASSWORD, with --prefix")
 	flag.Parse()
 	if *endpoints == "" || flag.NArg() != 0 {
 		fmt.Fprintln(os.Stderr, "usage: history --endpoints HOST:PORT,... [flags]; orders come from standard input")
 		os.Exit(2)
 	}
 	r := &run{
-		settings: settings{strings.Split(*endpoints, ","), *clients, *pause, *timeout, *directory, *seed},
+		settings: settings{strings.Split(*endpoints, ","), *clients, *pause, *timeout, *directory, *seed, *prefix, *user},
 		began:    time.Now(),
 		stopped:  make(chan struct{}),
 	}
 	r.lives = make([]atomic.Int64, len(r.endpoints))
-	result := r.all()
+	all := r.all
+	if r.prefix != "" {
+		all = r.shared
+	}
+	result := all()
 	line, err := json.Marshal(result)
 	if err != nil {
 		panic(err)
@@ -151,9 +162,13 @@ func (r *run) all() report {
 		r.compareHashes(control, last)
 	}
 	watches.close()
-	beganJudging := time.Now()
-	r.judge(first, last, registers.operations(), watches, readers, leases, &result)
 	result.Compactions = compactions.count
+	return r.conclude(first, last, registers.operations(), watches, readers, leases, result)
+}
+
+func (r *run) conclude(first, last int64, operations []*operation, w *watches, s *readers, l *leases, result report) report {
+	beganJudging := time.Now()
+	r.judge(first, last, operations, w, s, l, &result)
 	result.JudgedMs = time.Since(beganJudging).Milliseconds()
 	result.Verdict = "linearizable"
 	if r.failCount > 0 {
@@ -165,7 +180,7 @@ func (r *run) all() report {
 
 // takeOrders obeys standard input.
 func (r *run) takeOrders() {
-	defer close(r.stopped)
+	defer r.stop()
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		order, argument, _ := strings.Cut(lines.Text(), " ")
@@ -225,17 +240,25 @@ func (r *run) compareHashes(client *clientv3.Client, revision int64) {
 }
 
 func (r *run) connect(endpoints ...string) *clientv3.Client {
-	client, err := clientv3.New(clientv3.Config{
+	config := clientv3.Config{
 		Endpoints:            endpoints,
 		DialTimeout:          time.Second,
 		DialKeepAliveTime:    2 * time.Second,
 		DialKeepAliveTimeout: time.Second,
 		Logger:               zap.NewNop(),
-	})
+	}
+	if r.prefix != "" {
+		return r.connectBelowPrefix(config)
+	}
+	client, err := clientv3.New(config)
 	if err != nil {
 		panic(err)
 	}
 	return client
+}
+
+func (r *run) stop() {
+	r.stopping.Do(func() { close(r.stopped) })
 }
 
 func (r *run) isStopped() bool {

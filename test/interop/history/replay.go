@@ -32,7 +32,8 @@ func (r *run) merge(first, last int64, all *watches) *replay {
 			if seen > last {
 				break
 			}
-			if seen != revision+1 {
+			// Below a prefix, the revisions of other programs are missing.
+			if seen != revision+1 && r.prefix == "" {
 				r.fail("the watch at member %d shows revision %d after %d", member, seen, revision)
 			}
 			if seen > first {
