@@ -28,8 +28,8 @@ const PROGRAMS = [
   "traffic",
   "spoil",
 ] as const;
-/** Likewise, but built only for the benchmark rows that need them. */
-const BENCHMARK_PROGRAMS = ["apiserver"] as const;
+/** Likewise, but built only for the benchmark rows or drills that need them. */
+const OPTIONAL_PROGRAMS = ["apiserver", "workload"] as const;
 /** What the `tool` lines produce; `server` is etcd itself. */
 const TOOLS = [
   "server",
@@ -50,7 +50,7 @@ const OWN_MODULES = ["history", "prometheus"] as const;
 
 export type Program =
   | typeof PROGRAMS[number]
-  | typeof BENCHMARK_PROGRAMS[number]
+  | typeof OPTIONAL_PROGRAMS[number]
   | typeof TOOLS[number]
   | typeof OTHER_VERSIONS[number]
   | typeof OWN_MODULES[number];
@@ -80,7 +80,7 @@ export const ETCD_TOOLS: Requirement = { provide: () => [...TOOLS, ...PROGRAMS].
 
 function recipeOf(program: Program): Recipe {
   if (isIn(TOOLS, program)) return { module: ".", goPackage: "tool", sources: [] };
-  if (isIn([...PROGRAMS, ...BENCHMARK_PROGRAMS], program)) {
+  if (isIn([...PROGRAMS, ...OPTIONAL_PROGRAMS], program)) {
     return { module: ".", goPackage: `./${program}`, sources: [program] };
   }
   if (isIn(OWN_MODULES, program)) return { module: program, goPackage: ".", sources: [program] };

@@ -1,0 +1,61 @@
+/** What clients do now and then, all within the documented limits. The workload judges the responses. */
+import { delay } from "../../robustness/server.ts";
+import { GREEDY_TENANT } from "../founding.ts";
+import { pick } from "../setup.ts";
+import { TENANTS } from "../workload.ts";
+import type { Event } from "./event.ts";
+
+const CHURN_MS_MAX = 8000;
+const BURST_COUNTS = [20, 60, 100];
+/** The last exceeds a minute, a common timeout. */
+const WATCHER_PAUSES_MS = [2000, 5000, 5000, 10_000, 75_000];
+/** Beyond this, the other tenants take more than their share of the quota themselves. */
+const GREED_FILL_MAX = 0.6;
+
+const churn: Event = {
+  name: "churn",
+  async run({ story, workload }, random) {
+    const tenant = random.below(TENANTS.length), ms = random.below(CHURN_MS_MAX);
+    story.comment(`${TENANTS[tenant]} rewrites its keys as fast as it can for ${ms} ms, and compacts as usual`);
+    await workload.order("churn", { tenant, ms });
+  },
+};
+
+const burst: Event = {
+  name: "burst",
+  run: (life, random) =>
+    life.using(["data"], async () => {
+      if (life.site.members.some(({ program }) => program === "keelson-last-release")) return "skipped";
+      const tenant = random.below(TENANTS.length), count = pick(random, BURST_COUNTS);
+      life.story.comment(`${TENANTS[tenant]} sends ${count} large reads and writes at once, on one connection`);
+      return await life.workload.order("burst", { tenant, count });
+    }),
+};
+
+const slowWatchers: Event = {
+  name: "slow watchers",
+  async run({ story, workload }, random) {
+    const tenant = random.below(TENANTS.length), ms = pick(random, WATCHER_PAUSES_MS);
+    story.comment(`the watchers of ${TENANTS[tenant]} read nothing for ${ms} ms, while it writes`);
+    await workload.order("pauseWatchers", { tenant, ms });
+    await Promise.all([workload.order("churn", { tenant, ms: Math.min(ms, CHURN_MS_MAX) }), delay(ms)]);
+  },
+};
+
+const greed: Event = {
+  name: "greedy tenant",
+  isPossible: ({ features, liveSize, quotaSize }) =>
+    features.has("namespaces") && liveSize < GREED_FILL_MAX * quotaSize,
+  weight: () => 2,
+  run: (life) =>
+    life.using(["data"], async () => {
+      // etcd enforces no limits.
+      if (life.site.hasGuests) return "skipped";
+      life.hasExceededFill = true;
+      life.story.comment(`${GREEDY_TENANT} rewrites one key, within its limits, and no history is compacted`);
+      const outcome = await life.workload.order("greed", { text: GREEDY_TENANT, size: life.setup.quotaSize });
+      return life.story.comment(`${GREEDY_TENANT} ${outcome}; root deletes its key and compacts`);
+    }),
+};
+
+export const CLIENT_EVENTS: readonly Event[] = [churn, burst, slowWatchers, greed];

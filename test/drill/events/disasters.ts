@@ -1,0 +1,158 @@
+/** The cluster is lost, and a new one continues from what a command says that it has. Invariants 1 and 4. */
+import type { Random } from "../../robustness/context.ts";
+import { BACKUP_URL } from "../../robustness/pods/deployment.ts";
+import { delay } from "../../robustness/server.ts";
+import { heal } from "../invariants/healing.ts";
+import type { Life } from "../life.ts";
+import { Deadline } from "../patience.ts";
+import { pick } from "../setup.ts";
+import { urlOf, WAL_DIRECTORY } from "../site/flags.ts";
+import type { Machine } from "../site/machine.ts";
+import { type Event, maybeInterruption, type Result } from "./event.ts";
+import { emptyDisk, join } from "./membership.ts";
+
+const COMMAND_MS = 500, AGE_MS_MAX = 3000, BACKUP_MS = 60_000, POLL_MS = 1000;
+const BUMP = 1_000_000;
+const SNAPSHOT = "/scratch/snapshot.db";
+
+function disaster(life: Life, action: () => Result): Result {
+  return life.using(["machines", "data"], async () => {
+    if (life.site.hasGuests) return "skipped";
+    return await action();
+  });
+}
+
+/**
+ * Stops all members. `rebuild` makes the first one's disk that of a new cluster, and returns the revision whose state it
+ * has. The others then join with empty disks.
+ */
+async function replaceCluster(life: Life, rebuild: (first: Machine) => Promise<number>): Promise<void> {
+  const { site, workload, registers } = life, [first, ...others] = site.members as [Machine, ...Machine[]];
+  await registers.judge();
+  await Promise.all(site.members.map((machine) => machine.shutDown()));
+  life.replaced.push(others.map((machine) => ({ machine, disk: machine.disk })));
+  await workload.during("holdAll", 0, async () => {
+    await workload.order("fork", { revision: await rebuild(first) });
+  });
+  if (!site.isSelfManaging) first.clusterFlags = [site.initialClusterOf([first])];
+  await first.start();
+  if (!site.isSelfManaging) site.members.length = 1;
+  for (const machine of others) {
+    if (!site.isSelfManaging) {
+      await heal(life);
+      site.members.push(machine);
+    }
+    await emptyDisk(life, machine);
+    await join(life, machine);
+  }
+  await heal(life);
+  registers.start(site.members.length);
+}
+
+/** Runs a command on a machine, perhaps interrupted. A command that has failed must succeed when it is repeated. */
+async function complete(life: Life, random: Random, machine: Machine, args: readonly string[]): Promise<string> {
+  const all = [...args, "--data-dir=/data", ...machine.disk.wal === undefined ? [] : [`--wal-dir=${WAL_DIRECTORY}`]];
+  const interruption = maybeInterruption(random, COMMAND_MS);
+  const first = await life.operator.runOn(machine, all, { interruption });
+  const last = first.code === 0 || interruption === undefined ? first : await life.operator.runOn(machine, all);
+  // The interruption may have come after the work was done.
+  if (last.code !== 0 && last !== first && /not empty|nothing is lost/.test(last.text)) return first.text;
+  if (last.code !== 0) life.story.abort(4, `\`${args[0]} ${args[1]}\` cannot be completed`, last.text);
+  return last.text;
+}
+
+function identityOf({ site, setup }: Life, machine: Machine): string[] {
+  const peerUrl = urlOf(setup, machine.name, "peer");
+  return [`--name=${machine.name}`, site.initialClusterOf([machine]), `--initial-advertise-peer-urls=${peerUrl}`];
+}
+
+function revisionIn(life: Life, text: string, pattern: RegExp): number {
+  return Number(pattern.exec(text)?.[1] ?? life.story.abort(4, "a command does not say what it kept", text));
+}
+
+const recover: Event = {
+  name: "recover",
+  weight: () => 2,
+  run: (life, random) =>
+    disaster(life, async () => {
+      if (life.site.members.length < 3) return "skipped";
+      // The survivor must have been a voter with data.
+      await heal(life);
+      const archive = life.setup.features.has("backup") && random.below(2) === 0 ? [`--archive=${BACKUP_URL}`] : [];
+      return await replaceCluster(life, async (survivor) => {
+        const text = await complete(life, random, survivor, ["recover", "--yes", ...archive]);
+        return revisionIn(life, text, /data ends at revision (\d+)/);
+      });
+    }),
+};
+
+const snapshotRestore: Event = {
+  name: "snapshot restore",
+  run: (life, random) =>
+    disaster(life, async () => {
+      const { operator, site, marks } = life;
+      await heal(life);
+      await operator.insist(["snapshot", "save", SNAPSHOT], undefined, { endpoints: [pick(random, site.members)] });
+      const { text } = await operator.insist(["snapshot", "status", SNAPSHOT, "-w", "json"]);
+      await delay(random.below(AGE_MS_MAX));
+      return await replaceCluster(life, async (first) => {
+        await emptyDisk(life, first);
+        const token = `--initial-cluster-token=restore-${marks.length}-${random.below(BUMP)}`;
+        const bump = [`--bump-revision=${BUMP}`, "--mark-compacted"];
+        await complete(life, random, first, [
+          "snapshot",
+          "restore",
+          SNAPSHOT,
+          ...identityOf(life, first),
+          token,
+          ...bump,
+        ]);
+        return revisionIn(life, text, /"revision":(\d+)/);
+      });
+    }),
+};
+
+/** Restores the newest state, or one at which the data was verified, of this cluster or of an earlier one. */
+const backupRestore: Event = {
+  name: "backup restore",
+  isPossible: ({ features }) => features.has("backup"),
+  weight: () => 3,
+  run: (life, random) =>
+    disaster(life, async () => {
+      const clusterId = await heal(life), from = `--from=${BACKUP_URL}`;
+      if (life.wasDiskFull) return "skipped";
+      const periods = await untilBackedUp(life, clusterId);
+      const marks = life.marks.filter(({ clusterId, revision }) =>
+        periods.some((period) => period.clusterId === clusterId && period.from <= revision && revision <= period.to)
+      );
+      const mark = pick(random, [...marks, undefined]);
+      const target = mark === undefined ? [] : [`--cluster=${mark.clusterId}`, `--to-revision=${mark.revision}`];
+      return await replaceCluster(life, async (first) => {
+        await emptyDisk(life, first);
+        const args = ["backup", "restore", from, ...target];
+        const { text: preview } = await life.operator.run([...args, "--dry-run"]);
+        const text = await complete(life, random, first, [...args, ...identityOf(life, first)]);
+        const revision = revisionIn(life, text + preview, /restored? revision (\d+)/i);
+        if (mark !== undefined && revision !== mark.revision) life.story.abort(4, "another state is restored", text);
+        return revision;
+      });
+    }),
+};
+
+/** What `backup list` shows, once that includes the present cluster. */
+async function untilBackedUp(life: Life, present: string): Promise<{ clusterId: string; from: number; to: number }[]> {
+  for (const deadline = new Deadline(BACKUP_MS);; await delay(POLL_MS)) {
+    const { text } = await life.operator.run(["backup", "list", `--from=${BACKUP_URL}`], { isQuiet: true });
+    const periods = text.split(/^cluster /m).flatMap((section) =>
+      [...section.matchAll(/revision (\d+) to (\d+)/g)].map(([, from, to]) => ({
+        clusterId: /^0*(\w+)/.exec(section)![1]!,
+        from: Number(from),
+        to: Number(to),
+      }))
+    );
+    if (periods.some(({ clusterId }) => clusterId === present)) return periods;
+    if (deadline.isOver) life.story.abort(3, "a whole cluster has no backup", text);
+  }
+}
+
+export const DISASTER_EVENTS: readonly Event[] = [recover, snapshotRestore, backupRestore];

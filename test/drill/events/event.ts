@@ -1,0 +1,47 @@
+import type { Random } from "../../robustness/context.ts";
+import type { Life } from "../life.ts";
+import { pick, type Setup } from "../setup.ts";
+import type { Machine } from "../site/machine.ts";
+import type { Interruption } from "../site/operator.ts";
+
+/** "skipped": the deployment's present state does not allow the event. */
+export type Result = Promise<void | "skipped">;
+
+export interface Event {
+  readonly name: string;
+  /** Default: in every setup. */
+  isPossible?(setup: Setup): boolean;
+  /** How often it is chosen. Default: 1. */
+  weight?(setup: Setup): number;
+  /** It uses snapshots of disks, so the life takes some before it. */
+  readonly needsCopies?: boolean;
+  /** When it returns, all members have been started and the network is whole. */
+  run(life: Life, random: Random): Result;
+}
+
+/** Runs `action` on a random member, unless that has left the cluster by its turn. */
+export function onOne(life: Life, random: Random, action: (machine: Machine) => Result): Result {
+  const machine = pick(random, life.site.members);
+  return life.using([machine], async () => life.site.members.includes(machine) ? await action(machine) : "skipped");
+}
+
+/** Runs `action` on one member, on several, or on all at once. */
+export async function onSome(life: Life, random: Random, action: (machine: Machine) => Promise<void>): Result {
+  const { members } = life.site,
+    chosen = shuffled(random, members).slice(0, pick(random, [1, 1, 1, 2, members.length]));
+  await life.using(chosen, () => Promise.all(chosen.filter((machine) => members.includes(machine)).map(action)));
+}
+
+export function shuffled<T>(random: Random, items: readonly T[]): T[] {
+  return items.map((item) => ({ item, rank: random.next() })).sort((a, b) => a.rank - b.rank).map(({ item }) => item);
+}
+
+/** One command in three is interrupted. */
+export function maybeInterruption(random: Random, delayMsMax: number, after?: RegExp): Interruption | undefined {
+  const interruption = {
+    signal: pick(random, ["SIGINT", "SIGKILL"] as const),
+    after,
+    delayMs: random.below(delayMsMax),
+  };
+  return random.below(3) === 0 ? interruption : undefined;
+}

@@ -1,0 +1,94 @@
+/** Faults of processes, machines, disks and the network, from which a cluster heals by itself. */
+import { delay } from "../../robustness/server.ts";
+import { KIB, pick } from "../setup.ts";
+import { type Event, onOne, onSome, shuffled } from "./event.ts";
+
+const DOWN_MS_MAX = 4000, FAULT_MS_MIN = 2000, FAULT_MS_MAX = 8000;
+
+function stopping(name: string, signal: "SIGTERM" | "SIGKILL"): Event {
+  return {
+    name,
+    weight: () => 2,
+    run(life, random) {
+      const isMoved = random.below(2) === 0, downMs = random.below(DOWN_MS_MAX);
+      return onSome(life, random, async (machine) => {
+        await (isMoved ? machine.shutDown(signal) : machine.stop(signal));
+        await delay(downMs);
+        await machine.start();
+      });
+    },
+  };
+}
+
+const powerLoss: Event = {
+  name: "power loss",
+  weight: () => 2,
+  run: (life, random) =>
+    onSome(life, random, async (machine) => {
+      const { volumes } = machine.disk;
+      life.story.comment(`${machine.label} loses power: writes that were not synced vanish`);
+      const stopped = machine.stop("SIGKILL");
+      for (const volume of volumes) volume.cutPower();
+      await stopped;
+      await machine.shutDown();
+      for (const volume of volumes) await volume.restorePower();
+      await machine.start();
+    }),
+};
+
+const pause: Event = {
+  name: "pause",
+  run: (life, random) =>
+    onOne(life, random, async (machine) => {
+      const ms = FAULT_MS_MIN + random.below(FAULT_MS_MAX - FAULT_MS_MIN);
+      life.story.command(machine.label, `kill -STOP %1; sleep ${ms / 1000}; kill -CONT %1`);
+      await machine.paused(() => delay(ms));
+    }),
+};
+
+const partition: Event = {
+  name: "partition",
+  weight: () => 2,
+  run: (life, random) =>
+    life.using(["network"], async () => {
+      const pods = shuffled(random, life.site.members).flatMap(({ pod }) => pod ?? []);
+      if (pods.length < 2) return "skipped";
+      const others = pods.splice(1 + random.below(pods.length >> 1)), isOneWay = random.below(4) === 0;
+      const [left, right] = [pods, others].map((side) => side.map(({ name }) => name).join(", "));
+      life.story.comment(`packets from ${left} to ${right} are lost${isOneWay ? "" : ", and back"}`);
+      // A pod may be deleted at any time, and its successor is connected.
+      await Promise.allSettled(
+        pods.flatMap((a) => others.flatMap((b) => isOneWay ? [a.cutFrom(b)] : [a.cutFrom(b), b.cutFrom(a)])),
+      );
+      await delay(FAULT_MS_MIN + random.below(FAULT_MS_MAX - FAULT_MS_MIN));
+      await Promise.allSettled([...pods, ...others].filter((pod) => !pod.isDeleted).map((pod) => pod.reconnect()));
+      return life.story.comment("the network is whole again");
+    }),
+};
+
+const fullDisk: Event = {
+  name: "full disk",
+  run: (life, random) =>
+    onOne(life, random, async (machine) => {
+      // etcd does not survive every full disk.
+      if (machine.program !== "keelson") return "skipped";
+      const volume = pick(random, machine.disk.volumes), freeSize = pick(random, [0, 64 * KIB, life.setup.liveSize]);
+      life.wasDiskFull = true;
+      await life.workload.order("expectRefusals", { isOn: true });
+      const path = volume === machine.disk.data ? "/data" : "/wal";
+      life.story.command(machine.label, `fallocate --length FREE-${freeSize} ${path}/filler`);
+      await volume.fill(freeSize);
+      await delay(FAULT_MS_MIN + random.below(FAULT_MS_MAX));
+      life.story.command(machine.label, `rm ${path}/filler`);
+      return volume.release();
+    }),
+};
+
+export const MACHINE_EVENTS: readonly Event[] = [
+  stopping("restart", "SIGTERM"),
+  stopping("kill", "SIGKILL"),
+  powerLoss,
+  pause,
+  partition,
+  fullDisk,
+];

@@ -1,0 +1,153 @@
+/** Routine work of an operator, which loses nothing. */
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { delay } from "../../robustness/server.ts";
+import { issueCertificates } from "../founding.ts";
+import { heal } from "../invariants/healing.ts";
+import { DATABASE_PATH } from "../invariants/resources.ts";
+import type { Life } from "../life.ts";
+import { patienceMs } from "../patience.ts";
+import { MIB, pick } from "../setup.ts";
+import type { Machine } from "../site/machine.ts";
+import type { Program } from "../site/programs.ts";
+import { type Event, maybeInterruption, onOne } from "./event.ts";
+
+/** Members load a changed secret within a second. */
+const SECRET_LOAD_MS = 2000;
+const OFFLINE_COMMAND_MS = 300, GUEST_MS_MAX = 8000;
+const NO_SPACE = /space|ENOSPC/i;
+
+async function compact({ story, workload }: Life): Promise<number> {
+  const revision = await workload.order("compact", {});
+  story.command("operator", `keelson compaction --physical ${revision}`);
+  return revision;
+}
+
+const compaction: Event = {
+  name: "compaction",
+  weight: () => 2,
+  async run(life) {
+    await compact(life);
+  },
+};
+
+/** Operators defragment when a disk is nearly full, so half of the time it is. */
+const defragmentation: Event = {
+  name: "defragmentation",
+  run: (life, random) =>
+    onOne(life, random, async (machine) => {
+      const { story, setup: { liveSize, historySize } } = life, { data } = machine.disk;
+      const neededSize = 2 * (liveSize + 3 * historySize) + 4 * MIB;
+      const isTight = random.below(2) === 0 && machine.program === "keelson" && machine.disk.wal !== undefined;
+      if (isTight) {
+        life.wasDiskFull = true;
+        await life.workload.order("expectRefusals", { isOn: true });
+        story.command(machine.label, `fallocate --length FREE-${neededSize} /data/filler`);
+        await data.fill(neededSize);
+      }
+      const freeSize = data.freeSize;
+      const { code, text } = await life.operator.run(["defrag"], { endpoints: [machine] });
+      const isRefused = code !== 0 && NO_SPACE.test(text) && machine.program === "keelson";
+      if (isRefused && !life.hasExceededFill && Math.min(freeSize, data.freeSize) > 0.75 * neededSize) {
+        story.violate(2, "a defragmentation that fits is refused", `${data.freeSize} bytes are free: ${text}`);
+      }
+      if (isTight) story.command(machine.label, "rm /data/filler");
+      data.release();
+    }),
+};
+
+/** A copy that the operator made to get rid of old values must not have them. */
+const offlineDefragmentation: Event = {
+  name: "offline defragmentation",
+  run: (life, random) =>
+    life.using(["machines"], async () => {
+      const { operator, workload, story } = life, machine = pick(random, life.site.members);
+      const revision = await compact(life);
+      // A linearizable read shows that this member has applied the compaction.
+      const hasApplied = (await operator.run(["get", "/"], { endpoints: [machine], isQuiet: true })).code === 0;
+      await machine.stop("SIGTERM");
+      const args = ["defrag", "--data-dir=/data"], interruption = maybeInterruption(random, OFFLINE_COMMAND_MS);
+      const { code } = await operator.runOn(machine, args, { interruption });
+      if (code === 0 && hasApplied && machine.program === "keelson") {
+        const count = await workload.order("countCompacted", {
+          text: join(machine.disk.data.path, DATABASE_PATH),
+          revision,
+        });
+        if (count > 0) story.violate(4, "a defragmented file has compacted values", `${count} on ${machine.label}`);
+      }
+      await machine.start();
+    }),
+};
+
+async function replaceProgram(life: Life, machine: Machine, program: Program): Promise<void> {
+  await machine.shutDown("SIGTERM");
+  machine.program = program;
+  // etcd has no --join. With a data directory, the initial cluster is ignored.
+  if (!life.site.isSelfManaging) {
+    machine.clusterFlags = [life.site.initialClusterOf(life.site.members), "--initial-cluster-state=existing"];
+  }
+  await machine.start();
+}
+
+const swap: Event = {
+  name: "etcd swap",
+  isPossible: ({ features }) => features.has("etcd member"),
+  weight: () => 4,
+  run: (life, random) =>
+    life.using(["data"], () => Promise.resolve()).then(() =>
+      onOne(life, random, async (machine) => {
+        if (life.emptied.has(machine)) return "skipped";
+        const before = machine.program;
+        await replaceProgram(life, machine, before === "etcd" ? "keelson" : "etcd");
+        if (random.below(2) === 0) return;
+        await delay(random.below(GUEST_MS_MAX));
+        return await replaceProgram(life, machine, before);
+      })
+    ),
+};
+
+/** Upgrades member by member. If all are upgraded, one is rolled back first. */
+const upgrade: Event = {
+  name: "upgrade",
+  isPossible: ({ features }) => features.has("last release"),
+  weight: () => 6,
+  run: (life, random) =>
+    life.using(["machines", "data"], async () => {
+      const { site } = life;
+      await heal(life);
+      if (!site.hasGuests) await replaceProgram(life, pick(random, site.members), "keelson-last-release");
+      for (const machine of site.members.filter(({ program }) => program !== "keelson")) {
+        await heal(life);
+        await replaceProgram(life, machine, "keelson");
+      }
+    }),
+};
+
+/** The three steps of docs/tls.md. */
+const rotation: Event = {
+  name: "secret rotation",
+  isPossible: ({ features }) => features.has("secret"),
+  weight: () => 2,
+  run: (life) =>
+    life.using(["secret"], async () => {
+      const path = join(life.site.deployment.config, "secret"), old = readFileSync(path, "utf8");
+      const { text: next } = await life.operator.insist(["secret", "new"], undefined, { isQuiet: true });
+      const steps = { "keelson secret new >> secret": old + next, "tac secret": next + old, "sed -i 2d secret": next };
+      for (const [command, secrets] of Object.entries(steps)) {
+        life.story.command("all", `${command}  # then the clients get new certificates`);
+        writeFileSync(`${path}.new`, secrets, { mode: 0o600 });
+        renameSync(`${path}.new`, path);
+        await delay(patienceMs(SECRET_LOAD_MS));
+        await issueCertificates(life);
+      }
+    }),
+};
+
+export const MAINTENANCE_EVENTS: readonly Event[] = [
+  compaction,
+  defragmentation,
+  offlineDefragmentation,
+  swap,
+  upgrade,
+  rotation,
+];

@@ -1,0 +1,135 @@
+/**
+ * Disks that come back from the past, or are missing for a while. A member can notice that only by asking its peers, so
+ * these events begin with a whole cluster and keep the other machines and the network up until it has.
+ */
+import { delay } from "../../robustness/server.ts";
+import { explain, heal, observe } from "../invariants/healing.ts";
+import type { Life, OldDisk } from "../life.ts";
+import { patienceMs } from "../patience.ts";
+import { pick, type Setup } from "../setup.ts";
+import { Disk } from "../site/disk.ts";
+import { type Event, type Result, shuffled } from "./event.ts";
+import { emptyDisk } from "./membership.ts";
+
+/** How long an operator watches a cluster that may need a decision. */
+const ATTENTION_MS = 15_000;
+const MISSING_MS_MIN = 3000, MISSING_MS_MAX = 8000, NOTICE_MS = 3000, CLONE_MS_MAX = 10_000;
+const ADVICE_TO_EMPTY = /empty (its|the) data directory|(move|remove|delete) (its|the) data/i;
+
+const isSelfManaging = ({ features }: Setup) => features.has("self-managing");
+
+function withWholeCluster(life: Life, action: () => Result): Result {
+  return life.using(["machines", "network"], async () => {
+    if (life.site.hasGuests) return "skipped";
+    await heal(life);
+    return await action();
+  });
+}
+
+/** Boots the machines with these disks, and returns the disks that they had. */
+async function exchange(disks: readonly OldDisk[]): Promise<OldDisk[]> {
+  const before = disks.map(({ machine }) => ({ machine, disk: machine.disk }));
+  await Promise.all(disks.map(({ machine }) => machine.shutDown()));
+  for (const { machine, disk } of disks) {
+    machine.disk = disk;
+    await machine.start();
+  }
+  return before;
+}
+
+const revert: Event = {
+  name: "reverted disk",
+  isPossible: isSelfManaging,
+  weight: () => 2,
+  needsCopies: true,
+  run: (life, random) =>
+    withWholeCluster(life, async () => {
+      const { members } = life.site, copies = life.copies.filter(({ machine }) => members.includes(machine));
+      if (members.length < 3 || copies.length === 0) return "skipped";
+      await exchange(life.copies.splice(life.copies.indexOf(pick(random, copies)), 1));
+      return await attend(life, []);
+    }),
+};
+
+/** The disks that a restore or `recover` has replaced are mounted again, some or all. */
+const comeback: Event = {
+  name: "returning disks",
+  isPossible: isSelfManaging,
+  weight: () => 3,
+  run: (life, random) =>
+    withWholeCluster(life, async () => {
+      const { members } = life.site;
+      // The first member keeps its disk, so the present history is there to be noticed.
+      const old = life.replaced.pop()?.filter(({ machine }) => members.indexOf(machine) > 0) ?? [];
+      if (old.length === 0) return "skipped";
+      const returning = shuffled(random, old).slice(0, pick(random, [1, old.length, old.length]));
+      return await attend(life, await exchange(returning));
+    }),
+};
+
+/** Gives the cluster time, then follows the advice of `status`. If that is not enough, mounts the right disks again. */
+async function attend(life: Life, right: readonly OldDisk[]): Promise<void> {
+  const { defect } = await observe(life, ATTENTION_MS);
+  if (defect !== undefined) {
+    const advice = await explain(life, defect);
+    for (const finding of advice.split(/^(?=problem|warning)/m).filter((finding) => ADVICE_TO_EMPTY.test(finding))) {
+      const machine = life.site.members.find(({ name }) => new RegExp(`^\\w+ +${name}:`).test(finding));
+      if (machine === undefined) continue;
+      life.story.comment(`the operator follows the advice, and empties the disk of ${machine.label}`);
+      await emptyDisk(life, machine);
+      await machine.start();
+    }
+    if (right.length > 0 && (await observe(life, ATTENTION_MS)).defect !== undefined) await exchange(right);
+  }
+  await heal(life);
+}
+
+/** A volume fails to mount, so the member finds an empty directory. At the next boot it is there again. */
+const missingVolume: Event = {
+  name: "missing volume",
+  weight: ({ features }) => features.has("WAL volume") ? 2 : 1,
+  run: (life, random) =>
+    withWholeCluster(life, async () => {
+      const { site, story } = life, machine = pick(random, site.members), { name, data, wal } = machine.disk;
+      const isWalMissing = wal !== undefined && random.below(2) === 0;
+      // An only member without any data cannot know that it had some.
+      if (wal === undefined && site.members.length === 1) return "skipped";
+      // With --join, an empty disk is the manual's way to become a new member.
+      if (!site.isSelfManaging) machine.clusterFlags = [site.initialClusterOf(site.members)];
+      const empty = await site.disks.create();
+      const disk = isWalMissing
+        ? new Disk(`${name}, without its WAL volume`, data, empty.wal)
+        : new Disk(`${name}, without its data volume`, empty.data, wal);
+      const right = await exchange([{ machine, disk }]);
+      await delay(patienceMs(MISSING_MS_MIN) + random.below(MISSING_MS_MAX - MISSING_MS_MIN));
+      story.comment(`the volume of ${machine.label} is back`);
+      await exchange(right);
+      await site.disks.remove(empty.volumes);
+      return await attend(life, []);
+    }),
+};
+
+/** A copy of a running machine boots at another address. Once it can have been noticed, any member may fail beside it. */
+const clone: Event = {
+  name: "cloned machine",
+  isPossible: isSelfManaging,
+  weight: () => 2,
+  run: (life, random) =>
+    withWholeCluster(life, async () => {
+      const { site } = life;
+      if (site.members.length < 3) return "skipped";
+      const original = pick(random, site.members), copy = site.cloneOf(original, await site.copyDiskOf(original));
+      await copy.start();
+      await delay(patienceMs(NOTICE_MS));
+      const failing = pick(random, site.members.filter((machine) => machine !== original));
+      if (random.below(2) === 0) await failing.stop("SIGKILL");
+      await delay(random.below(CLONE_MS_MAX));
+      if (!failing.isRunning) await failing.start();
+      await delay(random.below(CLONE_MS_MAX));
+      await copy.shutDown();
+      await site.disks.remove(copy.disk.volumes);
+      return await attend(life, []);
+    }),
+};
+
+export const OLD_DISK_EVENTS: readonly Event[] = [revert, comeback, missingVolume, clone];

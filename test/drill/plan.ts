@@ -1,0 +1,53 @@
+/** What a seed decides before a life begins: the setup, and which events overlap. */
+import { Random } from "../robustness/context.ts";
+import { type Event, EVENTS } from "./events/mod.ts";
+import { chooseSetup, pick, type Setup } from "./setup.ts";
+
+const EPISODE_COUNT = 8;
+const STEP_COUNTS = [2, 2, 3, 3, 4];
+const DELAY_MS_MAX = 2500;
+
+export interface Step {
+  /** Its position in the whole plan, from 1. It stays the same when other steps are removed. */
+  readonly number: number;
+  readonly event: Event;
+  /** From the start of its episode. */
+  readonly delayMs: number;
+  /** For the event's own choices, which so do not depend on the other steps. */
+  readonly seed: number;
+}
+
+export interface Plan {
+  readonly seed: number;
+  readonly setup: Setup;
+  /** The steps of an episode overlap. After each episode the cluster must heal, and its data is verified. */
+  readonly episodes: readonly (readonly Step[])[];
+}
+
+export function planOf(seed: number): Plan {
+  const random = new Random(seed), setup = chooseSetup(random);
+  const possible = EVENTS.filter((event) => event.isPossible?.(setup) ?? true);
+  const weighted = possible.flatMap((event) => Array<Event>(event.weight?.(setup) ?? 1).fill(event));
+  let number = 0;
+  const episodes = Array.from(
+    { length: EPISODE_COUNT },
+    () =>
+      Array.from({ length: pick(random, STEP_COUNTS) }, () => ({
+        number: ++number,
+        event: pick(random, weighted),
+        delayMs: random.below(DELAY_MS_MAX),
+        seed: random.below(2 ** 32),
+      })),
+  );
+  return { seed, setup, episodes };
+}
+
+/** The plan with only these steps. */
+export function withSteps(plan: Plan, numbers: readonly number[]): Plan {
+  const episodes = plan.episodes.map((steps) => steps.filter(({ number }) => numbers.includes(number)));
+  return { ...plan, episodes: episodes.filter((steps) => steps.length > 0) };
+}
+
+export function stepNumbersOf({ episodes }: Plan): number[] {
+  return episodes.flat().map(({ number }) => number);
+}

@@ -1,0 +1,96 @@
+/** The deployment and the resources that a seed chooses. */
+import type { Random } from "../robustness/context.ts";
+
+export const KIB = 1 << 10, MIB = 1 << 20;
+
+/** Of each group, a deployment has exactly one. */
+const ALTERNATIVES = {
+  size: ["1 member", "3 members", "5 members"],
+  management: ["etcd's flags", "self-managing"],
+  values: ["small values", "medium values", "large values"],
+} as const;
+
+/** The others, with their probabilities. */
+const OPTIONS = {
+  "secret": 0.4,
+  "users": 0.3,
+  "namespaces": 0.6,
+  "backup": 0.5,
+  "front threads": 0.2,
+  "WAL volume": 0.5,
+  "etcd member": 0.3,
+  "last release": 0.1,
+  "small disk": 0.6,
+  "memory limit": 0.4,
+  "small cache": 0.5,
+  "small buffers": 0.5,
+  // These two make a small database behave like a large one.
+  "short log": 0.5,
+  "slow compaction": 0.4,
+} as const;
+
+export type Feature = typeof ALTERNATIVES[keyof typeof ALTERNATIVES][number] | keyof typeof OPTIONS;
+
+export interface Setup {
+  readonly features: ReadonlySet<Feature>;
+  readonly size: number;
+  readonly quotaSize: number;
+  /** The bytes of current values, and the most that clients write between two compactions. */
+  readonly liveSize: number;
+  readonly historySize: number;
+  readonly valueSizeMin: number;
+  readonly valueSizeMax: number;
+}
+
+const VALUES = {
+  "small values": { quotaSize: 4 * MIB, valueSizeMin: 20, valueSizeMax: 1000 },
+  "medium values": { quotaSize: 12 * MIB, valueSizeMin: 200, valueSizeMax: 16 * KIB },
+  "large values": { quotaSize: 32 * MIB, valueSizeMin: 20, valueSizeMax: MIB },
+} as const;
+const FILL_MIN = 0.4, FILL_MAX = 0.85;
+/** The live data and three times the history stay below this part of the quota: a rollback and its undo also write. */
+const RETAINED_MAX = 0.95;
+const HISTORY_MAX = 0.08;
+
+export function pick<T>(random: Random, choices: readonly T[]): T {
+  return choices[random.below(choices.length)]!;
+}
+
+export function chooseSetup(random: Random): Setup {
+  const size = pick(random, [1, 1, 3, 3, 3, 3, 3, 5]), values = pick(random, ALTERNATIVES.values);
+  const features = new Set<Feature>([
+    ALTERNATIVES.size[(size - 1) / 2]!,
+    pick(random, ALTERNATIVES.management),
+    values,
+  ]);
+  for (const [feature, probability] of Object.entries(OPTIONS)) {
+    if (random.next() < probability) features.add(feature as Feature);
+  }
+  if (features.has("secret")) features.add("users");
+  // etcd has neither a secret nor an autopilot.
+  if (features.has("secret") || features.has("self-managing")) features.delete("etcd member");
+  if (features.has("etcd member")) features.delete("last release");
+  // Beside the WAL's segments of 64 MB, no disk is small.
+  if (!features.has("WAL volume")) features.delete("small disk");
+  return setupOf(features, size, FILL_MIN + random.next() * (FILL_MAX - FILL_MIN));
+}
+
+/** `fill` is the part of the quota that the current values take. */
+export function setupOf(features: ReadonlySet<Feature>, size: number, fill: number): Setup {
+  const { quotaSize, valueSizeMin, valueSizeMax } = VALUES[ALTERNATIVES.values.find((kind) => features.has(kind))!];
+  const historySize = Math.floor(quotaSize * Math.min(HISTORY_MAX, (RETAINED_MAX - fill) / 3));
+  const liveSize = Math.floor(quotaSize * fill);
+  return {
+    features,
+    size,
+    quotaSize,
+    liveSize,
+    historySize,
+    valueSizeMin,
+    valueSizeMax: Math.min(valueSizeMax, historySize >> 1),
+  };
+}
+
+export function describeSetup({ features, liveSize, quotaSize }: Setup): string {
+  return `${[...features].join(", ")}; ${Math.round(100 * liveSize / quotaSize)} % of ${quotaSize / MIB} MiB`;
+}

@@ -1,0 +1,21 @@
+/** Removes as many steps from a failing life as it still fails without. */
+
+/**
+ * `fails` runs a life with the given steps. Returns the shortest list that failed: parts of it are removed, from halves
+ * down to single steps, early ones first, until none can be or the time is over.
+ */
+export async function shrink(
+  steps: readonly number[],
+  fails: (steps: readonly number[]) => Promise<boolean>,
+  isOver: () => boolean,
+): Promise<readonly number[]> {
+  let shortest = steps;
+  for (let size = Math.ceil(steps.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
+    for (let start = 0; start < shortest.length && !isOver();) {
+      const candidate = shortest.toSpliced(start, size);
+      if (await fails(candidate)) shortest = candidate;
+      else start += size;
+    }
+  }
+  return shortest;
+}

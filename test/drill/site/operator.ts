@@ -1,0 +1,113 @@
+/** The person who runs the subject's commands, from a machine of their own or on a member's. */
+import type { ChildProcess } from "node:child_process";
+import { DOMAIN, SECRET_FILE } from "../../robustness/pods/deployment.ts";
+import type { Pod } from "../../robustness/pods/pod.ts";
+import { delay } from "../../robustness/server.ts";
+import { Deadline, patienceMs } from "../patience.ts";
+import type { Machine } from "./machine.ts";
+import { mountsOf } from "./programs.ts";
+import type { Site } from "./site.ts";
+
+const COMMAND_MS = 90_000, CALL_MS = 10_000, RETRY_MS = 1000, INSIST_MS = 60_000;
+
+export interface Outcome {
+  /** Null: a signal ended it. */
+  readonly code: number | null;
+  /** Standard output, then standard error. */
+  readonly text: string;
+}
+
+export interface Interruption {
+  readonly signal: "SIGINT" | "SIGKILL";
+  /** The delay begins when the output matches. Default: at the start. */
+  readonly after?: RegExp;
+  readonly delayMs: number;
+}
+
+export interface RunOptions {
+  readonly interruption?: Interruption;
+  /** Default: all members. */
+  readonly endpoints?: readonly Machine[];
+  /** The story shows neither the command nor its output. */
+  readonly isQuiet?: boolean;
+}
+
+export class Operator {
+  /** Whether commands need root's password. */
+  needsLogin = false;
+  readonly #site: Site;
+  readonly #pod: Pod;
+
+  static async create(site: Site): Promise<Operator> {
+    const { deployment: { network, config, backup }, context, commonMounts } = site;
+    const mounts = [
+      ...[{ source: config, target: "/config" }, { source: backup, target: "/backup" }],
+      ...[...commonMounts, ...mountsOf(context.settings.subject)],
+    ];
+    return new Operator(site, await network.createPod({ name: "operator", search: [DOMAIN], mounts }));
+  }
+
+  private constructor(site: Site, pod: Pod) {
+    this.#site = site;
+    this.#pod = pod;
+  }
+
+  /** A command that connects to the cluster. The connection is in variables, so a line that it prints can be run as it is. */
+  run(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
+    const { deployment, members } = this.#site;
+    return this.#execute("operator", this.#pod, args, options, {
+      ETCDCTL_ENDPOINTS: this.#site.endpointsOf(options.endpoints ?? members),
+      ETCDCTL_COMMAND_TIMEOUT: `${patienceMs(CALL_MS)}ms`,
+      ETCDCTL_DIAL_TIMEOUT: `${patienceMs(CALL_MS / 5)}ms`,
+      ...deployment.isPlaintext ? {} : { KEELSON_SECRET_FILE: SECRET_FILE },
+      ...this.needsLogin ? { ETCDCTL_USER: "root:root" } : {},
+    });
+  }
+
+  /** Repeats a command until it succeeds, or says what `isDone` matches. */
+  async insist(args: readonly string[], isDone?: RegExp, options: RunOptions = {}): Promise<Outcome> {
+    for (const deadline = new Deadline(INSIST_MS);; await delay(RETRY_MS)) {
+      const outcome = await this.run(args, options);
+      if (outcome.code === 0 || isDone?.test(outcome.text)) return outcome;
+      if (deadline.isOver) this.#site.story.abort(3, `\`${args[0]} ${args[1]}\` keeps failing`, outcome.text);
+    }
+  }
+
+  /** A command that works on the files of a machine whose member is stopped. */
+  async runOn(machine: Machine, args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
+    return await this.#execute(machine.label, await machine.boot(), args, options, {});
+  }
+
+  async #execute(
+    where: string,
+    pod: Pod,
+    args: readonly string[],
+    { interruption, isQuiet, endpoints }: RunOptions,
+    environment: Record<string, string>,
+  ): Promise<Outcome> {
+    const { story, context } = this.#site, timeoutMs = patienceMs(COMMAND_MS), beganMs = performance.now();
+    const shown = ["keelson", ...args, ...endpoints ? [`--endpoints=${this.#site.endpointsOf(endpoints)}`] : []];
+    if (!isQuiet) story.command(where, shown);
+    const onStart = (child: ChildProcess) => interruption && this.#interrupt(child, interruption);
+    const { code, output, errors } = await pod.exec([...context.settings.subject, ...args], {
+      environment: { TMPDIR: "/scratch", ...environment },
+      timeoutMs,
+      onStart,
+    });
+    const text = output + errors.replace(/^\{"level":"info".*\n/gm, "");
+    if (!isQuiet) story.comment(code === 0 ? text : `${text}\n(${args[0]}: exit status ${code})`);
+    if (performance.now() - beganMs >= timeoutMs) story.violate(4, "a command hangs", shown.join(" "));
+    return { code, text };
+  }
+
+  #interrupt(child: ChildProcess, { signal, after, delayMs }: Interruption): void {
+    let text = "", isArmed = false;
+    const look = (more: unknown) => {
+      if (isArmed || after?.test(text += more) === false) return;
+      isArmed = true;
+      setTimeout(() => child.kill(signal) && this.#site.story.comment(`the operator sends it ${signal}`), delayMs);
+    };
+    for (const stream of [child.stdout!, child.stderr!]) stream.on("data", look);
+    look("");
+  }
+}

@@ -1,0 +1,31 @@
+/** The programs that a member may run, and what a pod must mount to run them. */
+import { existsSync, mkdirSync, realpathSync, symlinkSync } from "node:fs";
+import { isAbsolute, join } from "node:path";
+import { programPath } from "../../interop/tools.ts";
+import type { Mount } from "../../robustness/pods/pod.ts";
+import { installOnce } from "../../runner/cache.ts";
+import { CACHE_ROOT, PROJECT_DIRECTORY, runSetup } from "../../runner/mod.ts";
+
+const LAST_RELEASE = "e9063c1a";
+
+export type Program = "keelson" | "etcd" | "keelson-last-release";
+
+/** The last release is built from the repository's history when it is first needed. */
+export function commandOf(program: Program, subject: readonly string[]): readonly string[] {
+  if (program === "keelson") return subject;
+  if (program === "etcd") return [realpathSync(programPath("server"))];
+  const directory = join(CACHE_ROOT, "programs", `keelson-${LAST_RELEASE}`);
+  installOnce(directory, LAST_RELEASE, () => {
+    mkdirSync(directory, { recursive: true });
+    runSetup(["sh", "-c", `git archive ${LAST_RELEASE} | tar -x -C "$0"`, directory], PROJECT_DIRECTORY);
+    symlinkSync(join(PROJECT_DIRECTORY, "node_modules"), join(directory, "node_modules"));
+    runSetup([process.execPath, "build.ts"], directory);
+  });
+  return [realpathSync(join(directory, "dist", "keelson"))];
+}
+
+/** A pod sees the project's directory anyway. */
+export function mountsOf(command: readonly string[]): Mount[] {
+  return command.filter((word) => isAbsolute(word) && !word.startsWith(PROJECT_DIRECTORY) && existsSync(word))
+    .map((path) => ({ source: path, target: path, isReadOnly: true }));
+}

@@ -1,0 +1,122 @@
+/**
+ * One self-managing cluster with everything on, under steady load. Its wall clock runs past the renewal of certificates,
+ * and the intervals of the backup and the scrub are short. Nothing may keep growing after the first quarter.
+ */
+import { readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { delay } from "../robustness/server.ts";
+import { fromDebian, SetupFailure } from "../runner/mod.ts";
+import { found } from "./founding.ts";
+import { usageOf, watchResources } from "./invariants/resources.ts";
+import type { Life } from "./life.ts";
+import { type Feature, MIB, type Setup, setupOf } from "./setup.ts";
+import { CLOCK_FILE } from "./workload.ts";
+
+const FEATURES: readonly Feature[] = [
+  ...["3 members", "self-managing", "medium values", "secret", "users", "namespaces", "backup"] as const,
+  ...["front threads", "WAL volume", "memory limit", "small cache", "small buffers"] as const,
+];
+export const SOAK_SETUP: Setup = setupOf(new Set(FEATURES), 3, 0.5);
+
+/** Certificates are renewed after 8 hours and expire after 24. */
+const CLOCK_HOURS = 36;
+const SAMPLE_COUNT = 360;
+const FAKETIME = fromDebian("faketime");
+
+/** By how much the median of the last quarter may exceed that of the second: a factor, and an amount for noise. */
+const TOLERANCES = {
+  "memory": [1.1, 16 * MIB],
+  "descriptors": [1.1, 8],
+  "files": [1.2, 8],
+  "bytes in files": [1.2, 128 * MIB],
+  "objects in the backup": [1.3, 20],
+  "p99 of writes in ms": [2, 10],
+} as const;
+export type Sample = Record<keyof typeof TOLERANCES, number>;
+
+/** libfaketime, which lies in the tree of the `faketime` program. */
+export function hastenedClockLibrary(): string {
+  const root = dirname(dirname(FAKETIME.path));
+  const [path] = new Bun.Glob("{usr/,}lib/*/faketime/libfaketimeMT.so.1").scanSync({ cwd: root, absolute: true });
+  if (path === undefined) throw new SetupFailure(`there is no libfaketime below ${root}`);
+  return path;
+}
+
+export async function soak(life: Life, minutes: number): Promise<void> {
+  const { site, story } = life, library = hastenedClockLibrary();
+  const setClock = (seconds: number) => {
+    const path = join(site.deployment.config, CLOCK_FILE);
+    writeFileSync(`${path}.new`, `+${Math.round(seconds)}`);
+    renameSync(`${path}.new`, path);
+  };
+  setClock(0);
+  site.extraMounts = [{ source: library, target: "/libfaketime.so", isReadOnly: true }];
+  site.memberEnvironment = {
+    LD_PRELOAD: "/libfaketime.so",
+    FAKETIME_TIMESTAMP_FILE: `/config/${CLOCK_FILE}`,
+    FAKETIME_CACHE_DURATION: "1",
+    FAKETIME_DONT_FAKE_MONOTONIC: "1",
+    FAKETIME_FORCE_MONOTONIC_FIX: "0",
+    NO_FAKE_STAT: "1",
+  };
+  const often = `${Math.ceil(minutes * 60 / 40)}s`;
+  site.extraFlags = [
+    ...["--backup-base-interval=1h", "--backup-retention=3h", `--scrub-interval=${often}`],
+    ...[`--corrupt-check-time=${often}`, "--max-wals=2", "--snapshot-count=1000", "--console"],
+  ];
+  watchResources(life);
+  await found(life);
+  await life.verify();
+  const samples: Sample[] = [];
+  while (samples.length < SAMPLE_COUNT) {
+    await delay(minutes * 60_000 / SAMPLE_COUNT);
+    setClock(CLOCK_HOURS * 3600 * (samples.length + 1) / SAMPLE_COUNT);
+    samples.push(await sampleOf(life));
+  }
+  // New connections show that the certificates were renewed: the first ones have expired.
+  await life.verify();
+  for (const { label, run } of site.members) if (run > 1) story.violate(3, "a member exits under steady load", label);
+  for (const { measure, early, late, hasGrown } of trendsOf(samples)) {
+    const text = `${measure}: ${early} in the second quarter, ${late} in the last`;
+    console.log(`     ${text}`);
+    if (hasGrown) story.violate(5, `growth of ${measure}`, text);
+  }
+}
+
+/** Of each member's measures, the highest. */
+async function sampleOf({ site, workload }: Life): Promise<Sample> {
+  const usages = site.members.flatMap((machine) => usageOf(machine) ?? []);
+  const sizes = site.members.map(({ disk }) => disk.volumes.flatMap(({ path }) => fileSizesIn(path)));
+  return {
+    "memory": Math.max(...usages.map(({ memorySize }) => memorySize)),
+    "descriptors": Math.max(...usages.map(({ descriptorCount }) => descriptorCount)),
+    "files": Math.max(...sizes.map(({ length }) => length)),
+    "bytes in files": Math.max(...sizes.map((each) => each.reduce((sum, size) => sum + size, 0))),
+    "objects in the backup": fileSizesIn(site.deployment.backup).length,
+    "p99 of writes in ms": Math.round((await workload.order("latency", {})).p99Ms),
+  };
+}
+
+/** Files and folders come and go meanwhile. */
+function fileSizesIn(directory: string): number[] {
+  try {
+    return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+      const path = join(directory, entry.name);
+      return entry.isDirectory() ? fileSizesIn(path) : statSync(path, { throwIfNoEntry: false })?.size ?? [];
+    });
+  } catch {
+    return [];
+  }
+}
+
+export function trendsOf(
+  samples: readonly Sample[],
+): { measure: string; early: number; late: number; hasGrown: boolean }[] {
+  const quarter = Math.floor(samples.length / 4);
+  return Object.entries(TOLERANCES).map(([measure, [factor, noise]]) => {
+    const [early, late] = [samples.slice(quarter, 2 * quarter), samples.slice(-quarter)].map((part) =>
+      part.map((sample) => sample[measure as keyof Sample]).sort((a, b) => a - b)[quarter >> 1]!
+    ) as [number, number];
+    return { measure, early, late, hasGrown: late > early * factor + noise };
+  });
+}

@@ -1,0 +1,79 @@
+/** What happened in a life, as commands and comments, and the violations that it showed. */
+import { appendFileSync } from "node:fs";
+
+export const INVARIANTS = {
+  1: "Nothing acknowledged is lost",
+  2: "No client within the documented limits is refused",
+  3: "The cluster heals, or says why not",
+  4: "Commands tell the truth",
+  5: "Resources stay within the documented sizes",
+} as const;
+
+export interface Violation {
+  readonly invariant: keyof typeof INVARIANTS;
+  /** The same for all violations of one sort, so that a shorter life can be seen to fail in the same way. */
+  readonly kind: string;
+  readonly text: string;
+}
+
+/** Thrown to end a life that cannot continue. Its violation is in the story. */
+export class LifeEnded extends Error {}
+
+const OUTPUT_LINES_MAX = 12, LINE_LENGTH_MAX = 400;
+
+export class Story {
+  readonly lines: string[] = [];
+  /** The first of each kind, with the number of the last step that had begun by then. */
+  readonly violations: (Violation & { readonly step: number })[] = [];
+  step = 0;
+  #isClosed = false;
+  readonly #path: string;
+  readonly #beganMs = performance.now();
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  command(where: string, words: string | readonly string[]): void {
+    this.#add(`${where}$ ${typeof words === "string" ? words : words.map(quoted).join(" ")}`);
+  }
+
+  comment(text: string): void {
+    const lines = text.trim().split("\n").filter((line) => line !== "");
+    const omitted = lines.length - OUTPUT_LINES_MAX;
+    if (omitted > 1) lines.splice(2, omitted, `(${omitted} more lines)`);
+    for (const line of lines) this.#add(`# ${line.slice(0, LINE_LENGTH_MAX)}`);
+  }
+
+  violate(invariant: Violation["invariant"], kind: string, text: string): void {
+    if (this.#isClosed || this.violations.some((known) => known.kind === kind)) return;
+    this.violations.push({ invariant, kind, text, step: this.step });
+    this.comment(`VIOLATION of invariant ${invariant}, ${kind}: ${text}`);
+  }
+
+  /** For a violation after which nothing more can be judged. */
+  abort(invariant: Violation["invariant"], kind: string, text: string): never {
+    this.violate(invariant, kind, text);
+    throw new LifeEnded();
+  }
+
+  /** What happens while a life is torn down is not part of it. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  #add(text: string): void {
+    if (this.#isClosed) return;
+    const line = `${((performance.now() - this.#beganMs) / 1000).toFixed(1).padStart(6)}  ${text}`;
+    this.lines.push(line);
+    appendFileSync(this.#path, `${new Date().toISOString().slice(11, 23)} ${line}\n`);
+  }
+}
+
+function quoted(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}

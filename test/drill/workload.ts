@@ -1,0 +1,148 @@
+/** The applications of a life: test/interop/workload, which checks every response that it gets. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { programPath } from "../interop/tools.ts";
+import type { Context } from "../robustness/context.ts";
+import { patienceMs } from "./patience.ts";
+import type { Setup } from "./setup.ts";
+import type { Story, Violation } from "./story.ts";
+
+/** Each is a user and owns /NAME/. */
+export const TENANTS = ["t0", "t1", "t2"] as const;
+/** If the members' clocks are ahead, this file in their /config says by how many seconds. */
+export const CLOCK_FILE = "clock";
+/** The history is written once in this time, unless an event hurries. */
+const HISTORY_SECONDS = 6;
+const ORDER_MS = 60_000;
+
+export interface Process {
+  readonly name: string;
+  /** host:port */
+  readonly address: string;
+  readonly run: number;
+  readonly isGuest: boolean;
+}
+
+/** What a member says of its cluster in a linearizable response, or the error instead. */
+export interface View {
+  readonly name: string;
+  readonly error?: string;
+  readonly clusterId: string;
+  readonly voters: readonly string[];
+  readonly learners: number;
+  readonly alarms: readonly string[];
+}
+
+export interface Dump {
+  readonly revision: number;
+  /** A checksum for each key without a lease, by its name below the prefix. */
+  readonly values: Readonly<Record<string, number>>;
+  /** Keys with a write that failed lately, and may still take effect. */
+  readonly doubtful: readonly string[];
+}
+
+/** The arguments and the result of each order. */
+interface Orders {
+  /** The members that run. Clients use all of them. */
+  members: [{ members: readonly Process[] }, void];
+  /** Loads the data and starts the clients. Returns the number of keys. */
+  start: [object, number];
+  /** Fails unless every member serves writes and all data, and the watchers catch up. Returns the revision. */
+  verify: [object, number];
+  survey: [object, View[]];
+  /** Stops a tenant's requests, or all tenants', and waits for those in flight. Holds nest. */
+  hold: [{ tenant: number; isOn: boolean }, void];
+  holdAll: [{ isOn: boolean }, void];
+  /** Suspends the regular compaction. It nests. */
+  retain: [{ isOn: boolean }, void];
+  expectRefusals: [{ isOn: boolean }, void];
+  /** Compacts at the current revision, and returns that. */
+  compact: [object, number];
+  /** From here on the cluster has the state of this revision, as a restore said. */
+  fork: [{ revision: number }, void];
+  /** Between these two, a command may write the keys of a tenant that is held. */
+  lend: [{ tenant: number }, void];
+  takeBack: [{ tenant: number }, void];
+  /** `text` is the prefix. */
+  dump: [{ tenant: number; text: string }, Dump];
+  churn: [{ tenant: number; ms: number }, void];
+  burst: [{ tenant: number; count: number }, void];
+  /** `text` is the user who rewrites a key until `size` bytes are written. Returns how that ended. */
+  greed: [{ text: string; size: number }, string];
+  pauseWatchers: [{ tenant: number; ms: number }, void];
+  /** Counts the values in the file `text` that a compaction at the revision has removed. */
+  countCompacted: [{ text: string; revision: number }, number];
+  /** Of the writes since the last such order. */
+  latency: [object, { count: number; p99Ms: number }];
+}
+
+/** The cluster did not serve an order in time. */
+export class Unserved extends Error {}
+
+interface Line {
+  readonly id: number;
+  readonly violation?: Violation;
+  readonly result?: unknown;
+  readonly error?: string;
+}
+
+export class Workload {
+  readonly #child: ChildProcess;
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
+  #orderCount = 0;
+
+  /** `config` is the folder of the users' certificates. */
+  constructor(context: Context, setup: Setup, story: Story, config: string) {
+    const settings = {
+      seed: context.settings.seed,
+      tenants: TENANTS.length,
+      liveBytes: setup.liveSize,
+      historyBytes: setup.historySize,
+      bytesPerSecond: Math.ceil(setup.historySize / HISTORY_SECONDS),
+      valueSizeMin: setup.valueSizeMin,
+      valueSizeMax: setup.valueSizeMax,
+      hasUsers: setup.features.has("users"),
+      certificates: setup.features.has("secret") ? config : "",
+      clockFile: join(config, CLOCK_FILE),
+    };
+    this.#child = spawn(programPath("workload"), [JSON.stringify(settings)], { stdio: ["pipe", "pipe", "inherit"] });
+    this.#child.stdin!.on("error", () => {});
+    this.#child.once("exit", () => this.#failPending());
+    context.onEnd(() => this.stop());
+    createInterface({ input: this.#child.stdout! }).on("line", (text) => {
+      const { id, violation, result, error } = JSON.parse(text) as Line;
+      if (violation !== undefined) return story.violate(violation.invariant, violation.kind, violation.text);
+      if (error === undefined) this.#pending.get(id)?.resolve(result);
+      else this.#pending.get(id)?.reject(new Unserved(error));
+      this.#pending.delete(id);
+    });
+  }
+
+  order<Name extends keyof Orders>(name: Name, fields: Orders[Name][0]): Promise<Orders[Name][1]> {
+    const id = ++this.#orderCount, outcome = Promise.withResolvers<unknown>();
+    this.#pending.set(id, outcome);
+    this.#child.stdin!.write(`${JSON.stringify({ id, name, timeoutMs: patienceMs(ORDER_MS), ...fields })}\n`);
+    if (this.#child.killed || this.#child.exitCode !== null) this.#failPending();
+    return outcome.promise as Promise<Orders[Name][1]>;
+  }
+
+  /** Runs `action` with a switch on. */
+  async during<T>(name: "hold" | "holdAll" | "retain", tenant: number, action: () => Promise<T>): Promise<T> {
+    await this.order(name, { tenant, isOn: true });
+    try {
+      return await action();
+    } finally {
+      await this.order(name, { tenant, isOn: false });
+    }
+  }
+
+  stop(): void {
+    this.#child.kill("SIGKILL");
+  }
+
+  #failPending(): void {
+    for (const { reject } of this.#pending.values()) reject(new Error("the workload has ended"));
+    this.#pending.clear();
+  }
+}

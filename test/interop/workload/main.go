@@ -1,0 +1,97 @@
+// Workload plays the applications of a drill (test/drill): tenants that write, read, watch and hold leases and locks,
+// through etcd's client and the JSON gateway. It checks every response at once against a ledger of what was acknowledged.
+//
+// Its argument is the settings as JSON. Each line of its input is an order, and each line of its output is the response
+// to one, or a violation. It ends with its input.
+//
+// Timeouts and unavailable members are never violations, so a slow machine causes none. The drill decides when the
+// cluster must work again, and then gives the order "verify".
+//
+// Files in reading order: main, ledger, values, members (connections), tenant, history (compaction), watchers, gateway,
+// leases, orders.
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+)
+
+type settings struct {
+	Seed    int64
+	Tenants int
+	// LiveBytes is the size of all tenants' current values, and HistoryBytes the most that is written between compactions.
+	LiveBytes    int64
+	HistoryBytes int64
+	// BytesPerSecond paces the writes of all tenants together.
+	BytesPerSecond int64
+	ValueSizeMin   int
+	ValueSizeMax   int
+	// With users, each one's password is its name.
+	HasUsers bool
+	// Certificates is the folder of ca.crt, USER.crt and USER.key. Empty: no TLS.
+	Certificates string
+	// ClockFile holds the seconds by which the members' clocks are ahead. Empty: they are not.
+	ClockFile string
+}
+
+type workload struct {
+	settings
+	*ledger
+	members *members
+	history *history
+	tenants []*tenant
+	// While a disk is full, refusals are the documented behavior.
+	expectsRefusals atomic.Bool
+	latencies       latencies
+}
+
+var output sync.Mutex
+
+func main() {
+	var s settings
+	if len(os.Args) != 2 || json.Unmarshal([]byte(os.Args[1]), &s) != nil {
+		fmt.Fprintln(os.Stderr, "usage: workload SETTINGS; orders come from standard input")
+		os.Exit(2)
+	}
+	reported := sync.Map{}
+	w := &workload{settings: s, members: newMembers(s)}
+	w.ledger = newLedger(func(v violation) {
+		if _, isKnown := reported.LoadOrStore(v.Kind, true); !isKnown {
+			emit(map[string]any{"violation": v})
+		}
+	})
+	w.history = &history{workload: w}
+	for number := range s.Tenants {
+		w.tenants = append(w.tenants, newTenant(w, number))
+	}
+	for input := json.NewDecoder(bufio.NewReader(os.Stdin)); ; {
+		var o order
+		if input.Decode(&o) != nil {
+			return
+		}
+		// In the order of their arrival, since each list replaces the one before.
+		if o.Name == "members" {
+			w.members.set(o.Members)
+		}
+		go func() {
+			result, err := w.execute(o)
+			if err != nil {
+				emit(map[string]any{"id": o.ID, "error": err.Error()})
+			} else {
+				emit(map[string]any{"id": o.ID, "result": result})
+			}
+		}()
+	}
+}
+
+func emit(message any) {
+	output.Lock()
+	defer output.Unlock()
+	if json.NewEncoder(os.Stdout).Encode(message) != nil {
+		os.Exit(1)
+	}
+}
