@@ -53,3 +53,8 @@ export function keyBytes(text: string): Uint8Array {
     }),
   );
 }
+
+/** A text as one word for a POSIX shell. */
+export function shellWord(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}

@@ -25,6 +25,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** A member without a leader refuses the call at once instead of waiting for one. */
   readonly requiresLeader?: boolean;
+  /** With the root role: a repair, which passes a namespace's rate limit and read-only mode, and a NOSPACE alarm. */
+  readonly isMaintenance?: boolean;
   /** Unreachable servers are tried until `signal` ends the call, instead of for `connectTimeoutMs`. */
   readonly waitsForReady?: boolean;
 }
@@ -110,6 +112,7 @@ export class Caller {
         let headers = await this.headers(options.signal);
         token = this.#login.token;
         if (options.requiresLeader === true) headers = [...headers, ...REQUIRES_LEADER];
+        if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
         // The server refuses what comes with the same key once more.
         if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", randomKey()]];
         return await make(transport, headers);

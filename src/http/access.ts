@@ -29,6 +29,7 @@ const RPC_HEADERS = [
   ...cors.allowedHeaders.map((name) => name.toLowerCase()),
   "token",
   "hasleader",
+  "keelson-maintenance",
   "client-api-version",
   "idempotency-key",
 ].filter((name, index, names) => names.indexOf(name) === index).join(", ");

@@ -104,13 +104,16 @@ export {
 } from "./inspection/mod.ts";
 export {
   type AdmittedWrite,
+  type Changed,
+  type Measures,
   type Namespace,
   NamespaceError,
   type NamespaceProblem,
   NamespaceRefusal,
   type NamespaceReport,
-  type NamespaceUsage,
+  type Tenant,
   type TenantReport,
+  TenantWatchers,
 } from "./namespaces/mod.ts";
 // Values of the core that appear in requests and responses.
 export { type Permission, PermissionType } from "../state/auth/mod.ts";

@@ -126,9 +126,10 @@ function* txn(
   // Nothing yields from here on: steps that are abandoned would never end what was admitted.
   const admitted = plan && namespaces.admitTxn(caller, call, plan);
   if (admitted instanceof NamespaceRefusal) return fail(call, fromRefusal(admitted));
-  if (refuse(facade, caller, call, cost, objection)) return admitted?.end();
+  const target = cost > 0 && namespaces.permissions.isMaintenance(caller, call) ? facade.maintenance : facade;
+  if (refuse(facade, caller, call, cost, objection, target)) return admitted?.end();
   if (!isReadOnly(request)) {
-    return proposeForRecords(facade, caller, call, RaftOperation.TXN, bytes, operationCount(request), admitted);
+    return proposeForRecords(facade, caller, call, RaftOperation.TXN, bytes, operationCount(request), admitted, target);
   }
   admitted?.end();
   // The request may outlive the call's buffer when the read has to wait.
@@ -177,8 +178,14 @@ function compact(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Ui
  * Refuses what exceeds the memory or the quota, before the request is validated; the quota raises the alarm. True: it
  * has its response, or will have once the alarm is raised.
  */
-export function refuseForSpace(facade: StateFacade, caller: Caller, call: UnaryCall, cost: number): boolean {
-  if (facade.hasRoomFor(cost)) {
+export function refuseForSpace(
+  facade: StateFacade,
+  caller: Caller,
+  call: UnaryCall,
+  cost: number,
+  quota: Pick<StateFacade, "hasRoomFor"> = facade,
+): boolean {
+  if (quota.hasRoomFor(cost)) {
     if (facade.hasMemoryFor(cost)) return false;
     fail(call, ApiError.NO_MEMORY);
     return true;
@@ -196,8 +203,9 @@ function refuse(
   call: UnaryCall,
   cost: number,
   objection: ApiError | undefined,
+  quota?: Pick<StateFacade, "hasRoomFor">,
 ): boolean {
-  if (refuseForSpace(facade, caller, call, cost)) return true;
+  if (refuseForSpace(facade, caller, call, cost, quota)) return true;
   if (objection !== undefined) fail(call, objection);
   return objection !== undefined;
 }
@@ -229,10 +237,11 @@ function proposeForRecords(
   bytes: Uint8Array,
   count: number,
   admitted?: AdmittedWrite,
+  target: Pick<StateFacade, "propose"> = facade,
 ): void {
   const held = new Reservation(call.budget);
   const estimatedMs = facade.beginWrite(call, count, bytes.length);
-  facade.propose(caller, operation, bytes, (outcome, error) => {
+  target.propose(caller, operation, bytes, (outcome, error) => {
     facade.endWrite(call, estimatedMs);
     admitted?.end();
     if (outcome !== undefined) return answer(facade, call, outcome, held);

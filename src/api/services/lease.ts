@@ -15,6 +15,7 @@ import {
   type LeaseListing,
   LEASES_PER_STEP,
   type LeaseStatus,
+  NamespaceRefusal,
   type StateFacade,
 } from "../../member/mod.ts";
 import { Reservation } from "../../transport/admission/mod.ts";
@@ -25,6 +26,7 @@ import { ApiError, fromApply, fromMember, fromRead } from "../errors.ts";
 import type { ApiFigures } from "../figures.ts";
 import { replyWithHeader } from "../header.ts";
 import { propose, refuseForSpace } from "./kv.ts";
+import { fromRefusal } from "./namespaces.ts";
 import { decodeMessage, decodeStreamMessage, fail } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
@@ -71,10 +73,14 @@ export function leaseService(facade: StateFacade, figures: ApiFigures): ServiceM
 /** An id of 0 asks the server to choose; the choice is made before replication, so that all members agree on it. */
 function grant(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
   const request = decodeMessage(LeaseGrantRequestSchema, bytes);
-  if (refuseForSpace(facade, caller, call, LEASE_COST)) return;
-  if (request.ID !== 0n) return propose(facade, caller, call, RaftOperation.LEASE_GRANT, bytes);
-  request.ID = facade.leases.nextId();
-  propose(facade, caller, call, RaftOperation.LEASE_GRANT, toBinary(LeaseGrantRequestSchema, request));
+  if (request.ID === 0n) {
+    request.ID = facade.leases.nextId();
+    bytes = toBinary(LeaseGrantRequestSchema, request);
+  }
+  const admitted = facade.namespaces.admitGrant(caller, call, request.ID);
+  if (admitted instanceof NamespaceRefusal) return fail(call, fromRefusal(admitted));
+  if (refuseForSpace(facade, caller, call, LEASE_COST)) return admitted?.end();
+  propose(facade, caller, call, RaftOperation.LEASE_GRANT, bytes, admitted);
 }
 
 function revoke(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {

@@ -21,3 +21,4 @@ export { maintenanceService } from "./maintenance.ts";
 export { namespacesService } from "./namespaces.ts";
 export { reflectionService } from "./reflection.ts";
 export { watchService } from "./watch.ts";
+export { updatedLimits } from "./namespaces.ts";

@@ -1,32 +1,39 @@
 /** keelson.v1.Namespaces, and the errors of requests that a namespace refuses. */
 import { create, type DescMessage, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { latin1 } from "../../base/bytes.ts";
+import { limitFields, type Limits, limitsFrom, NO_LIMITS } from "../../base/namespace_limits.ts";
 import {
+  type NamespaceChildSchema,
   NamespaceCreateRequestSchema,
   NamespaceDeleteRequestSchema,
-  type NamespaceGetRequest,
   NamespaceGetRequestSchema,
   NamespaceListRequestSchema,
   NamespaceListResponseSchema,
   NamespaceResponseSchema,
   type NamespaceSchema,
+  NamespaceUpdateChildRequestSchema,
+  type NamespaceUpdateRequest,
   NamespaceUpdateRequestSchema,
+  NamespaceUsageRequestSchema,
+  NamespaceUsageResponseSchema,
   type NamespaceUsageSchema,
 } from "../../gen/keelson/v1/namespace_pb.ts";
 import {
   type Caller,
+  type Changed,
+  type Measures,
   type Namespace,
   NamespaceError,
   type NamespaceProblem,
   type NamespaceRefusal,
-  type NamespaceUsage,
   type StateFacade,
+  type Tenant,
 } from "../../member/mod.ts";
 import { Code, RpcError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { fromApply, fromMember } from "../errors.ts";
 import { replyWithHeader } from "../header.ts";
 import { decodeMessage } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
+import type { Access, ServiceMethod } from "../service.ts";
 
 /** Children in one response. */
 const CHILDREN_PAGE_MAX = 1000;
@@ -39,10 +46,15 @@ const CODES: Readonly<Record<NamespaceProblem, Code>> = {
   contended: Code.ABORTED,
 };
 
-export function fromRefusal({ reason, text, waitMs }: NamespaceRefusal): RpcError {
-  if (reason === "reserved") return fromApply("permission_denied");
-  if (reason === "requestsPerSecond") {
-    return tryLater(`keelson: namespace rate limit exceeded: ${text}; retry later`, waitMs);
+export function fromRefusal({ cause, text, waitMs }: NamespaceRefusal): RpcError {
+  if (cause === "reserved") return fromApply("permission_denied");
+  if (waitMs > 0) return tryLater(`keelson: namespace rate limit exceeded: ${text}; retry later`, waitMs);
+  if (cause === "readOnly") return new RpcError(Code.FAILED_PRECONDITION, `keelson: write refused: ${text}`);
+  if (cause === "share") {
+    return new RpcError(
+      Code.RESOURCE_EXHAUSTED,
+      `keelson: namespace share exceeded: the cluster is nearly full, and ${text}`,
+    );
   }
   return new RpcError(Code.RESOURCE_EXHAUSTED, `keelson: namespace quota exceeded: ${text}`);
 }
@@ -57,49 +69,76 @@ export function namespacesService(facade: StateFacade): ServiceMethod[] {
       request: MessageShape<Request>,
       changer: { readonly caller: Caller; readonly call: UnaryCall },
     ) => Promise<MessageInitShape<Response>>,
+    access: Access = "admin",
   ): ServiceMethod => ({
     kind: "unary",
     path: `/keelson.v1.Namespaces/${name}`,
-    access: "admin",
+    access,
     handle: async (call, bytes, caller) => {
       // A copy, since the request outlives this call of the handler.
       const response = await respond(decodeMessage(requestSchema, bytes.slice()), { caller, call }).catch(rethrow);
       replyWithHeader(call, facade, 0, [toBinary(responseSchema, create(responseSchema, response))]);
     },
   });
+  const responseOf = ({ namespace, warnings }: Changed) => ({
+    namespace: messageOf(namespace, namespaces.measures()),
+    warnings,
+  });
   return [
     method("Create", NamespaceCreateRequestSchema, NamespaceResponseSchema, async (request, changer) => {
-      const { name, prefix, each, limits: given } = request;
-      const limits = {
-        bytes: Number(given?.bytes ?? 0),
-        keys: Number(given?.keys ?? 0),
-        requestsPerSecond: Number(given?.requestsPerSecond ?? 0),
-      };
-      return { namespace: messageOf(await namespaces.create(changer, { name, prefix, isEach: each, limits })) };
+      const { name, prefix, each: isEach } = request;
+      const limits = { ...NO_LIMITS, ...limitsFrom(({ name }) => request.limits?.[name]) };
+      return responseOf(await namespaces.create(changer, { name, prefix, isEach, limits, children: [] }));
     }),
     method("List", NamespaceListRequestSchema, NamespaceListResponseSchema, async () => {
-      const stored = await namespaces.list();
+      const stored = await namespaces.list(), measures = namespaces.measures();
       return {
-        namespaces: stored.flatMap(({ namespace }) => namespace === undefined ? [] : [messageOf(namespace)]),
+        namespaces: stored.flatMap(({ namespace }) => namespace === undefined ? [] : [messageOf(namespace, measures)]),
         ignored: stored.flatMap(({ name, ignoredFor }) =>
           ignoredFor === undefined ? [] : [{ name, reason: ignoredFor }]
         ),
       };
     }),
     method("Get", NamespaceGetRequestSchema, NamespaceResponseSchema, async (request) => {
-      const namespace = await namespaces.get(request.name);
-      return { namespace: messageOf(namespace), ...pageOfChildren(namespace, request) };
+      const namespace = await namespaces.get(request.name), measures = namespaces.measures();
+      const [children, hasMoreChildren] = pageOf(
+        namespace.children(),
+        measures,
+        request.childrenAfter,
+        request.childrenLimit,
+      );
+      return { namespace: messageOf(namespace, measures), children, hasMoreChildren };
     }),
     method("Update", NamespaceUpdateRequestSchema, NamespaceResponseSchema, async (request, changer) => {
-      const given = [request.newBytes, request.newKeys, request.newRequestsPerSecond];
-      const limits = Object.fromEntries(given.flatMap((one) => one.case ? [[one.case, Number(one.value)]] : []));
-      return { namespace: messageOf(await namespaces.update(changer, request.name, limits)) };
+      return responseOf(await namespaces.update(changer, request.name, updatedLimits(request)));
     }),
+    method("UpdateChild", NamespaceUpdateChildRequestSchema, NamespaceResponseSchema, async (request, changer) => {
+      const { update = create(NamespaceUpdateRequestSchema), child, reset } = request;
+      const changed = await namespaces.updateChild(changer, update.name, child, updatedLimits(update), reset);
+      return { ...responseOf(changed), children: [childOf(changed.child, namespaces.measures())] };
+    }),
+    method(
+      "Usage",
+      NamespaceUsageRequestSchema,
+      NamespaceUsageResponseSchema,
+      async ({ prefix, after }, { caller }) => {
+        const visible = await namespaces.visibleTo(caller, prefix);
+        const [tenants, hasMore] = pageOf(visible, namespaces.measures(), after, 0);
+        return { tenants, hasMore, mayMaintain: facade.access.checkAdmin(caller) === undefined };
+      },
+      "user",
+    ),
     method("Delete", NamespaceDeleteRequestSchema, NamespaceResponseSchema, async ({ name }, changer) => {
       const deleted = await namespaces.delete(changer, name);
-      return { namespace: deleted === undefined ? { name } : messageOf(deleted) };
+      return deleted === undefined ? { namespace: { name } } : responseOf(deleted);
     }),
   ];
+}
+
+/** The limits that the request sets: each is the only field of a oneof. */
+export function updatedLimits(request: NamespaceUpdateRequest): Partial<Limits> {
+  const oneofs = Object.values(request) as { readonly case?: string; readonly value?: bigint | boolean }[];
+  return limitsFrom(({ name }) => oneofs.find((oneof) => oneof?.case === name)?.value);
 }
 
 function rethrow(error: unknown): never {
@@ -109,34 +148,59 @@ function rethrow(error: unknown): never {
   throw "apply" in problem ? fromApply(problem.apply) : fromMember(problem.member);
 }
 
-function messageOf({ definition, usage, isCounting, childCount }: Namespace): MessageInitShape<typeof NamespaceSchema> {
-  const { name, prefix, isEach, limits: { bytes, keys, requestsPerSecond } } = definition;
+function messageOf(namespace: Namespace, measures: Measures): MessageInitShape<typeof NamespaceSchema> {
+  const { definition: { name, prefix, isEach, limits }, isCounting, rest } = namespace;
   return {
     name,
     prefix,
     each: isEach,
-    limits: { bytes: BigInt(bytes), keys: BigInt(keys), requestsPerSecond: BigInt(requestsPerSecond) },
-    usage: usageOf(usage),
+    limits: limitFields(limits, "name", BigInt),
+    usage: usageOf([...namespace.tenants()], measures, isEach ? undefined : rest),
     isCounting,
-    childCount: BigInt(childCount),
+    childCount: BigInt(namespace.children().length),
   };
 }
 
-function usageOf({ liveSize, keyCount, historySize }: NamespaceUsage): MessageInitShape<typeof NamespaceUsageSchema> {
-  return { liveBytes: BigInt(liveSize), keys: BigInt(keyCount), historyBytes: BigInt(historySize) };
-}
-
-function pageOfChildren(
-  namespace: Namespace,
-  { childrenAfter, childrenLimit }: NamespaceGetRequest,
-): Pick<MessageInitShape<typeof NamespaceResponseSchema>, "children" | "hasMoreChildren"> {
-  if (!namespace.definition.isEach) return {};
-  const after = latin1(childrenAfter);
-  const limit = Math.min(childrenLimit || CHILDREN_PAGE_MAX, CHILDREN_PAGE_MAX);
-  const found = [...namespace.tenants()].filter(({ id, isEmpty }) => !isEmpty && id > after)
-    .sort((a, b) => a.id < b.id ? -1 : 1);
+function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof NamespaceChildSchema> {
+  const { owner, prefix, limits, ownLimits } = tenant;
   return {
-    children: found.slice(0, limit).map((child) => ({ prefix: child.prefix, usage: usageOf(child) })),
-    hasMoreChildren: found.length > limit,
+    name: owner.name,
+    prefix,
+    usage: usageOf([tenant], measures, tenant),
+    limits: limitFields(limits, "name", BigInt),
+    hasOwnLimits: ownLimits !== undefined,
+    isParent: owner.isEach && prefix.length === owner.prefix.length,
   };
+}
+
+/** The sum over `tenants`, with the share of `sharer`. */
+function usageOf(
+  tenants: readonly Tenant[],
+  { nowMs, shareOf }: Measures,
+  sharer: Tenant | undefined,
+): MessageInitShape<typeof NamespaceUsageSchema> {
+  const sum = (valueOf: (tenant: Tenant) => number): bigint =>
+    BigInt(Math.ceil(tenants.reduce((sum, tenant) => sum + valueOf(tenant), 0)));
+  const share = sharer === undefined ? Infinity : shareOf(sharer);
+  return {
+    liveBytes: sum(({ liveSize }) => liveSize),
+    keys: sum(({ keyCount }) => keyCount),
+    historyBytes: sum(({ historySize }) => historySize),
+    leases: sum(({ leaseCount }) => leaseCount),
+    watchers: sum(({ watcherCount }) => watcherCount),
+    requestsPerSecond: sum((tenant) => tenant.rate(nowMs)),
+    storedBytes: sum(({ storedSize }) => storedSize),
+    shareBytes: BigInt(share === Infinity ? 0 : share),
+  };
+}
+
+function pageOf(
+  tenants: readonly Tenant[],
+  measures: Measures,
+  after: Uint8Array,
+  wanted: number,
+): [page: MessageInitShape<typeof NamespaceChildSchema>[], hasMore: boolean] {
+  const limit = Math.min(wanted || CHILDREN_PAGE_MAX, CHILDREN_PAGE_MAX), afterId = latin1(after);
+  const found = tenants.filter(({ id }) => id > afterId).sort((a, b) => a.id < b.id ? -1 : 1);
+  return [found.slice(0, limit).map((tenant) => childOf(tenant, measures)), found.length > limit];
 }

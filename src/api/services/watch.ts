@@ -5,7 +5,9 @@ import type { Clock } from "../../io/clock.ts";
 import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
+  NamespaceRefusal,
   type StateFacade,
+  TenantWatchers,
   type WatchCreateRequest,
   watcherCost,
   type WatchOwner,
@@ -14,6 +16,7 @@ import {
 import { denialText, fromApply } from "../errors.ts";
 import type { ApiFigures } from "../figures.ts";
 import { decodeStreamed } from "../request.ts";
+import { fromRefusal } from "./namespaces.ts";
 import type { ServiceMethod } from "../service.ts";
 import { decodeWatchRequest } from "../../transport/wire/mod.ts";
 
@@ -55,6 +58,7 @@ class WatchSession implements WatchOwner {
   readonly #options: WatchOptions;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
+  readonly #tenantWatchers: TenantWatchers;
   /** The call has told us to hold back. */
   #isBlocked = false;
   /** Requests are not read while the outbox is full, since each is answered. */
@@ -77,6 +81,7 @@ class WatchSession implements WatchOwner {
       },
       reauthenticate: () => call.abort(REAUTHENTICATE),
     });
+    this.#tenantWatchers = new TenantWatchers(this.#stream);
     call.onMessage((bytes) => this.#take(bytes));
     call.onDrain(() => {
       this.#isBlocked = false;
@@ -87,11 +92,13 @@ class WatchSession implements WatchOwner {
     call.onCancel((cause) => {
       options.figures.streamCancelled("watch", cause);
       facade.endWatch(this.#stream);
+      this.#tenantWatchers.close();
       call.budget.release(this.#counted);
     });
   }
 
   drain(): void {
+    this.#tenantWatchers.prune();
     if (!this.#facade.maySend(this.#stream)) return;
     const { clock, figures } = this.#options;
     const startMs = clock.monotonicMs();
@@ -132,6 +139,7 @@ class WatchSession implements WatchOwner {
         this.#create(request.create, bytes);
         break;
       case "cancel":
+        this.#tenantWatchers.delete(request.watchId);
         this.#stream.cancel(request.watchId);
         break;
       case "progress":
@@ -153,10 +161,18 @@ class WatchSession implements WatchOwner {
     const hasRoom = this.#call.budget.tryReserve(cost);
     if (hasRoom) this.#counted += cost;
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
-    if (denied === undefined) this.#facade.namespaces.noteWatch(this.#call, request.key);
-    const refusal = denied !== undefined ? fromApply(denied) : hasRoom ? undefined : NO_ROOM;
+    const tenant = denied === undefined ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
+    const isOver = tenant instanceof NamespaceRefusal;
+    const refusal = denied !== undefined
+      ? fromApply(denied)
+      : isOver
+      ? fromRefusal(tenant)
+      : hasRoom
+      ? undefined
+      : NO_ROOM;
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
-    this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
+    const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
+    if (!isOver) this.#tenantWatchers.add(id, tenant);
   }
 
   /** Gives back what was counted for watchers that were refused or cancelled. */

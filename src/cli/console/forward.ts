@@ -52,7 +52,11 @@ function admit(call: Call, links: Links) {
   const method = { path: call.path, request: BYTES, response: BYTES, isRepeatable: false };
   return {
     method: method as unknown as ClientMethod<object, Uint8Array>,
-    options: { signal: abort.signal, requiresLeader: call.metadata.get("hasleader") === "true" },
+    options: {
+      signal: abort.signal,
+      requiresLeader: call.metadata.get("hasleader") === "true",
+      isMaintenance: call.metadata.get("keelson-maintenance") === "true",
+    },
   };
 }
 

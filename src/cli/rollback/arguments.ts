@@ -1,7 +1,7 @@
 /** Reads the flags that the commands share, and writes command lines for the user to run next. */
 
 import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
-import { keyBytes, keyText } from "../../base/key_text.ts";
+import { keyBytes, keyText, shellWord } from "../../base/key_text.ts";
 import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 
@@ -68,8 +68,4 @@ export function commandLine({ flags, console }: Invocation, words: readonly stri
     ];
   });
   return ["keelson", ...words, ...connection].map(shellWord).join(" ");
-}
-
-function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

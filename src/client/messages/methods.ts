@@ -138,7 +138,12 @@ function namespaces<Request, Response>(
   request: Schema<Request>,
   response: Schema<Response>,
 ): Method<Request, Response> {
-  return { path: `/keelson.v1.Namespaces/${name}`, request, response, isRepeatable: name === "List" || name === "Get" };
+  return {
+    path: `/keelson.v1.Namespaces/${name}`,
+    request,
+    response,
+    isRepeatable: ["List", "Get", "Usage"].includes(name),
+  };
 }
 
 export const Namespaces = {
@@ -146,5 +151,7 @@ export const Namespaces = {
   list: namespaces("List", tables.NamespaceListRequest, tables.NamespaceListResponse),
   get: namespaces("Get", tables.NamespaceGetRequest, tables.NamespaceResponse),
   update: namespaces("Update", tables.NamespaceUpdateRequest, tables.NamespaceResponse),
+  updateChild: namespaces("UpdateChild", tables.NamespaceUpdateChildRequest, tables.NamespaceResponse),
+  usage: namespaces("Usage", tables.NamespaceUsageRequest, tables.NamespaceUsageResponse),
   delete: namespaces("Delete", tables.NamespaceDeleteRequest, tables.NamespaceResponse),
 } as const;

@@ -845,6 +845,10 @@ export const NamespaceLimits = schema("NamespaceLimits", () => ({
   bytes: uint64(1),
   keys: uint64(2),
   requests_per_second: uint64(3),
+  history_bytes: uint64(4),
+  leases: uint64(5),
+  watchers: uint64(6),
+  read_only: bool(7),
 }));
 export type NamespaceLimits = Of<typeof NamespaceLimits>;
 
@@ -853,6 +857,7 @@ export const NamespaceResponse = schema("NamespaceResponse", () => ({
   namespace: message(2, () => Namespace),
   children: repeated(message(3, () => NamespaceChild)),
   has_more_children: bool(4),
+  warnings: repeated(string(5)),
 }));
 export type NamespaceResponse = Of<typeof NamespaceResponse>;
 
@@ -871,12 +876,21 @@ export const NamespaceUsage = schema("NamespaceUsage", () => ({
   live_bytes: uint64(1),
   keys: uint64(2),
   history_bytes: uint64(3),
+  leases: uint64(4),
+  watchers: uint64(5),
+  requests_per_second: uint64(6),
+  stored_bytes: uint64(7),
+  share_bytes: uint64(8),
 }));
 export type NamespaceUsage = Of<typeof NamespaceUsage>;
 
 export const NamespaceChild = schema("NamespaceChild", () => ({
   prefix: bytes(1),
   usage: message(2, () => NamespaceUsage),
+  limits: message(3, () => NamespaceLimits),
+  has_own_limits: bool(4),
+  name: bytes(5),
+  is_parent: bool(6),
 }));
 export type NamespaceChild = Of<typeof NamespaceChild>;
 
@@ -908,8 +922,33 @@ export const NamespaceUpdateRequest = schema("NamespaceUpdateRequest", () => ({
   bytes: optional(uint64(2)),
   keys: optional(uint64(3)),
   requests_per_second: optional(uint64(4)),
+  history_bytes: optional(uint64(5)),
+  leases: optional(uint64(6)),
+  watchers: optional(uint64(7)),
+  read_only: optional(bool(8)),
 }));
 export type NamespaceUpdateRequest = Of<typeof NamespaceUpdateRequest>;
+
+export const NamespaceUpdateChildRequest = schema("NamespaceUpdateChildRequest", () => ({
+  update: message(1, () => NamespaceUpdateRequest),
+  child: bytes(2),
+  reset: bool(3),
+}));
+export type NamespaceUpdateChildRequest = Of<typeof NamespaceUpdateChildRequest>;
+
+export const NamespaceUsageRequest = schema("NamespaceUsageRequest", () => ({
+  prefix: bytes(1),
+  after: bytes(2),
+}));
+export type NamespaceUsageRequest = Of<typeof NamespaceUsageRequest>;
+
+export const NamespaceUsageResponse = schema("NamespaceUsageResponse", () => ({
+  header: message(1, () => ResponseHeader),
+  tenants: repeated(message(2, () => NamespaceChild)),
+  has_more: bool(3),
+  may_maintain: bool(4),
+}));
+export type NamespaceUsageResponse = Of<typeof NamespaceUsageResponse>;
 
 export const NamespaceDeleteRequest = schema("NamespaceDeleteRequest", () => ({
   name: bytes(1),

@@ -27,3 +27,4 @@ export { copyOf, type Plan, type PlanOptions, planRollback, type Summary } from 
 export type { Cluster } from "./requests.ts";
 export { currentRevision, historySource, type Source, type Stored } from "./source.ts";
 export type { Conflict, Outcome } from "./writer.ts";
+export { readTenants } from "./tenants.ts";

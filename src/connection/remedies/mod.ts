@@ -290,8 +290,16 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
     "Retry after the delay given in the error's details.",
   ],
   "keelson: namespace quota exceeded: #": [
-    "The write would take a namespace over its limit of bytes or keys.",
-    "Delete keys of the namespace, or have root raise its quota with `namespace update`.",
+    "The request would take a namespace over its limit of bytes, keys, history, leases or watchers.",
+    "Free some (`namespace usage` shows them), or have root raise the limit with `namespace update`.",
+  ],
+  "keelson: namespace share exceeded: the cluster is nearly full, and #": [
+    "The cluster's quota is nearly used, so the namespaces that are furthest beyond their share of it are refused.",
+    "Delete keys and revoke leases, and have root compact the history or raise --quota-backend-bytes.",
+  ],
+  "keelson: write refused: #": [
+    "Root has made the namespace read-only.",
+    "Have root run `namespace update NAME --read-only=false`.",
   ],
   "keelson: namespace rate limit exceeded: #; retry later": [
     "The clients of a namespace send too many requests per second to this member.",

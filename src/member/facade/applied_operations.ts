@@ -40,7 +40,11 @@ export class AppliedOperations {
 
   onApplied(operation: number, body: Uint8Array, outcome: Outcome, durationMs: number): void {
     const { log, replica, statistics, duties, versions, onAccessChanged } = this.#parts;
-    this.#parts.namespaces.refresh();
+    const { namespaces } = this.#parts;
+    namespaces.refresh();
+    if (operation === RaftOperation.LEASE_REVOKE && outcome.error === undefined && namespaces.countsLeases) {
+      for (const id of leasesOf(operation, body)) namespaces.onLeaseRevoked(id);
+    }
     // As in etcd, a range at a revision that is compacted counts as answered.
     const hasSucceeded = outcome.error === undefined || outcome.error === "compacted";
     statistics.applySeconds.observe(operation, hasSucceeded, durationMs);

@@ -15,6 +15,7 @@ import type { Job } from "../../base/steps.ts";
 import { type Begin, type Caller, type MemoryBudget, type Settle, SharedWork, type WaitingCall } from "../core/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
+import { MaintenanceWrites } from "./maintenance_writes.ts";
 import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
 import { StateAccess } from "./state_access.ts";
@@ -65,6 +66,7 @@ export class StateFacade {
   readonly access: StateAccess;
   readonly logins: Logins;
   readonly inspection: Inspection;
+  readonly maintenance: MaintenanceWrites;
   readonly namespaces: NamespaceGate;
   readonly namespaceAdministration: NamespaceAdministration;
   readonly #parts: StateFacadeParts;
@@ -85,11 +87,18 @@ export class StateFacade {
     this.access = new StateAccess(parts.replica, parts.requests);
     this.logins = new Logins(parts);
     this.inspection = new Inspection(parts);
+    this.maintenance = new MaintenanceWrites({
+      keyspace: this.#keyspace,
+      proposeOwn: parts.requests.propose,
+      propose: (...proposal) => this.propose(...proposal),
+    });
     this.namespaces = new NamespaceGate(parts);
     this.namespaceAdministration = new NamespaceAdministration({
       gate: this.namespaces,
       requests: parts.requests,
-      propose: (caller, operation, body, settle) => this.propose(caller, operation, body, settle),
+      keyspace: this.#keyspace,
+      clock: parts.clock,
+      propose: (caller, txn, settle) => this.maintenance.propose(caller, RaftOperation.TXN, txn, settle),
     });
     this.#callers = new Callers(parts);
     this.#watchRights = new WatchRights(parts);

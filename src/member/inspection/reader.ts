@@ -50,11 +50,11 @@ export class Reader {
     // Somebody of several groups sees what any of them may read: each is offered, and none is chosen.
     const ofGroups: (readonly KeySpan[])[] = [];
     const requester = this.#caller.identify((user) => {
-      const spans = auth.readableKeys(user);
+      const spans = auth.permittedKeys(user, "read");
       if (typeof spans !== "string") ofGroups.push(spans);
       return false;
     });
-    const spans = typeof requester === "string" ? requester : auth.readableKeys(requester);
+    const spans = typeof requester === "string" ? requester : auth.permittedKeys(requester, "read");
     if (typeof spans === "string") throw new InspectionError(spans);
     return ofGroups.length === 0 ? spans : unite(ofGroups.flat());
   }

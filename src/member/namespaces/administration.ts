@@ -1,13 +1,15 @@
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import type { ApplyError } from "../../state/apply/mod.ts";
-import { latin1 } from "../../base/bytes.ts";
+import { concatBytes, equalBytes, latin1, prefixEnd, startsWith } from "../../base/bytes.ts";
+import type { Limits } from "../../base/namespace_limits.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
   type RequestOpSchema,
   TxnRequestSchema,
 } from "../../gen/etcdserverpb/kv_pb.ts";
-import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Caller, MemberError, Settle } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import {
@@ -16,13 +18,18 @@ import {
   DEFINITIONS_PREFIX,
   encodeDefinition,
   type NamespaceDefinition,
-  type NamespaceLimits,
   problemOf,
   quoted,
+  sizeProblemOf,
+  SLASH,
 } from "./definition.ts";
 import { type Directory, NAMESPACES_MAX, type StoredDefinition } from "./directory.ts";
 import type { NamespaceGate } from "./gate.ts";
 import type { Namespace } from "./namespace.ts";
+import { overlap, spanReachesInto } from "./ranges.ts";
+import { Survey } from "./shares.ts";
+import type { Tenant } from "./tenant.ts";
+import { commitmentWarnings, reuseWarnings } from "./warnings.ts";
 
 /** Attempts at a change while other members change definitions too. Each lost attempt is another one's success. */
 const ATTEMPTS_MAX = 64;
@@ -30,7 +37,10 @@ const ATTEMPTS_MAX = 64;
 export interface NamespaceAdministrationParts {
   readonly gate: NamespaceGate;
   readonly requests: Pick<Requests, "linearizableRead">;
-  readonly propose: (caller: Caller, operation: number, body: Uint8Array, settle: Settle) => void;
+  readonly keyspace: Keyspace;
+  readonly clock: Clock;
+  /** Proposes a transaction, also under NOSPACE. */
+  readonly propose: (caller: Caller, txn: Uint8Array, settle: Settle) => void;
 }
 
 export type NamespaceProblem = "invalid" | "exists" | "not_found" | "conflict" | "contended";
@@ -45,15 +55,26 @@ export class NamespaceError extends Error {
   }
 }
 
-/** Who asks for a change, and whether they still wait for it. */
+/** The caller of a change, and whether it still waits. */
 export interface Changer {
   readonly caller: Caller;
   readonly call: { readonly isClosed: boolean };
 }
 
+export interface Changed {
+  readonly namespace: Namespace;
+  readonly warnings: string[];
+}
+
+/** What a tenant's usage needs besides its own counts. */
+export interface Measures {
+  readonly nowMs: number;
+  readonly shareOf: (tenant: Tenant) => number;
+}
+
 type Operation = MessageInitShape<typeof RequestOpSchema>;
 
-/** Reads and changes definitions. The caller has been checked to be root. Every method rejects with a NamespaceError. */
+/** Reads and changes definitions. Except for `visibleTo`, the caller must be root. Every method rejects with a NamespaceError. */
 export class NamespaceAdministration {
   readonly #parts: NamespaceAdministrationParts;
   /** This member makes one change at a time, or its own changes would invalidate each other. */
@@ -73,7 +94,32 @@ export class NamespaceAdministration {
     return inEffect(this.#parts.gate.directory, name);
   }
 
-  async create(changer: Changer, definition: NamespaceDefinition): Promise<Namespace> {
+  /** The tenants that overlap `prefix` and whose keys the caller may all read, also children that store nothing. */
+  async visibleTo(caller: Caller, prefix: Uint8Array): Promise<Tenant[]> {
+    await this.#catchUp();
+    const { directory, permissions } = this.#parts.gate;
+    const mayRead = (prefix: Uint8Array): boolean => permissions.may(caller, "read", prefix, prefixEnd(prefix));
+    const spans = permissions.spansOf(caller, "read");
+    for (const key of [prefix, ...spans.map(({ start }) => start)]) {
+      const namespace = directory.find(key);
+      if (namespace !== undefined && mayRead(namespace.tenantPrefix(key))) namespace.release(namespace.obtain(key));
+    }
+    const isReached = (one: { readonly prefix: Uint8Array }): boolean =>
+      overlap(one.prefix, prefix) && spans.some((span) => spanReachesInto(span, one.prefix));
+    // The keys of no child are not within a prefix that names a child.
+    const own = directory.find(prefix)?.find(prefix);
+    return directory.namespaces.filter(isReached).flatMap((namespace) => [...namespace.tenants()]).filter((tenant) =>
+      (tenant === own || startsWith(tenant.prefix, prefix)) && isReached(tenant) && mayRead(tenant.prefix)
+    );
+  }
+
+  measures(): Measures {
+    const { gate, keyspace, clock } = this.#parts;
+    const survey = new Survey(gate.directory.namespaces, keyspace.quota);
+    return { nowMs: clock.monotonicMs(), shareOf: (tenant) => survey.shareOf(tenant) };
+  }
+
+  async create(changer: Changer, definition: NamespaceDefinition): Promise<Changed> {
     const { name, prefix } = definition;
     const operation = putOf(definition);
     await this.#change(changer, (directory) => {
@@ -88,25 +134,59 @@ export class NamespaceAdministration {
       if (directory.stored.size < NAMESPACES_MAX) return operation;
       throw new NamespaceError("conflict", `a cluster has at most ${NAMESPACES_MAX} namespaces`);
     });
-    return inEffect(this.#parts.gate.directory, name);
+    const { namespace, warnings } = this.#changed(name);
+    return { namespace, warnings: [...warnings, ...reuseWarnings(namespace, this.#parts.keyspace)] };
   }
 
-  async update(changer: Changer, name: Uint8Array, limits: Partial<NamespaceLimits>): Promise<Namespace> {
+  async update(changer: Changer, name: Uint8Array, limits: Partial<Limits>): Promise<Changed> {
     await this.#change(changer, (directory) => {
       const { definition } = inEffect(directory, name);
       return putOf({ ...definition, limits: { ...definition.limits, ...limits } });
     });
-    return inEffect(this.#parts.gate.directory, name);
+    return this.#changed(name);
+  }
+
+  /** `child`: its whole prefix, or its name. With `resets`, the limits that it had for itself are dropped first. */
+  async updateChild(
+    changer: Changer,
+    name: Uint8Array,
+    child: Uint8Array,
+    given: Partial<Limits>,
+    resets: boolean,
+  ): Promise<Changed & { readonly child: Tenant }> {
+    if (child.length === 0) throw new NamespaceError("invalid", "invalid namespace: the name of the child is empty");
+    let childName = child;
+    await this.#change(changer, (directory) => {
+      const { definition, prefix } = inEffect(directory, name);
+      if (!definition.isEach) throw new NamespaceError("conflict", `namespace ${quoted(name)} has no children`);
+      childName = child.at(-1) === SLASH ? child : concatBytes([child, Uint8Array.of(SLASH)]);
+      if (childName.length > prefix.length && startsWith(childName, prefix)) {
+        childName = childName.subarray(prefix.length);
+      }
+      const before = definition.children.find(({ name }) => equalBytes(name, childName));
+      const limits = { ...resets ? {} : before?.limits, ...given };
+      const own = Object.keys(limits).length === 0 ? [] : [{ name: childName, limits }];
+      return putOf({ ...definition, children: [...definition.children.filter((one) => one !== before), ...own] });
+    });
+    const changed = this.#changed(name), { namespace } = changed;
+    const tenant = namespace.obtain(concatBytes([namespace.prefix, childName]));
+    namespace.release(tenant);
+    return { ...changed, child: tenant };
   }
 
   /** Returns what was deleted; undefined if the definition was being ignored. */
-  async delete(changer: Changer, name: Uint8Array): Promise<Namespace | undefined> {
-    let deleted: Namespace | undefined;
+  async delete(changer: Changer, name: Uint8Array): Promise<Changed | undefined> {
+    let namespace = undefined as Namespace | undefined;
     await this.#change(changer, (directory) => {
-      deleted = storedAs(directory, name).namespace;
+      namespace = storedAs(directory, name).namespace;
       return { request: { case: "requestDeleteRange", value: { key: definitionKey(name) } } };
     });
-    return deleted;
+    return namespace && { namespace, warnings: reuseWarnings(namespace, this.#parts.keyspace) };
+  }
+
+  #changed(name: Uint8Array): Changed {
+    const { gate: { directory }, keyspace } = this.#parts;
+    return { namespace: inEffect(directory, name), warnings: commitmentWarnings(directory.namespaces, keyspace) };
   }
 
   #change(changer: Changer, decide: (directory: Directory) => Operation): Promise<void> {
@@ -142,7 +222,7 @@ export class NamespaceAdministration {
     ];
     const body = toBinary(TxnRequestSchema, create(TxnRequestSchema, { compare, success: [operation] }));
     return new Promise((resolve, reject) => {
-      this.#parts.propose(caller, RaftOperation.TXN, body, (outcome, error) => {
+      this.#parts.propose(caller, body, (outcome, error) => {
         if (outcome === undefined) reject(new NamespaceError({ member: error! }));
         else if (outcome.error !== undefined) reject(new NamespaceError({ apply: outcome.error }));
         else resolve(outcome.endRow > outcome.firstRow);
@@ -163,6 +243,9 @@ function putOf(definition: NamespaceDefinition): Operation {
   const problem = problemOf(definition);
   if (problem !== undefined) throw new NamespaceError("invalid", `invalid namespace: ${problem}`);
   const value = { key: definitionKey(definition.name), value: encodeDefinition(definition) };
+  if (sizeProblemOf(value.value.length) !== undefined) {
+    throw new NamespaceError("conflict", "too many children of this namespace have limits of their own");
+  }
   return { request: { case: "requestPut", value } };
 }
 

@@ -1,9 +1,14 @@
 import { hasPrefix } from "./prefix_table.ts";
-import { Tenant } from "./tenant.ts";
+import type { Tenant } from "./tenant.ts";
+
+/** Children that store nothing are kept for their request rate, until this many others have been used since. */
+const IDLE_MAX = 10_000;
 
 /** The children of one namespace, found by the bytes of a key without allocating. */
 export class Children {
-  size = 0;
+  #size = 0;
+  /** The least recently used first. */
+  readonly #idle = new Set<Tenant>();
   readonly #chains = new Map<number, Tenant>();
   /** Bytes that all children have in common. */
   readonly #commonSize: number;
@@ -15,6 +20,10 @@ export class Children {
     this.#seed = seed;
   }
 
+  get usedCount(): number {
+    return this.#size - this.#idle.size;
+  }
+
   /** The child whose prefix is `bytes[start, end)`. */
   find(bytes: Uint8Array, start: number, end: number): Tenant | undefined {
     let child = this.#chains.get(this.#hash(bytes, start, end));
@@ -22,19 +31,34 @@ export class Children {
     return child;
   }
 
-  add(prefix: Uint8Array): Tenant {
-    const child = new Tenant(prefix);
-    const hash = this.#hash(prefix, 0, prefix.length);
+  add(child: Tenant): Tenant {
+    const hash = this.#hash(child.prefix, 0, child.prefix.length);
     child.next = this.#chains.get(hash);
     this.#chains.set(hash, child);
-    this.size++;
+    this.#size++;
     return child;
   }
 
-  delete(child: Tenant): void {
+  /** The child is not evicted until `setIdle`. */
+  keep(child: Tenant): Tenant {
+    if (child.isIdle) this.#idle.delete(child);
+    child.isIdle = false;
+    return child;
+  }
+
+  setIdle(child: Tenant): void {
+    if (child.isIdle) return;
+    child.isIdle = true;
+    if (this.#idle.add(child).size <= IDLE_MAX) return;
+    const [oldest] = this.#idle;
+    this.#idle.delete(oldest);
+    this.#delete(oldest);
+  }
+
+  #delete(child: Tenant): void {
     const hash = this.#hash(child.prefix, 0, child.prefix.length);
     let before = this.#chains.get(hash)!;
-    this.size--;
+    this.#size--;
     if (before !== child) {
       while (before.next !== child) before = before.next!;
       before.next = child.next;

@@ -3,11 +3,15 @@
  *
  *     __keelson/namespaces/NAME   {"prefix":"/acme/","each":false,"bytes":1024,"keys":0,"requests_per_second":0}
  *
- * The prefix is percent-encoded. Absent limits are 0, and unknown fields are allowed.
+ * Further fields are the other limits (NAMESPACE_LIMITS), and with "each" the limits that single children have instead:
+ * "children":{"red/":{"bytes":4096}}. The prefix and the children's names are percent-encoded. Absent limits are 0, and
+ * unknown fields are allowed.
  */
-import { bytesFromLatin1, concatBytes, latin1, prefixEnd, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
+import { bytesFromLatin1, concatBytes, latin1, prefixEnd, utf8, utf8Text } from "../../base/bytes.ts";
 import { keyText } from "../../base/key_text.ts";
+import { limitFields, type Limits, limitsFrom, NAMESPACE_LIMITS, NO_LIMITS } from "../../base/namespace_limits.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
+import { overlap } from "./ranges.ts";
 
 export const DEFINITIONS_PREFIX: Uint8Array = concatBytes([RESERVED_PREFIX, utf8("namespaces/")]);
 export const DEFINITIONS_END: Uint8Array = prefixEnd(DEFINITIONS_PREFIX);
@@ -17,28 +21,37 @@ const PREFIX_SIZE_MAX = 1024;
 /** A larger value is not parsed. */
 const DEFINITION_SIZE_MAX = 8192;
 
-/** 0: no limit. */
-export interface NamespaceLimits {
-  readonly bytes: number;
-  readonly keys: number;
-  readonly requestsPerSecond: number;
+/** A child's name ends with the first "/" in this many bytes after the prefix. */
+export const CHILD_NAME_SIZE_MAX = 256;
+export const SLASH = 0x2f;
+
+export interface ChildDefinition {
+  /** With its "/". */
+  readonly name: Uint8Array;
+  /** The others are the namespace's. */
+  readonly limits: Partial<Limits>;
 }
 
 export interface NamespaceDefinition {
   readonly name: Uint8Array;
   readonly prefix: Uint8Array;
   readonly isEach: boolean;
-  readonly limits: NamespaceLimits;
+  readonly limits: Limits;
+  readonly children: readonly ChildDefinition[];
 }
 
 export function definitionKey(name: Uint8Array): Uint8Array {
   return concatBytes([DEFINITIONS_PREFIX, name]);
 }
 
-export function encodeDefinition({ prefix, isEach, limits }: NamespaceDefinition): Uint8Array {
-  const { bytes, keys, requestsPerSecond } = limits;
-  const stored = { prefix: escapeBytes(prefix), each: isEach, bytes, keys, requests_per_second: requestsPerSecond };
-  return utf8(JSON.stringify(stored));
+export function encodeDefinition({ prefix, isEach, limits, children }: NamespaceDefinition): Uint8Array {
+  const named = children.map(({ name, limits }) => [escapeBytes(name), limitFields(limits, "field", Number)]);
+  return utf8(JSON.stringify({
+    prefix: escapeBytes(prefix),
+    each: isEach,
+    ...limitFields(limitsFrom(({ name }) => limits[name] || undefined), "field", Number),
+    ...named.length > 0 && { children: Object.fromEntries(named) },
+  }));
 }
 
 /** What is wrong with a value of this size, whatever its bytes. */
@@ -56,26 +69,55 @@ export function decodeDefinition(name: Uint8Array, value: Uint8Array): Namespace
   } catch {
     return "the value is not JSON";
   }
-  const { prefix, each = false, bytes = 0, keys = 0, requests_per_second: requestsPerSecond = 0 } = stored ?? {};
+  const { prefix, each = false, children = {} } = stored ?? {};
   if (typeof prefix !== "string") return '"prefix" must be a string';
   if (typeof each !== "boolean") return '"each" must be true or false';
-  const definition = { name, prefix: unescapeBytes(prefix), isEach: each, limits: { bytes, keys, requestsPerSecond } };
+  if (![children, ...Object.values(children ?? {})].every(isObject)) return '"children" must be an object of objects';
+  const definition = {
+    name,
+    prefix: unescapeBytes(prefix),
+    isEach: each,
+    limits: { ...NO_LIMITS, ...storedLimits(stored) },
+    children: Object.keys(children).map((name) => ({
+      name: unescapeBytes(name),
+      limits: storedLimits(children[name]),
+    })),
+  };
   return problemOf(definition) ?? definition;
 }
 
+function isObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** A value of the wrong type becomes NaN. */
+function storedLimits(stored: Readonly<Record<string, number | boolean | undefined>>): Partial<Limits> {
+  return limitsFrom(({ field, kind }) => {
+    const value = stored[field];
+    const isValid = kind === "switch" ? typeof value === "boolean" : typeof value === "number";
+    return value === undefined || isValid ? value : NaN;
+  });
+}
+
 /** What is wrong with a definition by itself. */
-export function problemOf({ name, prefix, limits }: NamespaceDefinition): string | undefined {
+export function problemOf({ name, prefix, isEach, limits, children }: NamespaceDefinition): string | undefined {
   if (name.length === 0 || name.length > NAME_SIZE_MAX) return `the name must have 1 to ${NAME_SIZE_MAX} bytes`;
   if (prefix.length === 0 || prefix.length > PREFIX_SIZE_MAX) {
     return `the prefix must have 1 to ${PREFIX_SIZE_MAX} bytes`;
   }
   if (overlap(prefix, DEFINITIONS_PREFIX)) return `the prefix overlaps the reserved ${quoted(DEFINITIONS_PREFIX)}`;
-  const isValid = Object.values(limits).every((limit) => Number.isSafeInteger(limit) && limit >= 0);
+  if (children.length > 0 && !isEach) return "only a namespace with --each has children";
+  if (!children.every(({ name }) => isChildName(name))) {
+    return `the name of a child must have at most ${CHILD_NAME_SIZE_MAX} bytes, and a "/" only at its end`;
+  }
+  const isValid = [limits, ...children.map(({ limits }) => limits)].every((limits) =>
+    NAMESPACE_LIMITS.map(({ name }) => limits[name] ?? 0).every((limit) => Number.isSafeInteger(limit) && limit >= 0)
+  );
   return isValid ? undefined : `limits must be integers from 0 to ${Number.MAX_SAFE_INTEGER}`;
 }
 
-export function overlap(a: Uint8Array, b: Uint8Array): boolean {
-  return startsWith(a, b) || startsWith(b, a);
+function isChildName(name: Uint8Array): boolean {
+  return name.length > 0 && name.length <= CHILD_NAME_SIZE_MAX && name.indexOf(SLASH) === name.length - 1;
 }
 
 /** Not `keyText`, whose backslashes JSON would double, and whose form is free to change. */

@@ -9,12 +9,13 @@ import {
   DEFINITIONS_END,
   DEFINITIONS_PREFIX,
   type NamespaceDefinition,
-  overlap,
   quoted,
   sizeProblemOf,
 } from "./definition.ts";
 import { Namespace } from "./namespace.ts";
 import { hasPrefix, PrefixTable } from "./prefix_table.ts";
+import { overlap } from "./ranges.ts";
+import type { Tenant } from "./tenant.ts";
 
 /** Definitions that are read. Every change of one rebuilds the lookup table within one turn. */
 export const NAMESPACES_MAX = 4096;
@@ -50,6 +51,7 @@ export class Directory implements RowObserver {
   /** Ordered by prefix. */
   #namespaces: Namespace[] = [];
   #table = new PrefixTable<Namespace>([]);
+  #withReadOnly: Namespace[] = [];
   #uncounted: Namespace[] = [];
   #hasJob = false;
   /** Definitions that are on disk, as long ones may be after a start. They take effect when they have been read. */
@@ -83,6 +85,15 @@ export class Directory implements RowObserver {
     return overlappingAt(this.#namespaces, positionOf(this.#namespaces, prefix), prefix);
   }
 
+  /** A read-only tenant that the range reaches into. */
+  readOnlyIn(key: Uint8Array, rangeEnd: Uint8Array): Tenant | undefined {
+    for (const namespace of this.#withReadOnly) {
+      const tenant = namespace.readOnlyIn(key, rangeEnd);
+      if (tenant !== undefined) return tenant;
+    }
+    return undefined;
+  }
+
   /** Another store has replaced this one. */
   close(): void {
     this.store.observe(undefined);
@@ -107,6 +118,7 @@ export class Directory implements RowObserver {
     }
     this.#namespaces = namespaces;
     this.#table = new PrefixTable(namespaces);
+    this.#withReadOnly = namespaces.filter(({ hasReadOnly }) => hasReadOnly);
     this.#uncounted = namespaces.filter(({ isCounting }) => isCounting);
     // Most new namespaces are small, and are counted before their creator gets the response.
     if (this.#countStep() === "done" || this.#hasJob) return;
@@ -201,8 +213,7 @@ export class Directory implements RowObserver {
   #namespaceFor(definition: NamespaceDefinition, previous: Namespace | undefined): Namespace {
     if (previous?.definition === definition) return previous;
     if (previous?.definition.isEach === definition.isEach && equalBytes(previous.prefix, definition.prefix)) {
-      previous.redefine(definition);
-      return previous;
+      if (previous.redefine(definition)) return previous;
     }
     const seed = new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getInt32(0);
     return new Namespace(definition, this.store.walkRows(definition.prefix), seed);
@@ -216,10 +227,11 @@ export class Directory implements RowObserver {
     for (let left = JOB_STEP_BUDGET; left > 0 && this.#uncounted.length > 0;) {
       const namespace = this.#uncounted.at(-1)!;
       left = namespace.stepWalk(left, (row) => {
+        const stored = store.storedSizeOf(row);
         store.readHead(row, record);
         const { bytes, keyStart, keyEnd } = record;
-        if (store.isLive(row)) namespace.count(bytes, keyStart, keyEnd, sizeOf(record), 1, 0);
-        else namespace.count(bytes, keyStart, keyEnd, 0, 0, sizeOf(record));
+        if (store.isLive(row)) namespace.count(bytes, keyStart, keyEnd, sizeOf(record), 1, 0, stored);
+        else namespace.count(bytes, keyStart, keyEnd, 0, 0, sizeOf(record), stored);
       });
       if (!namespace.isCounting) this.#uncounted.pop();
     }
@@ -230,19 +242,20 @@ export class Directory implements RowObserver {
     const end = key.length;
     const namespace = this.#written(key, 0, end, row);
     if (namespace === undefined) return;
+    const stored = this.store.storedSizeOf(row);
     if (replacedRow === NO_ROW || !namespace.hasCounted(key, 0, end, replacedRow)) {
-      namespace.count(key, 0, end, end + size, 1, 0);
-    } else namespace.count(key, 0, end, size - replacedSize, 0, end + replacedSize);
+      namespace.count(key, 0, end, end + size, 1, 0, stored);
+    } else namespace.count(key, 0, end, size - replacedSize, 0, end + replacedSize, stored);
   }
 
   onDeleted(bytes: Uint8Array, start: number, end: number, row: number, deletedRow: number): void {
     const namespace = this.#written(bytes, start, end, row);
     if (namespace === undefined) return;
-    namespace.count(bytes, start, end, 0, 0, end - start);
+    namespace.count(bytes, start, end, 0, 0, end - start, this.store.storedSizeOf(row));
     if (!namespace.hasCounted(bytes, start, end, deletedRow)) return;
     this.store.readHead(deletedRow, this.#record);
     const size = sizeOf(this.#record);
-    namespace.count(bytes, start, end, -size, -1, size);
+    namespace.count(bytes, start, end, -size, -1, size, 0);
   }
 
   onCompacting(row: number): void {
@@ -252,7 +265,7 @@ export class Directory implements RowObserver {
     const { bytes, keyStart, keyEnd } = record;
     const namespace = this.#table.find(bytes, keyStart, keyEnd);
     if (!namespace?.hasCounted(bytes, keyStart, keyEnd, row)) return;
-    namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record));
+    namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record), -this.store.storedSizeOf(row));
   }
 
   /** The namespace that has to count a new row now. If its walk has yet to reach that, it will count all of the key. */

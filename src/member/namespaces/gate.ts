@@ -1,63 +1,54 @@
-import { BudgetShare } from "../../transport/admission/mod.ts";
-import type { Requester } from "../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { putCost } from "../../state/apply/mod.ts";
+import { type Keyspace, LEASE_COST } from "../../state/keyspace/mod.ts";
+import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport/wire/mod.ts";
 import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
-import { quoted } from "./definition.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
-import type { Namespace } from "./namespace.ts";
+import { LeaseOwners } from "./holdings.ts";
+import { Permissions } from "./permissions.ts";
+import { spanReachesInto } from "./ranges.ts";
+import { type NamespaceRefusal, refuse, RESERVED, tenantText } from "./refusal.ts";
 import { type NamespaceReport, reportOf } from "./report.ts";
-import type { Growth, NamespaceLimit, Tenant } from "./tenant.ts";
-import { type AccessKind, deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
+import { Shares } from "./shares.ts";
+import { type Growth, NO_GROWTH, Tenant } from "./tenant.ts";
+import { deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
 
 export interface NamespaceGateParts extends DirectoryParts {
   readonly clock: Clock;
   readonly replica: Replica;
 }
 
-/** Why a request is refused. It says nothing of any tenant but the caller's. */
-export class NamespaceRefusal {
-  /** "reserved": only root may write definitions. */
-  readonly reason: NamespaceLimit | "reserved";
-  /** 'namespace "acme" is limited to 5 keys' */
-  readonly text: string;
-  /** For a rate limit: when to retry. */
-  readonly waitMs: number;
-
-  constructor(reason: NamespaceLimit | "reserved", text: string, waitMs: number) {
-    this.reason = reason;
-    this.text = text;
-    this.waitMs = waitMs;
-  }
-}
-
 /** A write in flight. It counts against its tenants until `end`, which is called once. */
 export class AdmittedWrite {
-  readonly #namespace: Namespace;
+  readonly #shares: Shares;
   readonly #tenant: Tenant;
   readonly #growth: Growth;
-  /** The same write in another tenant. */
-  readonly #next: AdmittedWrite | undefined;
+  /** What ends with it, such as the same write in another tenant. */
+  readonly #next: Pick<AdmittedWrite, "end"> | undefined;
 
-  constructor(namespace: Namespace, tenant: Tenant, growth: Growth, next: AdmittedWrite | undefined) {
-    this.#namespace = namespace;
+  constructor(shares: Shares, tenant: Tenant, growth: Growth, next: Pick<AdmittedWrite, "end"> | undefined) {
+    this.#shares = shares;
     this.#tenant = tenant;
     this.#growth = growth;
     this.#next = next;
     tenant.addPending(growth, 1);
+    shares.pendingCost += growth.cost;
   }
 
   end(): void {
-    this.#release();
-    for (let write = this.#next; write !== undefined; write = write.#next) write.#release();
+    let next = this.#release();
+    while (next instanceof AdmittedWrite) next = next.#release();
+    next?.end();
   }
 
-  #release(): void {
+  #release(): Pick<AdmittedWrite, "end"> | undefined {
     this.#tenant.addPending(this.#growth, -1);
-    this.#namespace.forgetIfUnused(this.#tenant);
+    this.#shares.pendingCost -= this.#growth.cost;
+    this.#tenant.owner.release(this.#tenant);
+    return this.#next;
   }
 }
 
@@ -66,31 +57,33 @@ export type WriteVerdict = AdmittedWrite | NamespaceRefusal | undefined;
 
 /** Puts are overestimated only while the free quota is this many times what is in flight. */
 const FAR_FACTOR = 64;
-
-const RESERVED = new NamespaceRefusal("reserved", "", 0);
-const UNITS: Readonly<Record<NamespaceLimit, readonly [one: string, many: string]>> = {
-  bytes: ["byte", "bytes"],
-  keys: ["key", "keys"],
-  requestsPerSecond: ["request per second", "requests per second"],
-};
+const LEASE_GROWTH: Growth = { ...NO_GROWTH, cost: LEASE_COST };
+/** Time between two warnings that a tenant is refused for its share. */
+const SHARE_WARNING_MS = 60_000;
 
 /**
- * Checks key-value requests against the limits of namespaces, before the WAL, and assigns connections to tenants.
+ * Checks requests against the limits of namespaces, before the WAL, and assigns connections to tenants.
  *
  * A request that its caller has no permission for passes untouched, and is denied where it always is. So a caller can
  * neither observe nor use up another tenant's limits. A write cannot slip through a permission that this member has
  * yet to apply: its entry carries the old auth revision, and fails.
  */
 export class NamespaceGate {
+  readonly permissions: Permissions;
   readonly #parts: NamespaceGateParts;
   readonly #keyspace: Keyspace;
+  readonly #shares: Shares;
   #directory: Directory | undefined = undefined;
+  #leases = new LeaseOwners();
   /** There is or was a namespace, so connections may belong to tenants. */
   #isUsed = false;
+  #shareWarnedMs = -Infinity;
 
   constructor(parts: NamespaceGateParts) {
     this.#parts = parts;
     this.#keyspace = parts.replica.keyspace;
+    this.#shares = new Shares(this.#keyspace);
+    this.permissions = new Permissions(this.#keyspace);
   }
 
   /** The namespaces of the present state. Not to be kept across turns. */
@@ -100,7 +93,7 @@ export class NamespaceGate {
   }
 
   report(): NamespaceReport {
-    return reportOf(this.directory);
+    return reportOf(this.directory, this.#keyspace.quota);
   }
 
   /** An entry was applied completely, or a snapshot was installed. */
@@ -109,25 +102,43 @@ export class NamespaceGate {
     if (directory.isStale) this.#reload(directory);
   }
 
+  get countsLeases(): boolean {
+    return this.#leases.count > 0;
+  }
+
+  onLeaseRevoked(id: bigint): void {
+    this.#leases.delete(id);
+  }
+
   admitRead(caller: Caller, call: WaitingCall, key: Uint8Array, rangeEnd: Uint8Array): NamespaceRefusal | undefined {
     const { directory } = this;
     if (!this.#isUsed) return undefined;
     const namespace = directory.find(key);
     if (namespace === undefined) return assign(call, undefined);
-    const tenant = namespace.find(key);
+    let tenant = namespace.find(key);
     // Most reads come from the tenant's own connections. Without a rate limit they can observe and use up nothing.
-    const isHarmless = namespace.requestsPerSecond === 0 && isAssigned(call, tenant);
-    if (!isHarmless && !this.#may(caller, "read", key, rangeEnd)) return undefined;
+    const isHarmless = tenant.limits.requestsPerSecond === 0 && tenantOf(call) === tenant;
+    if (!isHarmless) {
+      if (!this.permissions.may(caller, "read", key, rangeEnd)) return undefined;
+      tenant = namespace.obtain(key);
+      namespace.release(tenant);
+    }
     assign(call, tenant);
-    const refusal = this.#checkRate(call, namespace, tenant);
-    if (refusal === undefined) tenant.countRequest();
+    if (this.permissions.isMaintenance(caller, call)) return undefined;
+    const nowMs = this.#nowMs(call), refusal = checkRate(tenant, nowMs);
+    if (refusal === undefined) tenant.countRequest(nowMs);
     return refusal;
   }
 
-  /** The caller has been permitted to watch `key`. */
-  noteWatch(call: WaitingCall, key: Uint8Array): void {
+  /** The caller has been permitted to watch `key`. Returns the tenant for TenantWatchers, which must get it at once. */
+  admitWatch(call: WaitingCall, key: Uint8Array): Tenant | NamespaceRefusal | undefined {
     const { directory } = this;
-    if (this.#isUsed) assign(call, directory.find(key)?.find(key));
+    if (!this.#isUsed) return undefined;
+    const tenant = directory.find(key)?.obtain(key);
+    assign(call, tenant);
+    if (tenant === undefined) return undefined;
+    const { watchers } = tenant.limits;
+    return watchers > 0 && tenant.watcherCount >= watchers ? refuse(tenant, "watchers") : tenant;
   }
 
   admitPut(caller: Caller, call: WaitingCall, put: PutRequest): WriteVerdict {
@@ -138,31 +149,38 @@ export class NamespaceGate {
       if (this.#isUsed) assign(call, undefined);
       return isDefinitionKey(key) ? this.#checkReserved(caller) : undefined;
     }
-    if (!this.#may(caller, "write", key, EMPTY_BYTES)) return undefined;
+    if (!this.permissions.may(caller, "write", key, EMPTY_BYTES)) return undefined;
     const tenant = namespace.obtain(key);
     assign(call, tenant);
-    const growth = this.#growthOf(put, namespace, tenant, call);
-    const refusal = this.#checkQuota(namespace, tenant, growth) ??
-      (growth.size < 0 ? undefined : this.#checkRate(call, namespace, tenant));
+    const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
+    const growth = this.#growthOf(put, tenant, nowMs);
+    const refusal = isMaintenance
+      ? checkQuota(tenant, growth)
+      : this.#checkWrite(tenant, growth, nowMs) ?? (growth.size < 0 ? undefined : checkRate(tenant, nowMs));
     if (refusal !== undefined) {
-      namespace.forgetIfUnused(tenant);
+      namespace.release(tenant);
       return refusal;
     }
-    tenant.countRequest();
-    return new AdmittedWrite(namespace, tenant, growth, undefined);
+    if (!isMaintenance) tenant.countRequest(nowMs);
+    return new AdmittedWrite(this.#shares, tenant, growth, undefined);
   }
 
-  /** No limit refuses a delete. */
+  /** No quota or rate refuses a delete. */
   admitDelete(caller: Caller, call: WaitingCall, request: DeleteRangeRequest): NamespaceRefusal | undefined {
     const { directory } = this;
     const { key, rangeEnd } = request;
-    const namespace = directory.find(key);
-    if (namespace !== undefined && this.#may(caller, "write", key, rangeEnd)) {
-      const tenant = namespace.find(key);
-      assign(call, tenant);
-      tenant.countRequest();
-    }
-    return deletesDefinitions(directory, request) ? this.#checkReserved(caller) : undefined;
+    const reserved = deletesDefinitions(directory, request) ? this.#checkReserved(caller) : undefined;
+    if (reserved !== undefined || !this.#isUsed) return reserved;
+    const { permissions } = this;
+    if (!permissions.may(caller, "write", key, rangeEnd) || permissions.isMaintenance(caller, call)) return undefined;
+    const readOnly = directory.readOnlyIn(key, rangeEnd);
+    if (readOnly !== undefined) return refuse(readOnly, "readOnly");
+    const tenant = directory.find(key)?.obtain(key);
+    if (tenant === undefined) return undefined;
+    assign(call, tenant);
+    tenant.countRequest(this.#nowMs(call));
+    tenant.owner.release(tenant);
+    return undefined;
   }
 
   /** Whether `planTxn` is needed for a transaction. */
@@ -174,7 +192,7 @@ export class NamespaceGate {
   *planTxn(caller: Caller, txn: TxnRequest, hasPuts: boolean): Steps<TxnPlan> {
     const keyspace = this.#keyspace;
     const accessRevision = keyspace.auth.revision;
-    const plan = new TxnPlan(this.directory, (kind, key, rangeEnd) => this.#may(caller, kind, key, rangeEnd), hasPuts);
+    const plan = new TxnPlan(this.directory, (kind, key, end) => this.permissions.may(caller, kind, key, end), hasPuts);
     yield* plan.read(txn);
     // A permission that was granted between two steps would let the transaction pass without being counted.
     return plan.isPermitted || accessRevision === keyspace.auth.revision
@@ -187,27 +205,61 @@ export class NamespaceGate {
     const reserved = plan.changesDefinitions ? this.#checkReserved(caller) : undefined;
     if (reserved !== undefined || !plan.isPermitted) return reserved;
     const { directory } = this;
+    const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
+    if (plan.readOnly !== undefined && !isMaintenance) return refuse(plan.readOnly, "readOnly");
     const tenants: Tenant[] = [];
     let write: AdmittedWrite | undefined;
     for (const touch of plan.touches) {
-      const namespace = directory.find(touch.key);
-      if (namespace === undefined) continue;
-      const tenant = touch.grossSize > 0 ? namespace.obtain(touch.key) : namespace.find(touch.key);
+      const tenant = directory.find(touch.key)?.obtain(touch.key);
+      if (tenant === undefined) continue;
       if (tenants.push(tenant) === 1) assign(call, tenant);
-      const refusal = this.#checkQuota(namespace, tenant, touch) ??
-        (plan.onlyFrees ? undefined : this.#checkRate(call, namespace, tenant));
-      write = new AdmittedWrite(namespace, tenant, touch, write);
+      const refusal = isMaintenance
+        ? checkQuota(tenant, touch)
+        : this.#checkWrite(tenant, touch, nowMs) ?? (plan.onlyFrees ? undefined : checkRate(tenant, nowMs));
+      write = new AdmittedWrite(this.#shares, tenant, touch, write);
       if (refusal === undefined) continue;
       write.end();
       return refusal;
     }
     if (write === undefined && this.#isUsed) assign(call, undefined);
-    for (const tenant of tenants) tenant.countRequest();
+    if (!isMaintenance) { for (const tenant of tenants) tenant.countRequest(nowMs); }
     return write;
+  }
+
+  /** The lease counts from here until it is revoked, or its grant has failed. */
+  admitGrant(caller: Caller, call: WaitingCall, id: bigint): WriteVerdict {
+    const { directory } = this;
+    const leases = this.#leases;
+    if (!this.#isUsed || this.#keyspace.lessor.has(id) || leases.has(id)) return undefined;
+    const tenant = this.#grantingTenant(directory, caller, call);
+    if (tenant === undefined) return undefined;
+    assign(call, tenant);
+    const limit = tenant.limits.leases;
+    const refusal = limit > 0 && tenant.leaseCount >= limit
+      ? refuse(tenant, "leases")
+      : this.#checkShare(tenant, LEASE_COST, this.#nowMs(call));
+    if (refusal !== undefined) {
+      tenant.owner.release(tenant);
+      return refusal;
+    }
+    leases.add(id, tenant);
+    return new AdmittedWrite(this.#shares, tenant, LEASE_GROWTH, {
+      end: () => void (this.#keyspace.lessor.has(id) || leases.delete(id)),
+    });
+  }
+
+  /** A grant names no key: it is for the connection's tenant if the user may write there, or else for the user's first. */
+  #grantingTenant(directory: Directory, caller: Caller, call: WaitingCall): Tenant | undefined {
+    const spans = this.permissions.spansOf(caller, "write"), usual = tenantOf(call)?.prefix;
+    const key = usual !== undefined && spans.some((span) => spanReachesInto(span, usual))
+      ? usual
+      : spans.find(({ start }) => directory.find(start) !== undefined)?.start;
+    return key && directory.find(key)?.obtain(key);
   }
 
   #open(): Directory {
     this.#directory?.close();
+    this.#leases = new LeaseOwners();
     const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts, () => {
       // Otherwise the end of the entry, or of the installation, refreshes.
       if (this.#parts.replica.phase === "whole") this.refresh();
@@ -224,52 +276,55 @@ export class NamespaceGate {
   }
 
   /** Far from every limit a put counts as a new key, which saves looking up the old one. */
-  #growthOf(put: PutRequest, namespace: Namespace, tenant: Tenant, call: WaitingCall): Growth {
-    const { bytes, keys } = namespace;
-    const { liveSize, keyCount, pendingSize, pendingKeyCount } = tenant;
+  #growthOf(put: PutRequest, tenant: Tenant, nowMs: number): Growth {
+    const { liveSize, keyCount, pendingSize, pendingKeyCount, limits: { bytes, keys, historyBytes } } = tenant;
     const size = put.key.length + put.value.length;
-    const isFar = (bytes === 0 || (pendingSize + size) * FAR_FACTOR <= bytes - liveSize) &&
+    const isFar = historyBytes === 0 && (bytes === 0 || (pendingSize + size) * FAR_FACTOR <= bytes - liveSize) &&
       (keys === 0 || (pendingKeyCount + 1) * FAR_FACTOR <= keys - keyCount);
-    return isFar && this.#waitMs(call, namespace, tenant) === 0
-      ? { size, keyCount: 1, grossSize: size, grossKeyCount: 1 }
+    return isFar && !put.ignoreValue && tenant.waitMs(nowMs) === 0
+      ? { size, keyCount: 1, grossSize: size, grossKeyCount: 1, historySize: 0, cost: putCost(put) }
       : growthOfPut(this.#keyspace.store, put);
   }
 
-  #checkQuota(namespace: Namespace, tenant: Tenant, growth: Growth): NamespaceRefusal | undefined {
-    const limit = tenant.exceededBy(growth, namespace);
-    return limit === undefined ? undefined : refuse(namespace, tenant, limit, 0);
+  #checkWrite(tenant: Tenant, growth: Growth, nowMs: number): NamespaceRefusal | undefined {
+    if (growth.cost === 0) return undefined;
+    if (tenant.limits.readOnly > 0) return refuse(tenant, "readOnly");
+    return checkQuota(tenant, growth) ??
+      (tenant.isHistoryFull ? refuse(tenant, "historyBytes") : this.#checkShare(tenant, growth.cost, nowMs));
   }
 
-  #checkRate(call: WaitingCall, namespace: Namespace, tenant: Tenant): NamespaceRefusal | undefined {
-    const waitMs = this.#waitMs(call, namespace, tenant);
-    return waitMs === 0 ? undefined : refuse(namespace, tenant, "requestsPerSecond", waitMs);
-  }
-
-  #waitMs(call: WaitingCall, namespace: Namespace, tenant: Tenant): number {
-    const rate = namespace.requestsPerSecond;
-    return rate === 0 ? 0 : tenant.waitMs(rate, call.startMs ?? this.#parts.clock.monotonicMs());
+  #checkShare(tenant: Tenant, cost: number, nowMs: number): NamespaceRefusal | undefined {
+    if (!this.#shares.refuses(this.directory.namespaces, tenant, cost, nowMs)) return undefined;
+    if (nowMs - this.#shareWarnedMs >= SHARE_WARNING_MS) {
+      this.#shareWarnedMs = nowMs;
+      this.#parts.log.warn("the cluster's quota is nearly used; refusing a tenant's puts and lease grants", {
+        tenant: tenantText(tenant),
+        "history-bytes": tenant.historySize,
+        "stored-bytes": tenant.storedSize,
+        leases: tenant.leaseCount,
+      });
+    }
+    return refuse(tenant, "share");
   }
 
   /** A caller who is no user at all gets etcd's error for that. */
   #checkReserved(caller: Caller): NamespaceRefusal | undefined {
-    const { auth } = this.#keyspace;
-    const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
-    return typeof requester !== "string" && auth.checkAdmin(requester) === "permission_denied" ? RESERVED : undefined;
+    return this.permissions.checkAdmin(caller) === "permission_denied" ? RESERVED : undefined;
   }
 
-  #may(caller: Caller, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
-    if (!this.#keyspace.auth.isEnabled) return true;
-    const requester = caller.identify((user) => this.#permits(user, kind, key, rangeEnd));
-    return typeof requester !== "string" && this.#permits(requester, kind, key, rangeEnd);
+  #nowMs(call: WaitingCall): number {
+    return call.startMs ?? this.#parts.clock.monotonicMs();
   }
+}
 
-  #permits(requester: Requester, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
-    const { auth } = this.#keyspace;
-    const denied = kind === "read"
-      ? auth.checkRead(requester, key, rangeEnd)
-      : auth.checkWrite(requester, key, rangeEnd);
-    return denied === undefined;
-  }
+function checkQuota(tenant: Tenant, growth: Growth): NamespaceRefusal | undefined {
+  const limit = tenant.exceededBy(growth);
+  return limit === undefined ? undefined : refuse(tenant, limit);
+}
+
+function checkRate(tenant: Tenant, nowMs: number): NamespaceRefusal | undefined {
+  const waitMs = tenant.waitMs(nowMs);
+  return waitMs === 0 ? undefined : refuse(tenant, "requestsPerSecond", waitMs);
 }
 
 /** What this process asks of itself has no share. */
@@ -278,15 +333,6 @@ function assign({ budget }: WaitingCall, tenant: Tenant | undefined): undefined 
   return undefined;
 }
 
-function isAssigned({ budget }: WaitingCall, tenant: Tenant): boolean {
-  return budget instanceof BudgetShare && budget.tenant === tenant;
-}
-
-function refuse(namespace: Namespace, tenant: Tenant, limit: NamespaceLimit, waitMs: number): NamespaceRefusal {
-  const { name, limits } = namespace.definition;
-  const child = tenant === namespace.rest ? "" : ` (prefix ${quoted(tenant.prefix)})`;
-  tenant.refusals[limit]++;
-  const unit = UNITS[limit][limits[limit] === 1 ? 0 : 1];
-  const text = `namespace ${quoted(name)}${child} is limited to ${limits[limit]} ${unit}`;
-  return new NamespaceRefusal(limit, text, waitMs);
+function tenantOf({ budget }: WaitingCall): Tenant | undefined {
+  return budget instanceof BudgetShare && budget.tenant instanceof Tenant ? budget.tenant : undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * Namespaces: key prefixes with limits on bytes, keys and request rate, and with their own share of CPU time and memory.
+ * Namespaces: key prefixes with limits, and with their own share of CPU time, memory and the cluster's quota.
  *
  * It knows nothing of transports, and takes no part in applying entries: it only observes the MVCC store.
  *
@@ -8,12 +8,21 @@
  * 2. The namespaces in effect do not overlap, whatever the reserved prefix contains.
  * 3. Once a namespace's walk is done, its usage equals a recount of the store's rows after every change.
  * 4. A request without permission is neither counted nor refused here.
+ * 5. A tenant's write never raises NOSPACE: it is refused for its share first (`shares.ts`).
  *
- * Read: definition, tenant, namespace (children), directory (prefix_table), txn_plan, report, gate, administration.
+ * Read: definition, tenant, namespace, directory, shares, gate, administration.
  */
 
-export { NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";
-export { type AdmittedWrite, NamespaceGate, NamespaceRefusal } from "./gate.ts";
+export {
+  type Changed,
+  type Measures,
+  NamespaceAdministration,
+  NamespaceError,
+  type NamespaceProblem,
+} from "./administration.ts";
+export { type AdmittedWrite, NamespaceGate } from "./gate.ts";
+export { TenantWatchers } from "./holdings.ts";
 export type { Namespace } from "./namespace.ts";
+export { NamespaceRefusal } from "./refusal.ts";
 export type { NamespaceReport, TenantReport } from "./report.ts";
-export type { NamespaceUsage } from "./tenant.ts";
+export type { Tenant } from "./tenant.ts";

@@ -1,30 +1,25 @@
+import { concatBytes } from "../../base/bytes.ts";
 import type { RowWalk } from "../../state/mvcc/mod.ts";
 import { Children } from "./children.ts";
-import type { NamespaceDefinition, NamespaceLimits } from "./definition.ts";
-import { NamespaceUsage, Tenant } from "./tenant.ts";
+import { CHILD_NAME_SIZE_MAX, type NamespaceDefinition, SLASH } from "./definition.ts";
+import { reachesInto, staysWithin } from "./ranges.ts";
+import { Tenant, type TenantOwner } from "./tenant.ts";
 
-/** Children of one namespace that have limits of their own. Further ones share those of `rest`. */
+/** Children of one namespace that are tenants of their own. Further ones share `rest`. */
 export const CHILDREN_MAX = 10_000;
-/** The "/" that ends a child's name is looked for in this many bytes. */
-const CHILD_NAME_SIZE_MAX = 256;
-const SLASH = 0x2f;
 const NO_CHILD = -1;
 
-/** A namespace in effect: its definition, and the usage of its tenants. Keys passed to it have its prefix. */
-export class Namespace implements NamespaceLimits {
+/** A namespace in effect: its definition and its tenants. Keys passed to it have its prefix. */
+export class Namespace implements TenantOwner {
   readonly prefix: Uint8Array;
-  /** The sum over its tenants. */
-  readonly usage: NamespaceUsage;
   /** The only tenant; with `each`, the tenant of the keys that belong to no child. */
   readonly rest: Tenant;
-  /** The limits of the definition, where a request finds them without two more cache misses. */
-  bytes = 0;
-  keys = 0;
-  requestsPerSecond = 0;
   /** Counts the rows that existed before this object. Undefined once it has. */
   #walk: RowWalk | undefined;
   #definition: NamespaceDefinition;
   readonly #children: Children | undefined;
+  /** The children that the definition names. */
+  #named: Tenant[] = [];
   /**
    * Bytes of children that are counted in `rest` because there were too many. No child is added while there are any: it
    * might be one of them, and its rows would then be subtracted from a tenant that never counted them.
@@ -33,23 +28,43 @@ export class Namespace implements NamespaceLimits {
 
   constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number) {
     this.#definition = definition;
-    Object.assign(this, definition.limits);
     this.prefix = definition.prefix;
-    this.rest = new Tenant(this.prefix);
-    this.usage = definition.isEach ? new NamespaceUsage() : this.rest;
+    this.rest = new Tenant(this, this.prefix, definition.limits);
     this.#walk = walk;
     this.#children = definition.isEach ? new Children(this.prefix.length, hashSeed) : undefined;
+    this.redefine(definition);
   }
 
   get definition(): NamespaceDefinition {
     return this.#definition;
   }
 
-  /** Only the limits may differ. */
-  redefine(definition: NamespaceDefinition): void {
+  get name(): Uint8Array {
+    return this.#definition.name;
+  }
+
+  get isEach(): boolean {
+    return this.#definition.isEach;
+  }
+
+  /** Only the limits may differ. False: it names a child whose rows may be in `rest`, so a new count is needed. */
+  redefine(definition: NamespaceDefinition): boolean {
+    const { limits } = definition, children = this.#children!;
+    const named = definition.children.map((child) => ({ ...child, prefix: concatBytes([this.prefix, child.name]) }));
+    const find = (prefix: Uint8Array): Tenant | undefined => children.find(prefix, 0, prefix.length);
+    if (this.#overflowSize > 0 && named.some(({ prefix }) => find(prefix) === undefined)) return false;
     this.#definition = definition;
-    Object.assign(this, definition.limits);
+    const before = this.#named;
+    for (const tenant of this.tenants()) [tenant.limits, tenant.ownLimits] = [limits, undefined];
+    this.#named = named.map(({ prefix, limits: own }) => {
+      const child = find(prefix) ?? children.add(new Tenant(this, prefix, limits));
+      children.keep(child);
+      [child.limits, child.ownLimits] = [{ ...limits, ...own }, own];
+      return child;
+    });
+    for (const child of before) this.release(child);
     this.#resetCeilings();
+    return true;
   }
 
   get isCounting(): boolean {
@@ -74,13 +89,15 @@ export class Namespace implements NamespaceLimits {
     for (const tenant of this.tenants()) tenant.resetCeilings();
   }
 
-  get childCount(): number {
-    return this.#children === undefined ? 0 : this.#children.size + (this.rest.isEmpty ? 0 : 1);
-  }
-
   *tenants(): Iterable<Tenant> {
     yield this.rest;
     if (this.#children !== undefined) yield* this.#children;
+  }
+
+  /** With `each`, the tenants that store or watch anything or have limits of their own, in no order. */
+  children(): Tenant[] {
+    if (this.#children === undefined) return [];
+    return [...this.tenants()].filter((one) => one.storedSize + one.watcherCount > 0 || one.ownLimits !== undefined);
   }
 
   /** The prefix of the tenant that a key has or would have. */
@@ -89,19 +106,31 @@ export class Namespace implements NamespaceLimits {
     return end === NO_CHILD ? this.prefix : key.subarray(0, end);
   }
 
-  /** The tenant of a key. A child that stores nothing takes no memory, and counts as `rest`. */
+  /** The tenant of a key; `rest` for a child that is not in memory. */
   find(key: Uint8Array): Tenant {
     const end = this.#childEnd(key, 0, key.length);
     return (end === NO_CHILD ? undefined : this.#children!.find(key, 0, end)) ?? this.rest;
   }
 
-  /** As `find`, but adds the child. Call `forgetIfUnused` afterwards. */
+  /** As `find`, but adds the child. Call `release` afterwards. */
   obtain(key: Uint8Array): Tenant {
     return this.#obtain(key, 0, this.#childEnd(key, 0, key.length));
   }
 
-  forgetIfUnused(tenant: Tenant): void {
-    if (tenant !== this.rest && tenant.pendingCount === 0 && tenant.isEmpty) this.#children!.delete(tenant);
+  release(tenant: Tenant): void {
+    if (tenant !== this.rest && tenant.isUnused) this.#children!.setIdle(tenant);
+  }
+
+  get hasReadOnly(): boolean {
+    return [this.rest, ...this.#named].some(({ limits }) => limits.readOnly > 0);
+  }
+
+  /** A read-only tenant that a range reaches into. Unlike other keys, its start may be anywhere. */
+  readOnlyIn(key: Uint8Array, rangeEnd: Uint8Array): Tenant | undefined {
+    if (!reachesInto(key, rangeEnd, this.prefix)) return undefined;
+    const own = this.#named.find(({ prefix }) => staysWithin(key, rangeEnd, prefix));
+    return (own === undefined ? [this.rest, ...this.#named] : [own])
+      .find(({ limits, prefix }) => limits.readOnly > 0 && reachesInto(key, rangeEnd, prefix));
   }
 
   /** Changes the usage of the tenant of the key `bytes[keyStart, keyEnd)`. */
@@ -112,24 +141,26 @@ export class Namespace implements NamespaceLimits {
     liveSize: number,
     keyCount: number,
     historySize: number,
+    rowsSize: number,
   ): void {
-    this.usage.add(liveSize, keyCount, historySize);
-    if (this.#children === undefined) return;
     const childEnd = this.#childEnd(bytes, keyStart, keyEnd);
     const tenant = this.#obtain(bytes, keyStart, childEnd);
-    if (childEnd !== NO_CHILD && tenant === this.rest) this.#overflowSize += liveSize + historySize;
-    tenant.add(liveSize, keyCount, historySize);
-    this.forgetIfUnused(tenant);
+    if (childEnd !== NO_CHILD && tenant === this.rest) this.#overflowSize += rowsSize;
+    tenant.liveSize += liveSize;
+    tenant.keyCount += keyCount;
+    tenant.historySize += historySize;
+    tenant.rowsSize += rowsSize;
+    this.release(tenant);
   }
 
   #obtain(bytes: Uint8Array, start: number, childEnd: number): Tenant {
     if (childEnd === NO_CHILD) return this.rest;
     const children = this.#children!;
     const found = children.find(bytes, start, childEnd);
-    if (found !== undefined) return found;
-    if (children.size >= CHILDREN_MAX || this.#overflowSize > 0) return this.rest;
+    if (found !== undefined) return children.keep(found);
+    if (children.usedCount >= CHILDREN_MAX || this.#overflowSize > 0) return this.rest;
     // Not `slice`, which does not copy a Buffer.
-    return children.add(new Uint8Array(bytes.subarray(start, childEnd)));
+    return children.add(new Tenant(this, new Uint8Array(bytes.subarray(start, childEnd)), this.#definition.limits));
   }
 
   #childEnd(bytes: Uint8Array, start: number, end: number): number {

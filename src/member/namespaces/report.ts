@@ -1,18 +1,19 @@
 import { keyText } from "../../base/key_text.ts";
-import type { NamespaceLimits } from "./definition.ts";
+import type { Quota } from "../../state/keyspace/mod.ts";
 import type { Directory } from "./directory.ts";
-import type { Namespace } from "./namespace.ts";
-import type { NamespaceUsage, Tenant } from "./tenant.ts";
+import { committedSize } from "./shares.ts";
+import type { Tenant } from "./tenant.ts";
 
 /** Tenants that a report names. */
 export const REPORTED_TENANTS_MAX = 100;
+/** Those of them that are chosen for their size. */
+const LARGEST_COUNT = 10;
 
-export interface TenantReport extends Pick<Tenant, "requestCount" | "refusals"> {
+export interface TenantReport {
   /** The namespace's name and the tenant's prefix, as text. */
   readonly name: string;
   readonly prefix: string;
-  readonly usage: NamespaceUsage;
-  readonly limits: NamespaceLimits;
+  readonly tenant: Readonly<Tenant>;
   /** The part of its byte or key limit that is used, whichever is larger; 0 without such limits. */
   readonly quotaRatio: number;
 }
@@ -20,38 +21,62 @@ export interface TenantReport extends Pick<Tenant, "requestCount" | "refusals"> 
 export interface NamespaceReport {
   readonly namespaceCount: number;
   readonly ignoredCount: number;
+  /** The sum of all tenants' quotas, as a part of the cluster's. */
+  readonly committedRatio: number;
   /** Those nearest to a quota first, then the largest. */
   readonly tenants: readonly TenantReport[];
 }
 
-interface Candidate {
-  readonly namespace: Namespace;
-  readonly tenant: Tenant;
-  readonly quotaRatio: number;
-}
+type Candidate = Pick<TenantReport, "tenant" | "quotaRatio">;
 
-export function reportOf({ namespaces, stored }: Directory): NamespaceReport {
+export function reportOf({ namespaces, stored }: Directory, quota: Quota): NamespaceReport {
   const order = (a: Candidate, b: Candidate): number =>
     b.quotaRatio - a.quotaRatio || b.tenant.liveSize - a.tenant.liveSize;
-  let candidates: Candidate[] = [];
-  let least: Candidate | undefined;
+  // A tenant that fills the cluster with history or leases may be far from its quota.
+  const largest = new Top<Candidate>(LARGEST_COUNT, (a, b) => b.tenant.storedSize - a.tenant.storedSize);
+  const nearest = new Top<Candidate>(REPORTED_TENANTS_MAX, order);
   for (const namespace of namespaces) {
-    const { isEach, limits: { bytes, keys } } = namespace.definition;
     for (const tenant of namespace.tenants()) {
-      if (isEach && tenant.isEmpty && tenant.requestCount === 0) continue;
-      const { liveSize, keyCount } = tenant;
-      const candidate = { namespace, tenant, quotaRatio: Math.max(bytes && liveSize / bytes, keys && keyCount / keys) };
-      if (least !== undefined && order(candidate, least) >= 0) continue;
-      if (candidates.push(candidate) < 2 * REPORTED_TENANTS_MAX) continue;
-      candidates = candidates.sort(order).slice(0, REPORTED_TENANTS_MAX);
-      least = candidates.at(-1);
+      if (namespace.definition.isEach && tenant.isUnused && tenant.requestCount === 0) continue;
+      const { liveSize, keyCount, limits: { bytes, keys } } = tenant;
+      const candidate = { tenant, quotaRatio: Math.max(bytes && liveSize / bytes, keys && keyCount / keys) };
+      largest.add(candidate);
+      nearest.add(candidate);
     }
   }
-  const tenants = candidates.sort(order).slice(0, REPORTED_TENANTS_MAX).map(tenantReportOf);
-  return { namespaceCount: namespaces.length, ignoredCount: stored.size - namespaces.length, tenants };
+  const tenants = [...new Set([...largest.items, ...nearest.items])].slice(0, REPORTED_TENANTS_MAX).sort(order);
+  return {
+    namespaceCount: namespaces.length,
+    ignoredCount: stored.size - namespaces.length,
+    committedRatio: committedSize(namespaces) / quota.limit,
+    tenants: tenants.map((one) => ({
+      ...one,
+      name: keyText(one.tenant.owner.name),
+      prefix: keyText(one.tenant.prefix),
+    })),
+  };
 }
 
-function tenantReportOf({ namespace: { definition: { name, limits } }, tenant, quotaRatio }: Candidate): TenantReport {
-  const { prefix, requestCount, refusals } = tenant;
-  return { name: keyText(name), prefix: keyText(prefix), limits, usage: tenant, requestCount, refusals, quotaRatio };
+/** The first `count` items in an order. */
+class Top<Item> {
+  readonly #count: number;
+  readonly #order: (a: Item, b: Item) => number;
+  #items: Item[] = [];
+  #least: Item | undefined = undefined;
+
+  constructor(count: number, order: (a: Item, b: Item) => number) {
+    this.#count = count;
+    this.#order = order;
+  }
+
+  add(item: Item): void {
+    if (this.#least !== undefined && this.#order(item, this.#least) >= 0) return;
+    if (this.#items.push(item) < 2 * this.#count) return;
+    this.#items = this.items;
+    this.#least = this.#items.at(-1);
+  }
+
+  get items(): Item[] {
+    return this.#items.sort(this.#order).slice(0, this.#count);
+  }
 }

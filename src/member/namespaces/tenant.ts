@@ -1,20 +1,12 @@
 import { latin1 } from "../../base/bytes.ts";
-import type { NamespaceLimits } from "./definition.ts";
+import { type LimitName, type Limits, NO_LIMITS } from "../../base/namespace_limits.ts";
+import { LEASE_COST } from "../../state/keyspace/mod.ts";
 
-export type NamespaceLimit = keyof NamespaceLimits;
+/** The request rate is averaged over this time. */
+const RATE_WINDOW_MS = 5000;
 
-/** Sizes are those of keys and values. */
-export class NamespaceUsage {
-  liveSize = 0;
-  keyCount = 0;
-  historySize = 0;
-
-  add(liveSize: number, keyCount: number, historySize: number): void {
-    this.liveSize += liveSize;
-    this.keyCount += keyCount;
-    this.historySize += historySize;
-  }
-}
+/** A limit of the definition, or the tenant's share of the cluster's quota. */
+export type RefusalCause = LimitName | "share";
 
 /** The most that a write can add to a tenant. Negative: the least that it frees. */
 export interface Growth {
@@ -23,42 +15,99 @@ export interface Growth {
   /** The same without credit for what it frees under other keys. */
   grossSize: number;
   grossKeyCount: number;
+  /** Keys and values that its puts turn into history. */
+  historySize: number;
+  /** As the cluster's quota estimates it. 0: it stores nothing. */
+  cost: number;
+}
+
+export const NO_GROWTH: Readonly<Growth> = {
+  size: 0,
+  keyCount: 0,
+  grossSize: 0,
+  grossKeyCount: 0,
+  historySize: 0,
+  cost: 0,
+};
+
+/** What a tenant needs of its namespace. */
+export interface TenantOwner {
+  readonly name: Uint8Array;
+  readonly prefix: Uint8Array;
+  readonly isEach: boolean;
+  /** The tenant may have become unused. */
+  release(tenant: Tenant): void;
 }
 
 /** What one set of limits applies to: a namespace, or one child of a namespace with `each`. */
-export class Tenant extends NamespaceUsage {
+export class Tenant {
+  readonly owner: TenantOwner;
   readonly prefix: Uint8Array;
   /** Names its account in the scheduler and the memory budget, on every thread. */
   readonly id: string;
-  /** Writes that this member has admitted and not answered, and the most that they add. */
+  limits: Limits;
+  /** The limits that the definition sets for this child alone. */
+  ownLimits: Partial<Limits> | undefined = undefined;
+
+  /** Sizes of keys and values. */
+  liveSize = 0;
+  historySize = 0;
+  keyCount = 0;
+  /** Its rows, as the cluster's quota counts them. */
+  rowsSize = 0;
+  /** Those created through this member since it loaded its state. */
+  leaseCount = 0;
+  watcherCount = 0;
+
+  /** Writes that this member has admitted and not completed, and the most that they add. */
   pendingCount = 0;
   pendingSize = 0;
   pendingKeyCount = 0;
+  pendingHistorySize = 0;
+  pendingCost = 0;
   requestCount = 0;
-  readonly refusals: Record<NamespaceLimit, number> = { bytes: 0, keys: 0, requestsPerSecond: 0 };
-  /** The next child with the same hash. */
+  readonly refusals: Record<RefusalCause, number> = { ...NO_LIMITS, share: 0 };
+  /** For Children: the next child with the same hash, and whether this one may be evicted. */
   next: Tenant | undefined = undefined;
+  isIdle = false;
 
   /** A token bucket that holds one second of requests. */
   #tokens = Infinity;
   #refilledMs = 0;
+  /** Requests in the present window and in the one before it. */
+  #windowStartMs = 0;
+  #windowCount = 0;
+  #previousCount = 0;
   /** The limit, or the lowest usage since that was set below it. */
   #sizeCeiling = Infinity;
   #keyCeiling = Infinity;
 
-  constructor(prefix: Uint8Array) {
-    super();
+  constructor(owner: TenantOwner, prefix: Uint8Array, limits: Limits) {
+    this.owner = owner;
     this.prefix = prefix;
     this.id = latin1(prefix);
+    this.limits = limits;
   }
 
-  /** Every row has a key, so no bytes means no rows. */
+  /** It has no rows. */
   get isEmpty(): boolean {
-    return this.liveSize + this.historySize === 0;
+    return this.rowsSize === 0;
   }
 
-  /** Milliseconds until the next request is within `rate`; 0: it is now. */
-  waitMs(rate: number, nowMs: number): number {
+  /** Only its rate and its statistics are lost with it. */
+  get isUnused(): boolean {
+    return this.storedSize + this.watcherCount + this.pendingCount === 0 && this.ownLimits === undefined;
+  }
+
+  /** Its part of what the cluster's quota counts. */
+  get storedSize(): number {
+    return this.rowsSize + this.leaseCount * LEASE_COST;
+  }
+
+  /** Milliseconds until the next request is within the rate limit; 0: it is now. */
+  waitMs(nowMs: number): number {
+    const rate = this.limits.requestsPerSecond;
+    if (rate === 0) return 0;
     if (nowMs > this.#refilledMs) {
       this.#tokens += (nowMs - this.#refilledMs) * rate / 1000;
       this.#refilledMs = nowMs;
@@ -67,17 +116,34 @@ export class Tenant extends NamespaceUsage {
     return this.#tokens >= 1 ? 0 : (1 - this.#tokens) * 1000 / rate;
   }
 
-  countRequest(): void {
+  countRequest(nowMs: number): void {
     this.requestCount++;
     this.#tokens = Math.max(0, this.#tokens - 1);
+    this.#advanceWindow(nowMs);
+    this.#windowCount++;
+  }
+
+  /** Admitted requests per second, recently. */
+  rate(nowMs: number): number {
+    this.#advanceWindow(nowMs);
+    const overlap = Math.min(1, 1 - (nowMs - this.#windowStartMs) / RATE_WINDOW_MS);
+    return (this.#previousCount * overlap + this.#windowCount) * 1000 / RATE_WINDOW_MS;
+  }
+
+  #advanceWindow(nowMs: number): void {
+    if (nowMs - this.#windowStartMs < RATE_WINDOW_MS) return;
+    const passed = Math.floor((nowMs - this.#windowStartMs) / RATE_WINDOW_MS);
+    this.#previousCount = passed === 1 ? this.#windowCount : 0;
+    this.#windowCount = 0;
+    this.#windowStartMs += passed * RATE_WINDOW_MS;
   }
 
   /**
-   * The limit that a write would exceed. One that grows no key exceeds none. A transaction that frees as much as it adds
+   * The quota that a write would exceed. One that grows no key exceeds none. A transaction that frees as much as it adds
    * is held to the ceiling: two of them may race to delete the same key, and without it could grow a tenant forever.
    */
-  exceededBy(growth: Growth, { bytes, keys }: NamespaceLimits): NamespaceLimit | undefined {
-    const { liveSize, keyCount } = this;
+  exceededBy(growth: Growth): "bytes" | "keys" | undefined {
+    const { liveSize, keyCount, limits: { bytes, keys } } = this;
     if (bytes > 0 && growth.grossSize > 0) {
       this.#sizeCeiling = Math.min(this.#sizeCeiling, Math.max(bytes, liveSize));
       if (liveSize + this.pendingSize + growth.size > (growth.size > 0 ? bytes : this.#sizeCeiling)) return "bytes";
@@ -90,11 +156,19 @@ export class Tenant extends NamespaceUsage {
     return undefined;
   }
 
-  /** `sign`: 1 when a write is admitted, -1 when it is answered. */
-  addPending({ size, keyCount }: Growth, sign: 1 | -1): void {
+  /** Then every put is refused: deletes always pass, so new keys would add to the history too. */
+  get isHistoryFull(): boolean {
+    const { historyBytes } = this.limits;
+    return historyBytes > 0 && this.historySize + this.pendingHistorySize >= historyBytes;
+  }
+
+  /** `sign`: 1 when a write is admitted, -1 when it is completed. */
+  addPending({ size, keyCount, historySize, cost }: Growth, sign: 1 | -1): void {
     this.pendingCount += sign;
     this.pendingSize += sign * Math.max(0, size);
     this.pendingKeyCount += sign * Math.max(0, keyCount);
+    this.pendingHistorySize += sign * historySize;
+    this.pendingCost += sign * cost;
   }
 
   /** The limits have changed, or counting has ended. */

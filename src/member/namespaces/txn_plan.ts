@@ -1,18 +1,18 @@
 /** What a transaction may do to each tenant, found before it is known which branches it takes. */
-import { Pace } from "../../state/apply/mod.ts";
-import { compareBytes, EMPTY_BYTES, isFromKey, latin1, startsWith } from "../../base/bytes.ts";
+import { Pace, putCost } from "../../state/apply/mod.ts";
+import { compareBytes, EMPTY_BYTES, latin1, startsWith } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { NO_ROW, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
-import { DEFINITIONS_END, DEFINITIONS_PREFIX } from "./definition.ts";
+import { DEFINITIONS_PREFIX } from "./definition.ts";
 import { type Directory, sizeOf } from "./directory.ts";
-import type { Growth } from "./tenant.ts";
+import type { AccessKind } from "./permissions.ts";
+import { reachesInto } from "./ranges.ts";
+import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 
 /** Keys of a transaction's range deletes that are credited against its puts, and ranges that are searched for them. */
 const CREDIT_ENTRIES_MAX = 4096;
 const CREDIT_RANGES_MAX = 16;
-
-export type AccessKind = "read" | "write";
 
 /** One tenant's part of a transaction. */
 export interface Touch extends Growth {
@@ -29,15 +29,15 @@ export function growthOfPut(store: Store, put: PutRequest): Growth {
   return growthOver(store, store.getRow(put.key, 0), put);
 }
 
-function growthOver(store: Store, row: number, { key, value, ignoreValue }: PutRequest): Growth {
-  // With `ignoreValue` a put keeps its size, or fails.
-  let size = ignoreValue ? 0 : key.length + value.length;
-  if (row !== NO_ROW && !ignoreValue) {
-    store.readHead(row, record);
-    size -= sizeOf(record);
-  }
+function growthOver(store: Store, row: number, put: PutRequest): Growth {
+  const { key, value, ignoreValue } = put;
+  if (row !== NO_ROW) store.readHead(row, record);
+  const historySize = row === NO_ROW ? 0 : sizeOf(record);
+  // With `ignoreValue` a put keeps its size and stores the old value again, or fails.
+  const size = ignoreValue ? 0 : key.length + value.length - historySize;
+  const cost = putCost(put) + (ignoreValue ? historySize : 0);
   const keyCount = row === NO_ROW && !ignoreValue ? 1 : 0;
-  return { size, keyCount, grossSize: Math.max(0, size), grossKeyCount: keyCount };
+  return { size, keyCount, grossSize: Math.max(0, size), grossKeyCount: keyCount, historySize, cost };
 }
 
 export function isDefinitionKey(key: Uint8Array): boolean {
@@ -46,15 +46,14 @@ export function isDefinitionKey(key: Uint8Array): boolean {
 
 /** A range across the reserved prefix is harmless while that is empty. */
 export function deletesDefinitions(directory: Directory, { key, rangeEnd }: DeleteRangeRequest): boolean {
-  if (directory.stored.size === 0) return false;
-  if (rangeEnd.length === 0) return isDefinitionKey(key);
-  return compareBytes(key, DEFINITIONS_END) < 0 &&
-    (isFromKey(rangeEnd) || compareBytes(rangeEnd, DEFINITIONS_PREFIX) > 0);
+  return directory.stored.size > 0 && reachesInto(key, rangeEnd, DEFINITIONS_PREFIX);
 }
 
 export class TxnPlan {
   touches: readonly Touch[] = [];
   changesDefinitions = false;
+  /** A read-only tenant in which it may delete. */
+  readOnly: Tenant | undefined = undefined;
   /** False: applying it will deny it. */
   isPermitted = true;
   readonly #directory: Directory;
@@ -100,6 +99,8 @@ export class TxnPlan {
       touch.keyCount = Math.max(touch.keyCount, other.keyCount);
       touch.grossSize = Math.max(touch.grossSize, other.grossSize);
       touch.grossKeyCount = Math.max(touch.grossKeyCount, other.grossKeyCount);
+      touch.historySize = Math.max(touch.historySize, other.historySize);
+      touch.cost = Math.max(touch.cost, other.cost);
       if (this.#pace.isOver()) yield;
     }
     for (const { key, rangeEnd } of compare) {
@@ -142,7 +143,7 @@ export class TxnPlan {
     const growth = growthOver(store, row, put);
     if (growth.size < 0) this.#frees = true;
     else this.#doesMore = true;
-    if (growth.size >= 0 || this.#credit(row)) add(touch, growth);
+    add(touch, growth.size >= 0 || this.#credit(row) ? growth : { ...growth, size: 0 });
   }
 
   #delete(touches: Touches, request: DeleteRangeRequest): void {
@@ -150,6 +151,7 @@ export class TxnPlan {
     const { store } = this.#directory;
     this.#frees = true;
     this.changesDefinitions ||= deletesDefinitions(this.#directory, request);
+    this.readOnly ??= this.#directory.readOnlyIn(key, rangeEnd);
     if (request.prevKv) this.isPermitted &&= this.#may("read", key, rangeEnd);
     const touch = this.#touch(touches, "write", key, rangeEnd);
     if (touch === undefined || !this.#hasPuts) return;
@@ -197,7 +199,7 @@ export class TxnPlan {
 }
 
 function emptyTouch(key: Uint8Array): Touch {
-  return { key, size: 0, keyCount: 0, grossSize: 0, grossKeyCount: 0 };
+  return { key, ...NO_GROWTH };
 }
 
 function add(sum: Growth, growth: Growth): void {
@@ -205,4 +207,6 @@ function add(sum: Growth, growth: Growth): void {
   sum.keyCount += growth.keyCount;
   sum.grossSize += growth.grossSize;
   sum.grossKeyCount += growth.grossKeyCount;
+  sum.historySize += growth.historySize;
+  sum.cost += growth.cost;
 }

@@ -286,14 +286,14 @@ export class AuthStore {
     return this.#check(requester, key, rangeEnd, "write");
   }
 
-  /** All that the requester may read, as spans in order that do not meet. */
-  readableKeys({ username, authRevision }: Requester): readonly KeySpan[] | AuthError {
+  /** All that the requester may read or write, as spans in order that do not meet. */
+  permittedKeys({ username, authRevision }: Requester, kind: keyof UserRanges): readonly KeySpan[] | AuthError {
     if (!this.#isEnabled) return ALL_KEYS;
     if (authRevision === 0) return "user_empty";
     if (authRevision < this.#revision) return "auth_old_revision";
     const rights = this.#rightsOf(username);
     if (rights === undefined) return "permission_denied";
-    return rights.isAdministrator ? ALL_KEYS : rights.read.spans;
+    return rights.isAdministrator ? ALL_KEYS : rights[kind].spans;
   }
 
   /** Whether the user has been granted the role. */

@@ -93,10 +93,10 @@ export class WatchStream {
 
   /**
    * Creates a watcher and answers with its id, or with the reason why not. `denied`: why the client may not watch this.
-   * It is judged after the start revision and before the range, as in etcd.
+   * It is judged after the start revision and before the range, as in etcd. Returns the ID.
    */
-  create(request: WatchCreateRequest, denied?: string): void {
-    if (this.#isClosed) return;
+  create(request: WatchCreateRequest, denied?: string): bigint | undefined {
+    if (this.#isClosed) return undefined;
     const { startRevision } = request;
     if (startRevision < 0) return this.#reject(COMPACTED);
     if (denied !== undefined) return this.#reject(denied);
@@ -120,6 +120,11 @@ export class WatchStream {
       request.progressNotify,
       startRevision,
     );
+    return BigInt(id);
+  }
+
+  has(watchId: bigint): boolean {
+    return this.#client.watchers.has(watcherId(watchId));
   }
 
   /** Cancels a watcher. An unknown id gets no answer. */
@@ -203,7 +208,7 @@ export class WatchStream {
     this.#hub.removeClient(this.#client);
   }
 
-  #reject(reason: string): void {
+  #reject(reason: string): undefined {
     this.#client.outbox.control(NO_WATCH_ID, this.#hub.revision, {
       created: true,
       canceled: true,

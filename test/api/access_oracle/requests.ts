@@ -274,6 +274,8 @@ const SOURCES = [
   source(1, Namespaces.method.list, NOTHING),
   source(1, Namespaces.method.get, (random) => ({ name: key(random) })),
   source(1, Namespaces.method.update, (random) => ({ name: key(random) })),
+  source(1, Namespaces.method.updateChild, (random) => ({ child: key(random) })),
+  source(1, Namespaces.method.usage, (random) => ({ prefix: key(random) })),
   source(1, Namespaces.method.delete, (random) => ({ name: key(random) })),
 
   source(1, Health.method.check, NOTHING),

@@ -281,6 +281,8 @@ rule(Namespaces.method.create, admin);
 rule(Namespaces.method.list, admin);
 rule(Namespaces.method.get, admin);
 rule(Namespaces.method.update, admin);
+rule(Namespaces.method.updateChild, admin);
+rule(Namespaces.method.usage, user);
 rule(Namespaces.method.delete, admin);
 
 rule(Health.method.check, open);

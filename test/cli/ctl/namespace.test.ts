@@ -29,7 +29,7 @@ test("usage and history are shown beside the limits, and an update keeps the lim
   await run("namespace create acme --prefix /acme/ --bytes 2GiB --keys 4 --requests-per-second 500");
   for (const [key, value] of [["a", "old"], ["a", "new"], ["b", "two"]]) await etcd.put(`/acme/${key}`, value);
   expect((await run("namespace list")).out).toMatch(
-    /acme │ +\/acme\/ │ +│ 20 B of 2.1 GB \(0%\) │ 2 of 4 \(50%\) │ +10 B │ +500/,
+    /acme │ +\/acme\/ │ +│ 20 B of 2.1 GB \(0%\) │ 2 of 4 \(50%\) │ +10 B │ +0 │ +0 │ +[01] of 500/,
   );
   expect(await run("namespace update acme --keys 1 --requests-per-second 0")).toMatchObject({
     out: "Namespace acme updated\n",
@@ -39,8 +39,11 @@ test("usage and history are shown beside the limits, and an update keeps the lim
     name: "acme",
     prefix: "/acme/",
     each: false,
-    limits: { bytes: 2 ** 31, keys: 1, requestsPerSecond: 0 },
-    usage: { bytes: 20, keys: 2, historyBytes: 10 },
+    limits: { bytes: 2 ** 31, keys: 1, historyBytes: 0, leases: 0, watchers: 0, requestsPerSecond: 0, readOnly: false },
+    usage: {
+      ...{ bytes: 20, keys: 2, historyBytes: 10, leases: 0, watchers: 0, requestsPerSecond: expect.any(Number) },
+      ...{ storedBytes: 3 * 53, shareBytes: expect.any(Number) },
+    },
     isCounting: false,
   });
   expect((await run("__complete -- zsh .a namespace get")).out).toContain("acme");
@@ -61,7 +64,7 @@ test("names and prefixes take any bytes, and are printed as they are typed", asy
 test("a prefix without a final slash gets a note, and a refused write a remedy", async () => {
   expect((await run("namespace create open --prefix /open --keys 1")).error).toContain("also matches /open-copy/");
   await etcd.put("/open/a", "1");
-  expect((await run("put /open/b 1")).error).toMatch(/limited to 1 key\nDelete keys of the namespace/);
+  expect((await run("put /open/b 1")).error).toMatch(/limited to 1 key\nFree some/);
   await run("namespace delete open");
   expect((await run("namespace create open --prefix /open/")).error).toBe("");
   await run("namespace delete open");
@@ -100,9 +103,43 @@ test("--role creates the role for the prefix, and never extends another", async 
   expect((await run(create)).code).toBe(0);
 });
 
+test("a reused name or prefix is refused or warned of, with the command that makes it safe", async () => {
+  const create = "namespace create reused --prefix /reused/";
+  for (const line of [`${create} --role`, "user add former --no-password", "user grant-role former reused"]) {
+    await run(line);
+  }
+  await etcd.put("/reused/secret", "1");
+  expect((await run("namespace delete reused --delete-keys --yes")).error).toMatch(/--rev[^]*role delete reused\n$/);
+  expect(await run(`${create} --role`)).toMatchObject({
+    code: 1,
+    error: expect.stringMatching(/former.*\n.*role delete/),
+  });
+  const commands = [...(await run(create)).error.matchAll(/: keelson (.*)/g)].map(([, command]) => command);
+  expect(commands).toEqual([expect.stringMatching(/^compaction \d+$/), "role delete reused"]);
+  for (const line of [`${commands[0]} --physical`, commands[1]]) expect((await run(line)).code).toBe(0);
+  expect((await run("namespace delete reused")).error).toBe("");
+  expect(await run(`${create} --role`)).toMatchObject({ code: 0, error: "" });
+});
+
+test("one child gets other limits, is made read-only, and returns to those of its namespace", async () => {
+  await run("namespace create teams --prefix /teams/ --each --keys 1");
+  expect((await run("namespace update teams --child red --keys 2")).out).toBe(
+    "Namespace teams updated for /teams/red/\n",
+  );
+  for (const key of ["red/1", "red/2", "blue/1"]) await etcd.put(`/teams/${key}`, "");
+  await run("namespace update teams --child /teams/red/ --read-only");
+  expect((await run("del /teams/red/1")).error).toMatch(/is read-only\nHave root run/);
+  expect((await run("namespace usage /teams/")).out).toMatch(/blue.*1 of 1[^]*red\/ \(read-only\).*2 of 2/);
+  await run("namespace update teams --child red --reset");
+  expect((await json("namespace usage /teams/red/")).tenants).toMatchObject([{ limits: { keys: 1, readOnly: false } }]);
+  expect((await run("namespace update teams --read-only --bytes 2GiB")).error).toContain("add up to 4.3 GB");
+  expect((await json("namespace delete teams --delete-keys --yes")).deletedKeys).toBe(3);
+});
+
 test("bad input gets a clear error and changes nothing", async () => {
   await run("namespace create taken --prefix /taken/");
-  const before = await json("namespace list");
+  const definitions = async () => (await etcd.list("__keelson/")).map((entry) => entry.text());
+  const before = await definitions();
   const errors = {
     "create": "requires the namespace's name",
     "create a": "requires --prefix",
@@ -117,6 +154,11 @@ test("bad input gets a clear error and changes nothing", async () => {
     "create taken --prefix /a/": "exists",
     "create a --prefix /taken/below/": "overlaps",
     "update taken": "requires --bytes",
+    "update taken --history-bytes 1x": "invalid --history-bytes",
+    "update taken --reset": "requires the name of a child",
+    "update taken --child= --keys 1": "requires the name of a child",
+    "update taken --child red --keys 1": "has no children",
+    "update many --child a/b --keys 1": "only at its end",
     "update absent --keys 1": "does not exist",
     "get absent": 'Error: namespace "absent" does not exist',
     "delete absent": "does not exist",
@@ -125,5 +167,5 @@ test("bad input gets a clear error and changes nothing", async () => {
     const { code, out, error } = await run(`namespace ${line}`);
     expect([line, code > 0, out, error]).toEqual([line, true, "", expect.stringContaining(text)]);
   }
-  expect(await json("namespace list")).toEqual(before);
+  expect(await definitions()).toEqual(before);
 });

@@ -8,6 +8,7 @@ import { Cluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { damage, put, startWithKeys, untilEqual } from "../cluster_support.ts";
+import { NO_LIMITS } from "../../../src/base/namespace_limits.ts";
 import { recount, usagesOf } from "./support.ts";
 
 async function expectRecount(cluster: Cluster, namespaceCount: number): Promise<void> {
@@ -80,10 +81,16 @@ test("usage equals a recount after a member has repaired itself", async () => {
 test("of overlapping namespaces that three members create at once, one is created; the others all are", async () => {
   const cluster = await Cluster.start(3);
   await cluster.untilLeader();
-  const limits = { bytes: 0, keys: 0, requestsPerSecond: 0 };
+  const limits = NO_LIMITS;
   const createAll = async (prefixOf: (index: number) => string): Promise<number> => {
     const results = await cluster.wait(Promise.allSettled(cluster.machines.map(({ running }, index) => {
-      const definition = { name: utf8(prefixOf(index)), prefix: utf8(prefixOf(index)), isEach: false, limits };
+      const definition = {
+        name: utf8(prefixOf(index)),
+        prefix: utf8(prefixOf(index)),
+        isEach: false,
+        limits,
+        children: [],
+      };
       return running.facade.namespaceAdministration.create({ caller: ANYBODY, call: { isClosed: false } }, definition);
     })));
     return results.filter(({ status }) => status === "fulfilled").length;

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { bytesFromLatin1 as bytes, EMPTY_BYTES, latin1, prefixEnd } from "../../../src/base/bytes.ts";
 import type { Job } from "../../../src/base/steps.ts";
+import { NO_LIMITS } from "../../../src/base/namespace_limits.ts";
 import { definitionKey, encodeDefinition } from "../../../src/member/namespaces/definition.ts";
 import { Directory } from "../../../src/member/namespaces/directory.ts";
 import { CHILDREN_MAX } from "../../../src/member/namespaces/namespace.ts";
@@ -36,10 +37,9 @@ class World {
   }
 
   define(name: string, prefix: string, isEach = false): void {
-    const limits = { bytes: 0, keys: 0, requestsPerSecond: 0 };
     this.put(
       definitionKey(bytes(name)),
-      encodeDefinition({ name: bytes(name), prefix: bytes(prefix), isEach, limits }),
+      encodeDefinition({ name: bytes(name), prefix: bytes(prefix), isEach, limits: NO_LIMITS, children: [] }),
     );
   }
 
@@ -92,12 +92,8 @@ test.each([1, 2])("usage equals a recount when keys change and compact while the
   world.delete(bytes("/"), bytes("0"));
   world.put(bytes("other"), EMPTY_BYTES);
   world.compact();
-  expect(
-    world.directory.namespaces.slice(0, 2).map((
-      { usage, childCount },
-    ) => [usage.liveSize, usage.keyCount, usage.historySize, childCount]),
-  )
-    .toEqual([[0, 0, 0, 0], [0, 0, 0, 0]]);
+  const emptied = world.directory.namespaces.slice(0, 2);
+  expect([usagesOf(emptied), emptied.flatMap((namespace) => namespace.children())]).toEqual([{}, []]);
 });
 
 test("children beyond the limit share one tenant, until they are gone", () => {
@@ -105,19 +101,22 @@ test("children beyond the limit share one tenant, until they are gone", () => {
   world.define("all", "/", true);
   for (let i = 0; i < CHILDREN_MAX + 2; i++) world.put(bytes(`/${i}/k`), EMPTY_BYTES);
   const [all] = world.directory.namespaces;
-  expect([all.childCount, all.rest.keyCount]).toEqual([CHILDREN_MAX + 1, 2]);
+  expect([all.children().length, all.rest.keyCount]).toEqual([CHILDREN_MAX + 1, 2]);
   world.delete(bytes("/0/k"));
   world.put(bytes("other"), EMPTY_BYTES);
   world.compact();
   world.put(bytes(`/${CHILDREN_MAX}/more`), EMPTY_BYTES);
-  expect([all.rest.keyCount, all.usage.keyCount]).toEqual([3, CHILDREN_MAX + 2]);
+  expect([all.rest.keyCount, all.children().reduce((sum, { keyCount }) => sum + keyCount, 0)]).toEqual([
+    3,
+    CHILDREN_MAX + 2,
+  ]);
   world.delete(bytes("/"), bytes("0"));
   world.put(bytes("/new/k"), EMPTY_BYTES);
   world.delete(bytes("/new/k"));
   world.put(bytes("other"), EMPTY_BYTES);
   world.compact();
   world.put(bytes("/new/k"), EMPTY_BYTES);
-  expect(usagesOf([all])).toEqual({ "/new/": [6, 1, 0] });
+  expect(usagesOf([all])).toEqual({ "/new/": [6, 1, 0, expect.any(Number)] });
 });
 
 test("damaged and overlapping definitions are ignored with one warning each", () => {

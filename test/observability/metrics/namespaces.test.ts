@@ -21,7 +21,12 @@ test("the fullest 100 tenants have series, and none is named on a page that tena
   const sizes = [...page(true).matchAll(/^keelson_namespace_bytes\{name="a\\"\\\\xff",prefix="\/\d+\/"\} (\d+)$/gm)];
   expect(sizes.map(([, size]) => Number(size))).toEqual(Array.from({ length: 100 }, (_, i) => 404 - i));
   expect(page(false).split("\n").filter((line) => line.startsWith("keelson")))
-    .toEqual(["keelson_namespaces 1", "keelson_namespaces_ignored 0", "keelson_namespace_quota_ratio 0.404"]);
+    .toEqual([
+      "keelson_namespaces 1",
+      "keelson_namespaces_ignored 0",
+      expect.stringContaining("keelson_namespaces_committed_ratio 0.00018"),
+      "keelson_namespace_quota_ratio 0.404",
+    ]);
 });
 
 test("status names the members that enforce nothing, once there are namespaces", () => {
@@ -34,8 +39,8 @@ test("status names the members that enforce nothing, once there are namespaces",
     quotaSize: 0,
     tookMs: 1,
   };
-  const findings = (namespaceCount: number, ignoredCount: number) => {
-    const keelson = metricsText(namespaceMetrics({ namespaceCount, ignoredCount, tenants: [] }, false));
+  const findings = (namespaceCount: number, ignoredCount: number, committedRatio = 1) => {
+    const keelson = metricsText(namespaceMetrics({ namespaceCount, ignoredCount, committedRatio, tenants: [] }, false));
     const members = [keelson, 'etcd_server_version{server_version="3.7.1"} 1\n', "a proxy's page"].map((page, i) => (
       { id: BigInt(i + 1), name: `m${i + 1}`, isLearner: false, answer, problem: "", measured: namespacesOf(page) }
     ));

@@ -53,8 +53,11 @@ import {
   NamespaceCreateRequestSchema,
   NamespaceDeleteRequestSchema,
   NamespaceGetRequestSchema,
+  NamespaceUpdateChildRequestSchema,
   NamespaceUpdateRequestSchema,
 } from "../../../gen/keelson/v1/namespace_pb.ts";
+import { limitFields, type Limits, limitsFrom } from "../../../base/namespace_limits.ts";
+import { updatedLimits } from "../../services/mod.ts";
 import {
   CampaignRequestSchema,
   LeaderRequestSchema,
@@ -261,22 +264,28 @@ const ELECTION: Record<string, AuditedMethod> = {
 const NAMESPACE_TEXT_SIZE_MAX = 1024;
 const namespaceText = (bytes: Uint8Array): string => keyText(bytes.subarray(0, NAMESPACE_TEXT_SIZE_MAX));
 
+const limitTexts = (limits: Partial<Limits>): Record<string, string> =>
+  Object.fromEntries(Object.entries(limitFields(limits, "field", Number)).map(([field, value]) => [field, `${value}`]));
+
 const NAMESPACES: Record<string, AuditedMethod> = {
   Create: change(about(NamespaceCreateRequestSchema, ({ name, prefix, each, limits }) => ({
     namespace: namespaceText(name),
     prefix: namespaceText(prefix),
     each: String(each),
-    bytes: limits?.bytes.toString(),
-    keys: limits?.keys.toString(),
-    requests_per_second: limits?.requestsPerSecond.toString(),
+    ...limitTexts(limitsFrom(({ name }) => limits?.[name])),
   }))),
   List: read(),
   Get: read(about(NamespaceGetRequestSchema, ({ name }) => ({ namespace: namespaceText(name) }))),
-  Update: change(about(NamespaceUpdateRequestSchema, ({ name, newBytes, newKeys, newRequestsPerSecond }) => ({
-    namespace: namespaceText(name),
-    bytes: newBytes.value?.toString(),
-    keys: newKeys.value?.toString(),
-    requests_per_second: newRequestsPerSecond.value?.toString(),
+  Usage: read(),
+  Update: change(about(NamespaceUpdateRequestSchema, (update) => ({
+    namespace: namespaceText(update.name),
+    ...limitTexts(updatedLimits(update)),
+  }))),
+  UpdateChild: change(about(NamespaceUpdateChildRequestSchema, ({ update, child, reset }) => ({
+    namespace: update && namespaceText(update.name),
+    child: namespaceText(child),
+    reset: String(reset),
+    ...update && limitTexts(updatedLimits(update)),
   }))),
   Delete: change(about(NamespaceDeleteRequestSchema, ({ name }) => ({ namespace: namespaceText(name) }))),
 };

@@ -1,6 +1,7 @@
 /** Names and limits from the command line. Everything here throws a CommandError for bad input. */
 
 import { keyBytes } from "../../../base/key_text.ts";
+import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { parseSize } from "../../../base/size.ts";
 import type { NamespaceLimits } from "../../../client/messages/mod.ts";
 import type { FlagValues, Invocation } from "../../../terminal/command_line/mod.ts";
@@ -20,17 +21,18 @@ export function readBytes(text: string): Uint8Array {
 
 /** Only the limits whose flags were given. */
 export function readLimits(flags: FlagValues): Partial<NamespaceLimits> {
-  return {
-    ...flags.isSet("bytes") && { bytes: readSize(flags.string("bytes")) },
-    ...flags.isSet("keys") && { keys: readCount(flags, "keys") },
-    ...flags.isSet("requests-per-second") && { requests_per_second: readCount(flags, "requests-per-second") },
-  };
+  return Object.fromEntries(
+    NAMESPACE_LIMITS.filter((limit) => flags.isSet(flagOf(limit))).map((limit) => {
+      const { field, kind } = limit, name = flagOf(limit);
+      return [field, kind === "switch" ? flags.boolean(name) : (kind === "size" ? readSize : readCount)(flags, name)];
+    }),
+  );
 }
 
-function readSize(text: string): bigint {
-  const size = parseSize(text);
+function readSize(flags: FlagValues, name: string): bigint {
+  const text = flags.string(name), size = parseSize(text);
   if (size !== undefined) return BigInt(size);
-  throw badArguments(`invalid --bytes ${JSON.stringify(text)}: expected a size such as 1048576, 500MB or 2GiB`);
+  throw badArguments(`invalid --${name} ${JSON.stringify(text)}: expected a size such as 1048576, 500MB or 2GiB`);
 }
 
 function readCount(flags: FlagValues, name: string): bigint {

@@ -2,7 +2,14 @@
 
 import { equalBytes, prefixEnd } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/key_text.ts";
-import { KV, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
+import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
+import {
+  KV,
+  type Namespace,
+  type NamespaceLimits,
+  type NamespaceResponse,
+  Namespaces,
+} from "../../../client/messages/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { readLines } from "../input.ts";
@@ -10,7 +17,7 @@ import { badArguments } from "../numbers.ts";
 import { isJson } from "../../overview/mod.ts";
 import { prefixNote } from "../../prefix_note.ts";
 import { readBytes, readLimits, readName } from "./arguments.ts";
-import { namespaceJson, warningsText } from "./report.ts";
+import { namespaceJson, tenantJson, warningsText } from "./report.ts";
 import { addRole, hasRole, roleName } from "./role.ts";
 import { callService } from "./service.ts";
 
@@ -26,9 +33,11 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation);
   const asJson = isJson(session.display.format);
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
-  const namespace = (await callService(session, Namespaces.create, { name, prefix, each, limits })).namespace!;
+  const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
+  const namespace = response.namespace!;
   if (needsRole) await addRole(session, role, prefix);
-  console.error(prefixNote(prefix));
+  console.error(prefixNote(prefix) + serverWarnings(response));
+  requireLimits(namespace, limits);
   if (asJson) return printJson(console, { ...namespaceJson(namespace), role });
   console.out(`Namespace ${keyText(name)} created\n`);
   if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);
@@ -39,16 +48,39 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
 export async function updateNamespace(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   const name = readName(invocation, "update"), limits = readLimits(flags);
-  if (Object.keys(limits).length === 0) {
-    throw badArguments("namespace update requires --bytes, --keys or --requests-per-second");
+  const child = flags.isSet("child") ? readBytes(flags.string("child")) : undefined, reset = flags.boolean("reset");
+  if (child === undefined ? reset : child.length === 0) throw badArguments("--child requires the name of a child");
+  if (Object.keys(limits).length === 0 && !reset) {
+    const names = NAMESPACE_LIMITS.map((limit) => `--${flagOf(limit)}`);
+    throw badArguments(`namespace update requires ${names.slice(0, -1).join(", ")} or ${names.at(-1)}`);
   }
   const session = await openSession(invocation);
   const asJson = isJson(session.display.format);
-  const namespace = (await callService(session, Namespaces.update, { name, ...limits })).namespace!;
-  if (asJson) return printJson(console, namespaceJson(namespace));
-  console.out(`Namespace ${keyText(name)} updated\n`);
+  const update = { name, ...limits };
+  const response = child === undefined
+    ? await callService(session, Namespaces.update, update)
+    : await callService(session, Namespaces.updateChild, { update, child, reset });
+  const namespace = response.namespace!, tenant = response.children.at(0);
+  console.error(serverWarnings(response));
+  requireLimits(tenant ?? namespace, limits);
+  if (asJson) return printJson(console, tenant === undefined ? namespaceJson(namespace) : tenantJson(tenant));
+  console.out(`Namespace ${keyText(name)} updated${tenant === undefined ? "" : ` for ${keyText(tenant.prefix)}`}\n`);
   console.error(warningsText(namespace));
   return ExitCode.SUCCESS;
+}
+
+function serverWarnings({ warnings }: NamespaceResponse): string {
+  return warnings.map((text) => `Warning: ${text}\n`).join("");
+}
+
+/** An older member ignores the limits that it does not know. Throws a CommandError. */
+function requireLimits({ limits }: Pick<Namespace, "limits">, wanted: Partial<NamespaceLimits>): void {
+  const lost = NAMESPACE_LIMITS.find(({ field }) => wanted[field] && !limits?.[field]);
+  if (lost === undefined) return;
+  throw new CommandError(
+    ExitCode.BAD_FEATURE,
+    `the member is too old for --${flagOf(lost)}, so that limit was not set`,
+  );
 }
 
 export async function deleteNamespace(invocation: Invocation): Promise<number> {
@@ -58,7 +90,9 @@ export async function deleteNamespace(invocation: Invocation): Promise<number> {
   const asJson = isJson(session.display.format);
   // Keys go first: if the command is interrupted, the definition still names the prefix and it can be run again.
   const deletedKeys = flags.boolean("delete-keys") ? await deleteKeys(invocation, session, name) : undefined;
-  const { prefix } = (await callService(session, Namespaces.delete, { name })).namespace!;
+  const response = await callService(session, Namespaces.delete, { name });
+  const { prefix } = response.namespace!;
+  console.error(serverWarnings(response));
   if (asJson) {
     return printJson(console, { name: keyText(name), prefix: keyText(prefix), deletedKeys: deletedKeys ?? 0 });
   }
@@ -72,14 +106,15 @@ async function deleteKeys({ flags, console }: Invocation, session: Session, name
   const read = async () => (await callService(session, Namespaces.get, { name, children_limit: 1 })).namespace!;
   const namespace = await read();
   const range = { key: namespace.prefix, range_end: prefixEnd(namespace.prefix) };
+  const maintenance = () => ({ ...session.deadline(), isMaintenance: true });
   if (!flags.boolean("yes")) {
-    const { count } = await session.call(KV.range, { ...range, count_only: true });
+    const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance());
     await confirm(console, namespace, Number(count));
     if (!equalBytes((await read()).prefix, namespace.prefix)) {
       throw new CommandError(ExitCode.ERROR, "the namespace has another prefix now; nothing was deleted");
     }
   }
-  return Number((await session.call(KV.deleteRange, range)).deleted);
+  return Number((await session.call(KV.deleteRange, range, maintenance())).deleted);
 }
 
 /** Throws a CommandError unless the user agrees. */

@@ -1,26 +1,19 @@
+import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
 
-const LIMIT_FLAGS: readonly Flag[] = [
-  {
-    name: "bytes",
-    kind: "string",
-    defaultValue: "",
-    usage: "maximum size of the live keys and values, such as 500MB or 2GiB (0: unlimited)",
-  },
-  { name: "keys", kind: "uint64", defaultValue: 0n, usage: "maximum number of keys (0: unlimited)" },
-  {
-    name: "requests-per-second",
-    kind: "uint64",
-    defaultValue: 0n,
-    usage: "maximum rate of key-value requests on each member (0: unlimited)",
-  },
-];
+const LIMIT_FLAGS: readonly Flag[] = NAMESPACE_LIMITS.map((limit): Flag => {
+  const name = flagOf(limit), usage = `${limit.help} (0: unlimited)`;
+  if (limit.kind === "switch") return { name, kind: "bool", defaultValue: false, usage: limit.help };
+  return limit.kind === "size"
+    ? { name, kind: "string", defaultValue: "", usage }
+    : { name, kind: "uint64", defaultValue: 0n, usage };
+});
 
 export const NAMESPACE: Command = {
   name: "namespace",
   group: "Cluster",
   summary: "Manages quotas and rate limits for key prefixes",
-  description: "A namespace is a key prefix with limits of its own. These commands need the root role.\n" +
+  description: "A namespace is a key prefix with limits of its own. All commands but usage need the root role.\n" +
     "In names and prefixes, \\xNN stands for any byte and \\\\ for a backslash.",
   examples: ["namespace create acme --prefix /acme/ --bytes 2GiB", "namespace list"],
   subcommands: [{
@@ -88,8 +81,23 @@ export const NAMESPACE: Command = {
     summary: "Changes a namespace's limits",
     description: "Changes the given limits and keeps the others. A quota below the present usage\n" +
       "deletes nothing: writes that would add to the usage are refused.",
-    examples: ["namespace update acme --bytes 4GiB", "namespace update acme --keys 0"],
-    flags: LIMIT_FLAGS,
+    examples: [
+      "namespace update acme --bytes 4GiB",
+      "namespace update acme --read-only",
+      "namespace update tenants --child red --keys 0",
+    ],
+    flags: [
+      ...LIMIT_FLAGS,
+      { name: "child", kind: "string", defaultValue: "", usage: "change only this child of a namespace with --each" },
+      { name: "reset", kind: "bool", defaultValue: false, usage: "with --child: return to the namespace's limits" },
+    ],
     run: async (invocation) => (await import("./change.ts")).updateNamespace(invocation),
+  }, {
+    name: "usage",
+    argumentsUsage: "[prefix]",
+    completes: ["key"],
+    summary: "Shows the limits and usage of the tenants whose keys you may read",
+    examples: ["namespace usage", "namespace usage /teams/red/ -w json"],
+    run: async (invocation) => (await import("./show.ts")).showUsage(invocation),
   }],
 };

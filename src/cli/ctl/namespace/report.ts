@@ -1,21 +1,29 @@
-/** Namespaces as text and as JSON. */
+/** Namespaces and their tenants as text and as JSON. */
 
 import { keyText } from "../../../base/key_text.ts";
+import { limitFields, limitsFrom, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { formatSize } from "../../../base/size.ts";
-import type { Namespace, NamespaceChild, NamespaceUsage } from "../../../client/messages/mod.ts";
+import type { Namespace, NamespaceChild } from "../../../client/messages/mod.ts";
 import { tableText } from "../../../terminal/output/mod.ts";
 
-const UNLIMITED = "unlimited";
+type Measured = Pick<NamespaceChild, "usage" | "limits">;
 
-/** What a namespace or one of its children uses. */
-function usageJson(usage: NamespaceUsage | undefined) {
-  const { live_bytes = 0n, keys = 0n, history_bytes = 0n } = usage ?? {};
-  return { bytes: Number(live_bytes), keys: Number(keys), historyBytes: Number(history_bytes) };
+const MEASURED_LIMITS = NAMESPACE_LIMITS.filter((limit) => limit.usage !== undefined);
+const USAGE_HEADS = MEASURED_LIMITS.map(({ title }) => title.toLowerCase());
+
+function measuredJson({ usage, limits }: Measured): object {
+  return {
+    limits: limitFields(limitsFrom(({ field }) => limits?.[field] ?? 0), "name", Number),
+    usage: {
+      ...limitsFrom((limit) => limit.usage && (usage?.[limit.usage] ?? 0)),
+      storedBytes: Number(usage?.stored_bytes ?? 0),
+      shareBytes: Number(usage?.share_bytes ?? 0),
+    },
+  };
 }
 
-function limitsJson({ limits }: Namespace) {
-  const { bytes = 0n, keys = 0n, requests_per_second = 0n } = limits ?? {};
-  return { bytes: Number(bytes), keys: Number(keys), requestsPerSecond: Number(requests_per_second) };
+export function tenantJson(tenant: NamespaceChild): object {
+  return { prefix: keyText(tenant.prefix), ...measuredJson(tenant), hasOwnLimits: tenant.has_own_limits };
 }
 
 export function namespaceJson(namespace: Namespace, children?: readonly NamespaceChild[]): object {
@@ -23,72 +31,70 @@ export function namespaceJson(namespace: Namespace, children?: readonly Namespac
     name: keyText(namespace.name),
     prefix: keyText(namespace.prefix),
     each: namespace.each,
-    limits: limitsJson(namespace),
-    usage: usageJson(namespace.usage),
+    ...measuredJson(namespace),
     isCounting: namespace.is_counting,
-    ...namespace.each && {
-      childCount: Number(namespace.child_count),
-      children: children?.map(({ prefix, usage }) => ({ prefix: keyText(prefix), usage: usageJson(usage) })),
-    },
+    ...namespace.each && { childCount: Number(namespace.child_count), children: children?.map(tenantJson) },
   };
 }
 
-/** The cells for bytes, keys and history. With `isSum`, the limits apply to each part of the usage, not to the whole. */
-function usageCells(namespace: Namespace, usage: NamespaceUsage | undefined, isSum: boolean): string[] {
-  const used = usageJson(usage), limits = limitsJson(namespace);
-  const against = (amount: number, limit: number, format: (amount: number) => string) => {
+/** With `isSum`, the limits apply to each part of the usage, not to the whole. */
+function usageCells({ usage, limits }: Measured, isSum: boolean): string[] {
+  return MEASURED_LIMITS.map((row) => {
+    const format = row.kind === "size" ? formatSize : String;
+    const amount = Number(usage?.[row.usage] ?? 0), limit = Number(limits?.[row.field] ?? 0);
     if (limit === 0) return format(amount);
     if (isSum) return `${format(amount)} (${format(limit)} each)`;
     return `${format(amount)} of ${format(limit)} (${Math.floor(amount * 100 / limit)}%)`;
-  };
-  return [
-    against(used.bytes, limits.bytes, formatSize),
-    against(used.keys, limits.keys, String),
-    formatSize(used.historyBytes),
-  ];
+  });
 }
 
-function rateText(namespace: Namespace): string {
-  const { requestsPerSecond } = limitsJson(namespace);
-  return requestsPerSecond === 0 ? UNLIMITED : `${requestsPerSecond}${namespace.each ? " each" : ""}`;
+function prefixText({ prefix, limits }: Namespace | NamespaceChild): string {
+  return `${keyText(prefix)}${limits?.read_only ? " (read-only)" : ""}`;
+}
+
+/** What it stores as the cluster's quota counts it, beside its share of that quota. */
+function storedText({ usage }: Measured): string {
+  const [stored, share] = [usage?.stored_bytes, usage?.share_bytes].map((size) => Number(size ?? 0));
+  return `${formatSize(stored)}${share === 0 ? "" : ` (share: ${formatSize(share)})`}`;
 }
 
 export function listText(namespaces: readonly Namespace[]): string {
   return tableText(
-    ["name", "prefix", "children", "bytes", "keys", "history", "requests/s"],
+    ["name", "prefix", "children", ...USAGE_HEADS],
     namespaces.map((namespace) => [
       keyText(namespace.name),
-      keyText(namespace.prefix),
+      prefixText(namespace),
       namespace.each ? String(namespace.child_count) : "",
-      ...usageCells(namespace, namespace.usage, namespace.each),
-      rateText(namespace),
+      ...usageCells(namespace, namespace.each),
     ]),
   );
 }
 
+export function tenantsText(tenants: readonly NamespaceChild[]): string {
+  return tableText(
+    ["prefix", ...USAGE_HEADS, "stored"],
+    tenants.map((tenant) => [prefixText(tenant), ...usageCells(tenant, false), storedText(tenant)]),
+  );
+}
+
 export function namespaceText(namespace: Namespace, children: readonly NamespaceChild[]): string {
-  const [bytes, keys, history] = usageCells(namespace, namespace.usage, namespace.each);
   const facts = [
     ["Name", keyText(namespace.name)],
-    ["Prefix", keyText(namespace.prefix)],
-    ["Bytes", bytes],
-    ["Keys", keys],
-    ["History", history],
-    ["Requests/s", rateText(namespace)],
+    ["Prefix", prefixText(namespace)],
+    ...usageCells(namespace, namespace.each).map((cell, index) => [MEASURED_LIMITS[index].title, cell]),
+    ["Stored", storedText(namespace)],
     ...namespace.each ? [["Children", String(namespace.child_count)]] : [],
   ];
   const text = facts.map(([title, value]) => `${`${title}:`.padEnd(12)}${value}\n`).join("");
-  if (children.length === 0) return text;
-  const rows = children.map(({ prefix, usage }) => [keyText(prefix), ...usageCells(namespace, usage, false)]);
-  return text + tableText(["prefix", "bytes", "keys", "history"], rows);
+  return children.length === 0 ? text : text + tenantsText(children);
 }
 
 /** What the numbers alone do not say, for standard error. */
 export function warningsText(namespace: Namespace): string {
-  const name = keyText(namespace.name), used = usageJson(namespace.usage), limits = limitsJson(namespace);
-  const isOver = (["bytes", "keys"] as const).some((kind) => limits[kind] > 0 && used[kind] > limits[kind]);
-  if (isOver && !namespace.each) {
-    return `Warning: namespace ${name} exceeds its quota; writes that add to its usage are refused\n`;
+  const { name, usage, limits, each, is_counting: isCounting } = namespace;
+  const exceeds = (used = 0n, limit = 0n): boolean => limit > 0n && used > limit;
+  if (!each && (exceeds(usage?.live_bytes, limits?.bytes) || exceeds(usage?.keys, limits?.keys))) {
+    return `Warning: namespace ${keyText(name)} exceeds its quota; writes that add to its usage are refused\n`;
   }
-  return namespace.is_counting ? `Warning: the keys of namespace ${name} are still being counted\n` : "";
+  return isCounting ? `Warning: the keys of namespace ${keyText(name)} are still being counted\n` : "";
 }

@@ -1,6 +1,7 @@
 /** The role of `namespace create --role`. */
 
 import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
+import { shellWord } from "../../../base/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
@@ -19,18 +20,33 @@ export function roleName(name: Uint8Array): string {
 
 /**
  * Whether the role exists with exactly this permission, as it does when a namespace is deleted and created again. Throws a
- * CommandError for any other role of that name: its users would gain access to the namespace.
+ * CommandError for any other role of that name, and for one that has users: they may be a former tenant's.
  */
 export async function hasRole(session: Session, role: string, prefix: Uint8Array): Promise<boolean> {
   if (!(await session.call(Auth.roleList, {})).roles.includes(role)) return false;
   const { perm: [only, ...others] } = await session.call(Auth.roleGet, { role });
   const isSame = others.length === 0 && only?.permType === READ_WRITE && equalBytes(only.key, prefix) &&
     equalBytes(only.range_end, prefixEnd(prefix));
-  if (isSame) return true;
+  if (isSame) return await requireUnused(session, role).then(() => true);
   throw new CommandError(
     ExitCode.ERROR,
     `role ${JSON.stringify(role)} already exists with other permissions; nothing was created\n` +
       'Choose another name, or omit --role and use "role grant-permission".',
+  );
+}
+
+async function requireUnused(session: Session, role: string): Promise<void> {
+  const users: string[] = [];
+  for (const name of (await session.call(Auth.userList, {})).users) {
+    if ((await session.call(Auth.userGet, { name })).roles.includes(role)) users.push(name);
+  }
+  if (users.length === 0) return;
+  throw new CommandError(
+    ExitCode.ERROR,
+    `role ${JSON.stringify(role)} already exists, and its users would have access to the new namespace: ` +
+      `${users.join(", ")}; nothing was created\n` +
+      `If they are a former tenant's, first run: keelson role delete ${shellWord(role)}\n` +
+      "To keep their access, omit --role.",
   );
 }
 

@@ -1,13 +1,14 @@
-/** `namespace list` and `namespace get`. */
+/** `namespace list`, `get` and `usage`. */
 
 import { keyText } from "../../../base/key_text.ts";
 import { Namespaces } from "../../../client/messages/mod.ts";
+import { readTenants } from "../../../client/rollback/mod.ts";
 import { openSession } from "../../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
-import { expectArguments } from "../numbers.ts";
+import { badArguments, expectArguments } from "../numbers.ts";
 import { isJson } from "../../overview/mod.ts";
-import { readName } from "./arguments.ts";
-import { listText, namespaceJson, namespaceText, warningsText } from "./report.ts";
+import { readBytes, readName } from "./arguments.ts";
+import { listText, namespaceJson, namespaceText, tenantJson, tenantsText, warningsText } from "./report.ts";
 import { callService } from "./service.ts";
 
 export async function listNamespaces(invocation: Invocation): Promise<number> {
@@ -44,5 +45,19 @@ export async function getNamespace(invocation: Invocation): Promise<number> {
   const namespace = page.namespace!;
   console.out(asJson ? `${JSON.stringify(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
   if (!asJson) console.error(warningsText(namespace));
+  return ExitCode.SUCCESS;
+}
+
+export async function showUsage(invocation: Invocation): Promise<number> {
+  const { console, arguments: [prefix = "", ...others] } = invocation;
+  if (others.length > 0) throw badArguments("namespace usage takes at most one prefix");
+  const session = await openSession(invocation);
+  const asJson = isJson(session.display.format);
+  const found = await readTenants((request) => callService(session, Namespaces.usage, request), readBytes(prefix));
+  const tenants = found.tenants.filter(({ is_parent, usage }) => !is_parent || usage!.stored_bytes > 0n);
+  if (asJson) {
+    const named = tenants.map((tenant) => ({ name: keyText(tenant.name), ...tenantJson(tenant) }));
+    console.out(`${JSON.stringify({ tenants: named })}\n`);
+  } else console.out(tenants.length === 0 ? "No tenant whose keys you may all read\n" : tenantsText(tenants));
   return ExitCode.SUCCESS;
 }

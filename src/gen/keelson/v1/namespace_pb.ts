@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/namespace.proto.
  */
 export const file_keelson_v1_namespace: GenFile = /*@__PURE__*/
-  fileDesc("ChprZWVsc29uL3YxL25hbWVzcGFjZS5wcm90bxIKa2VlbHNvbi52MSJLCg9OYW1lc3BhY2VMaW1pdHMSDQoFYnl0ZXMYASABKAQSDAoEa2V5cxgCIAEoBBIbChNyZXF1ZXN0c19wZXJfc2Vjb25kGAMgASgEIkkKDk5hbWVzcGFjZVVzYWdlEhIKCmxpdmVfYnl0ZXMYASABKAQSDAoEa2V5cxgCIAEoBBIVCg1oaXN0b3J5X2J5dGVzGAMgASgEIrkBCglOYW1lc3BhY2USDAoEbmFtZRgBIAEoDBIOCgZwcmVmaXgYAiABKAwSDAoEZWFjaBgDIAEoCBIrCgZsaW1pdHMYBCABKAsyGy5rZWVsc29uLnYxLk5hbWVzcGFjZUxpbWl0cxIpCgV1c2FnZRgFIAEoCzIaLmtlZWxzb24udjEuTmFtZXNwYWNlVXNhZ2USEwoLaXNfY291bnRpbmcYBiABKAgSEwoLY2hpbGRfY291bnQYByABKAQiSwoOTmFtZXNwYWNlQ2hpbGQSDgoGcHJlZml4GAEgASgMEikKBXVzYWdlGAIgASgLMhoua2VlbHNvbi52MS5OYW1lc3BhY2VVc2FnZSIwChBJZ25vcmVkTmFtZXNwYWNlEgwKBG5hbWUYASABKAwSDgoGcmVhc29uGAIgASgJInEKFk5hbWVzcGFjZUNyZWF0ZVJlcXVlc3QSDAoEbmFtZRgBIAEoDBIOCgZwcmVmaXgYAiABKAwSDAoEZWFjaBgDIAEoCBIrCgZsaW1pdHMYBCABKAsyGy5rZWVsc29uLnYxLk5hbWVzcGFjZUxpbWl0cyIWChROYW1lc3BhY2VMaXN0UmVxdWVzdCKfAQoVTmFtZXNwYWNlTGlzdFJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchIpCgpuYW1lc3BhY2VzGAIgAygLMhUua2VlbHNvbi52MS5OYW1lc3BhY2USLQoHaWdub3JlZBgDIAMoCzIcLmtlZWxzb24udjEuSWdub3JlZE5hbWVzcGFjZSJTChNOYW1lc3BhY2VHZXRSZXF1ZXN0EgwKBG5hbWUYASABKAwSFgoOY2hpbGRyZW5fYWZ0ZXIYAiABKAwSFgoOY2hpbGRyZW5fbGltaXQYAyABKA0imgEKFk5hbWVzcGFjZVVwZGF0ZVJlcXVlc3QSDAoEbmFtZRgBIAEoDBIPCgVieXRlcxgCIAEoBEgAEg4KBGtleXMYAyABKARIARIdChNyZXF1ZXN0c19wZXJfc2Vjb25kGAQgASgESAJCCwoJbmV3X2J5dGVzQgoKCG5ld19rZXlzQhkKF25ld19yZXF1ZXN0c19wZXJfc2Vjb25kIiYKFk5hbWVzcGFjZURlbGV0ZVJlcXVlc3QSDAoEbmFtZRgBIAEoDCK0AQoRTmFtZXNwYWNlUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEigKCW5hbWVzcGFjZRgCIAEoCzIVLmtlZWxzb24udjEuTmFtZXNwYWNlEiwKCGNoaWxkcmVuGAMgAygLMhoua2VlbHNvbi52MS5OYW1lc3BhY2VDaGlsZBIZChFoYXNfbW9yZV9jaGlsZHJlbhgEIAEoCDKHAwoKTmFtZXNwYWNlcxJLCgZDcmVhdGUSIi5rZWVsc29uLnYxLk5hbWVzcGFjZUNyZWF0ZVJlcXVlc3QaHS5rZWVsc29uLnYxLk5hbWVzcGFjZVJlc3BvbnNlEksKBExpc3QSIC5rZWVsc29uLnYxLk5hbWVzcGFjZUxpc3RSZXF1ZXN0GiEua2VlbHNvbi52MS5OYW1lc3BhY2VMaXN0UmVzcG9uc2USRQoDR2V0Eh8ua2VlbHNvbi52MS5OYW1lc3BhY2VHZXRSZXF1ZXN0Gh0ua2VlbHNvbi52MS5OYW1lc3BhY2VSZXNwb25zZRJLCgZVcGRhdGUSIi5rZWVsc29uLnYxLk5hbWVzcGFjZVVwZGF0ZVJlcXVlc3QaHS5rZWVsc29uLnYxLk5hbWVzcGFjZVJlc3BvbnNlEksKBkRlbGV0ZRIiLmtlZWxzb24udjEuTmFtZXNwYWNlRGVsZXRlUmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2ViBnByb3RvMw", [file_etcdserverpb_header]);
+  fileDesc("ChprZWVsc29uL3YxL25hbWVzcGFjZS5wcm90bxIKa2VlbHNvbi52MSKXAQoPTmFtZXNwYWNlTGltaXRzEg0KBWJ5dGVzGAEgASgEEgwKBGtleXMYAiABKAQSGwoTcmVxdWVzdHNfcGVyX3NlY29uZBgDIAEoBBIVCg1oaXN0b3J5X2J5dGVzGAQgASgEEg4KBmxlYXNlcxgFIAEoBBIQCgh3YXRjaGVycxgGIAEoBBIRCglyZWFkX29ubHkYByABKAgiswEKDk5hbWVzcGFjZVVzYWdlEhIKCmxpdmVfYnl0ZXMYASABKAQSDAoEa2V5cxgCIAEoBBIVCg1oaXN0b3J5X2J5dGVzGAMgASgEEg4KBmxlYXNlcxgEIAEoBBIQCgh3YXRjaGVycxgFIAEoBBIbChNyZXF1ZXN0c19wZXJfc2Vjb25kGAYgASgEEhQKDHN0b3JlZF9ieXRlcxgHIAEoBBITCgtzaGFyZV9ieXRlcxgIIAEoBCK5AQoJTmFtZXNwYWNlEgwKBG5hbWUYASABKAwSDgoGcHJlZml4GAIgASgMEgwKBGVhY2gYAyABKAgSKwoGbGltaXRzGAQgASgLMhsua2VlbHNvbi52MS5OYW1lc3BhY2VMaW1pdHMSKQoFdXNhZ2UYBSABKAsyGi5rZWVsc29uLnYxLk5hbWVzcGFjZVVzYWdlEhMKC2lzX2NvdW50aW5nGAYgASgIEhMKC2NoaWxkX2NvdW50GAcgASgEIrEBCg5OYW1lc3BhY2VDaGlsZBIOCgZwcmVmaXgYASABKAwSKQoFdXNhZ2UYAiABKAsyGi5rZWVsc29uLnYxLk5hbWVzcGFjZVVzYWdlEisKBmxpbWl0cxgDIAEoCzIbLmtlZWxzb24udjEuTmFtZXNwYWNlTGltaXRzEhYKDmhhc19vd25fbGltaXRzGAQgASgIEgwKBG5hbWUYBSABKAwSEQoJaXNfcGFyZW50GAYgASgIIjAKEElnbm9yZWROYW1lc3BhY2USDAoEbmFtZRgBIAEoDBIOCgZyZWFzb24YAiABKAkicQoWTmFtZXNwYWNlQ3JlYXRlUmVxdWVzdBIMCgRuYW1lGAEgASgMEg4KBnByZWZpeBgCIAEoDBIMCgRlYWNoGAMgASgIEisKBmxpbWl0cxgEIAEoCzIbLmtlZWxzb24udjEuTmFtZXNwYWNlTGltaXRzIhYKFE5hbWVzcGFjZUxpc3RSZXF1ZXN0Ip8BChVOYW1lc3BhY2VMaXN0UmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEikKCm5hbWVzcGFjZXMYAiADKAsyFS5rZWVsc29uLnYxLk5hbWVzcGFjZRItCgdpZ25vcmVkGAMgAygLMhwua2VlbHNvbi52MS5JZ25vcmVkTmFtZXNwYWNlIlMKE05hbWVzcGFjZUdldFJlcXVlc3QSDAoEbmFtZRgBIAEoDBIWCg5jaGlsZHJlbl9hZnRlchgCIAEoDBIWCg5jaGlsZHJlbl9saW1pdBgDIAEoDSKyAgoWTmFtZXNwYWNlVXBkYXRlUmVxdWVzdBIMCgRuYW1lGAEgASgMEg8KBWJ5dGVzGAIgASgESAASDgoEa2V5cxgDIAEoBEgBEh0KE3JlcXVlc3RzX3Blcl9zZWNvbmQYBCABKARIAhIXCg1oaXN0b3J5X2J5dGVzGAUgASgESAMSEAoGbGVhc2VzGAYgASgESAQSEgoId2F0Y2hlcnMYByABKARIBRITCglyZWFkX29ubHkYCCABKAhIBkILCgluZXdfYnl0ZXNCCgoIbmV3X2tleXNCGQoXbmV3X3JlcXVlc3RzX3Blcl9zZWNvbmRCEwoRbmV3X2hpc3RvcnlfYnl0ZXNCDAoKbmV3X2xlYXNlc0IOCgxuZXdfd2F0Y2hlcnNCDwoNbmV3X3JlYWRfb25seSJvChtOYW1lc3BhY2VVcGRhdGVDaGlsZFJlcXVlc3QSMgoGdXBkYXRlGAEgASgLMiIua2VlbHNvbi52MS5OYW1lc3BhY2VVcGRhdGVSZXF1ZXN0Eg0KBWNoaWxkGAIgASgMEg0KBXJlc2V0GAMgASgIIjYKFU5hbWVzcGFjZVVzYWdlUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSDQoFYWZ0ZXIYAiABKAwimwEKFk5hbWVzcGFjZVVzYWdlUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhwuZXRjZHNlcnZlcnBiLlJlc3BvbnNlSGVhZGVyEisKB3RlbmFudHMYAiADKAsyGi5rZWVsc29uLnYxLk5hbWVzcGFjZUNoaWxkEhAKCGhhc19tb3JlGAMgASgIEhQKDG1heV9tYWludGFpbhgEIAEoCCImChZOYW1lc3BhY2VEZWxldGVSZXF1ZXN0EgwKBG5hbWUYASABKAwixgEKEU5hbWVzcGFjZVJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIcLmV0Y2RzZXJ2ZXJwYi5SZXNwb25zZUhlYWRlchIoCgluYW1lc3BhY2UYAiABKAsyFS5rZWVsc29uLnYxLk5hbWVzcGFjZRIsCghjaGlsZHJlbhgDIAMoCzIaLmtlZWxzb24udjEuTmFtZXNwYWNlQ2hpbGQSGQoRaGFzX21vcmVfY2hpbGRyZW4YBCABKAgSEAoId2FybmluZ3MYBSADKAkyrgQKCk5hbWVzcGFjZXMSSwoGQ3JlYXRlEiIua2VlbHNvbi52MS5OYW1lc3BhY2VDcmVhdGVSZXF1ZXN0Gh0ua2VlbHNvbi52MS5OYW1lc3BhY2VSZXNwb25zZRJLCgRMaXN0EiAua2VlbHNvbi52MS5OYW1lc3BhY2VMaXN0UmVxdWVzdBohLmtlZWxzb24udjEuTmFtZXNwYWNlTGlzdFJlc3BvbnNlEkUKA0dldBIfLmtlZWxzb24udjEuTmFtZXNwYWNlR2V0UmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2USSwoGVXBkYXRlEiIua2VlbHNvbi52MS5OYW1lc3BhY2VVcGRhdGVSZXF1ZXN0Gh0ua2VlbHNvbi52MS5OYW1lc3BhY2VSZXNwb25zZRJVCgtVcGRhdGVDaGlsZBInLmtlZWxzb24udjEuTmFtZXNwYWNlVXBkYXRlQ2hpbGRSZXF1ZXN0Gh0ua2VlbHNvbi52MS5OYW1lc3BhY2VSZXNwb25zZRJOCgVVc2FnZRIhLmtlZWxzb24udjEuTmFtZXNwYWNlVXNhZ2VSZXF1ZXN0GiIua2VlbHNvbi52MS5OYW1lc3BhY2VVc2FnZVJlc3BvbnNlEksKBkRlbGV0ZRIiLmtlZWxzb24udjEuTmFtZXNwYWNlRGVsZXRlUmVxdWVzdBodLmtlZWxzb24udjEuTmFtZXNwYWNlUmVzcG9uc2ViBnByb3RvMw", [file_etcdserverpb_header]);
 
 /**
  * 0 means no limit. With `each`, every child has these limits for itself.
@@ -40,6 +40,34 @@ export type NamespaceLimits = Message<"keelson.v1.NamespaceLimits"> & {
    * @generated from field: uint64 requests_per_second = 3;
    */
   requestsPerSecond: bigint;
+
+  /**
+   * Puts are refused while NamespaceUsage.history_bytes is at least this.
+   *
+   * @generated from field: uint64 history_bytes = 4;
+   */
+  historyBytes: bigint;
+
+  /**
+   * Leases granted through each member.
+   *
+   * @generated from field: uint64 leases = 5;
+   */
+  leases: bigint;
+
+  /**
+   * Watchers on each member.
+   *
+   * @generated from field: uint64 watchers = 6;
+   */
+  watchers: bigint;
+
+  /**
+   * Puts and deletes are refused.
+   *
+   * @generated from field: bool read_only = 7;
+   */
+  readOnly: boolean;
 };
 
 /**
@@ -66,11 +94,44 @@ export type NamespaceUsage = Message<"keelson.v1.NamespaceUsage"> & {
   keys: bigint;
 
   /**
-   * Keys and values of superseded revisions and tombstones that have not been compacted. No limit applies to them.
+   * Keys and values of superseded revisions and tombstones that have not been compacted.
    *
    * @generated from field: uint64 history_bytes = 3;
    */
   historyBytes: bigint;
+
+  /**
+   * Those created through the member that responds, since it started.
+   *
+   * @generated from field: uint64 leases = 4;
+   */
+  leases: bigint;
+
+  /**
+   * @generated from field: uint64 watchers = 5;
+   */
+  watchers: bigint;
+
+  /**
+   * Key-value requests that the member admitted, averaged over five seconds and rounded up.
+   *
+   * @generated from field: uint64 requests_per_second = 6;
+   */
+  requestsPerSecond: bigint;
+
+  /**
+   * Keys, history and leases, as the cluster's quota counts them.
+   *
+   * @generated from field: uint64 stored_bytes = 7;
+   */
+  storedBytes: bigint;
+
+  /**
+   * The tenant's share of the cluster's quota; 0 if there is no quota, and in a sum over children.
+   *
+   * @generated from field: uint64 share_bytes = 8;
+   */
+  shareBytes: bigint;
 };
 
 /**
@@ -126,7 +187,7 @@ export type Namespace = Message<"keelson.v1.Namespace"> & {
   isCounting: boolean;
 
   /**
-   * With `each`, the number of children that have keys or history.
+   * With `each`, the number of children that store or watch anything, or have limits of their own.
    *
    * @generated from field: uint64 child_count = 7;
    */
@@ -141,6 +202,8 @@ export const NamespaceSchema: GenMessage<Namespace> = /*@__PURE__*/
   messageDesc(file_keelson_v1_namespace, 2);
 
 /**
+ * A tenant: a child, or in NamespaceUsageResponse also a namespace without `each`.
+ *
  * @generated from message keelson.v1.NamespaceChild
  */
 export type NamespaceChild = Message<"keelson.v1.NamespaceChild"> & {
@@ -155,6 +218,34 @@ export type NamespaceChild = Message<"keelson.v1.NamespaceChild"> & {
    * @generated from field: keelson.v1.NamespaceUsage usage = 2;
    */
   usage?: NamespaceUsage | undefined;
+
+  /**
+   * The limits in effect.
+   *
+   * @generated from field: keelson.v1.NamespaceLimits limits = 3;
+   */
+  limits?: NamespaceLimits | undefined;
+
+  /**
+   * Some of them were set with UpdateChild.
+   *
+   * @generated from field: bool has_own_limits = 4;
+   */
+  hasOwnLimits: boolean;
+
+  /**
+   * The name of its namespace.
+   *
+   * @generated from field: bytes name = 5;
+   */
+  name: Uint8Array;
+
+  /**
+   * It stands for the keys of a namespace with `each` that belong to no child. New children get its limits.
+   *
+   * @generated from field: bool is_parent = 6;
+   */
+  isParent: boolean;
 };
 
 /**
@@ -334,6 +425,50 @@ export type NamespaceUpdateRequest = Message<"keelson.v1.NamespaceUpdateRequest"
     value: bigint;
     case: "requestsPerSecond";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * @generated from oneof keelson.v1.NamespaceUpdateRequest.new_history_bytes
+   */
+  newHistoryBytes: {
+    /**
+     * @generated from field: uint64 history_bytes = 5;
+     */
+    value: bigint;
+    case: "historyBytes";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * @generated from oneof keelson.v1.NamespaceUpdateRequest.new_leases
+   */
+  newLeases: {
+    /**
+     * @generated from field: uint64 leases = 6;
+     */
+    value: bigint;
+    case: "leases";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * @generated from oneof keelson.v1.NamespaceUpdateRequest.new_watchers
+   */
+  newWatchers: {
+    /**
+     * @generated from field: uint64 watchers = 7;
+     */
+    value: bigint;
+    case: "watchers";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * @generated from oneof keelson.v1.NamespaceUpdateRequest.new_read_only
+   */
+  newReadOnly: {
+    /**
+     * @generated from field: bool read_only = 8;
+     */
+    value: boolean;
+    case: "readOnly";
+  } | { case: undefined; value?: undefined };
 };
 
 /**
@@ -342,6 +477,101 @@ export type NamespaceUpdateRequest = Message<"keelson.v1.NamespaceUpdateRequest"
  */
 export const NamespaceUpdateRequestSchema: GenMessage<NamespaceUpdateRequest> = /*@__PURE__*/
   messageDesc(file_keelson_v1_namespace, 9);
+
+/**
+ * @generated from message keelson.v1.NamespaceUpdateChildRequest
+ */
+export type NamespaceUpdateChildRequest = Message<"keelson.v1.NamespaceUpdateChildRequest"> & {
+  /**
+   * The namespace's name, and the limits that the child gets for itself.
+   *
+   * @generated from field: keelson.v1.NamespaceUpdateRequest update = 1;
+   */
+  update?: NamespaceUpdateRequest | undefined;
+
+  /**
+   * Its whole prefix, or its name: "/teams/red/" or "red".
+   *
+   * @generated from field: bytes child = 2;
+   */
+  child: Uint8Array;
+
+  /**
+   * First drops the limits that the child has for itself.
+   *
+   * @generated from field: bool reset = 3;
+   */
+  reset: boolean;
+};
+
+/**
+ * Describes the message keelson.v1.NamespaceUpdateChildRequest.
+ * Use `create(NamespaceUpdateChildRequestSchema)` to create a new message.
+ */
+export const NamespaceUpdateChildRequestSchema: GenMessage<NamespaceUpdateChildRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_namespace, 10);
+
+/**
+ * @generated from message keelson.v1.NamespaceUsageRequest
+ */
+export type NamespaceUsageRequest = Message<"keelson.v1.NamespaceUsageRequest"> & {
+  /**
+   * Only the tenants that have keys with this prefix, or would.
+   *
+   * @generated from field: bytes prefix = 1;
+   */
+  prefix: Uint8Array;
+
+  /**
+   * Returns up to 1000 tenants whose prefixes sort after this one.
+   *
+   * @generated from field: bytes after = 2;
+   */
+  after: Uint8Array;
+};
+
+/**
+ * Describes the message keelson.v1.NamespaceUsageRequest.
+ * Use `create(NamespaceUsageRequestSchema)` to create a new message.
+ */
+export const NamespaceUsageRequestSchema: GenMessage<NamespaceUsageRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_namespace, 11);
+
+/**
+ * @generated from message keelson.v1.NamespaceUsageResponse
+ */
+export type NamespaceUsageResponse = Message<"keelson.v1.NamespaceUsageResponse"> & {
+  /**
+   * @generated from field: etcdserverpb.ResponseHeader header = 1;
+   */
+  header?: ResponseHeader | undefined;
+
+  /**
+   * Ordered by prefix.
+   *
+   * @generated from field: repeated keelson.v1.NamespaceChild tenants = 2;
+   */
+  tenants: NamespaceChild[];
+
+  /**
+   * @generated from field: bool has_more = 3;
+   */
+  hasMore: boolean;
+
+  /**
+   * The caller may send the metadata "keelson-maintenance: true", with which only the limits on bytes and keys apply.
+   *
+   * @generated from field: bool may_maintain = 4;
+   */
+  mayMaintain: boolean;
+};
+
+/**
+ * Describes the message keelson.v1.NamespaceUsageResponse.
+ * Use `create(NamespaceUsageResponseSchema)` to create a new message.
+ */
+export const NamespaceUsageResponseSchema: GenMessage<NamespaceUsageResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_namespace, 12);
 
 /**
  * @generated from message keelson.v1.NamespaceDeleteRequest
@@ -358,7 +588,7 @@ export type NamespaceDeleteRequest = Message<"keelson.v1.NamespaceDeleteRequest"
  * Use `create(NamespaceDeleteRequestSchema)` to create a new message.
  */
 export const NamespaceDeleteRequestSchema: GenMessage<NamespaceDeleteRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_namespace, 10);
+  messageDesc(file_keelson_v1_namespace, 13);
 
 /**
  * @generated from message keelson.v1.NamespaceResponse
@@ -377,7 +607,7 @@ export type NamespaceResponse = Message<"keelson.v1.NamespaceResponse"> & {
   namespace?: Namespace | undefined;
 
   /**
-   * Get only. Ordered by prefix.
+   * For Get a page, ordered by prefix; for UpdateChild that child.
    *
    * @generated from field: repeated keelson.v1.NamespaceChild children = 3;
    */
@@ -387,6 +617,13 @@ export type NamespaceResponse = Message<"keelson.v1.NamespaceResponse"> & {
    * @generated from field: bool has_more_children = 4;
    */
   hasMoreChildren: boolean;
+
+  /**
+   * After a change: quotas that add up to more than the cluster has, and what tenants of one prefix share in turn.
+   *
+   * @generated from field: repeated string warnings = 5;
+   */
+  warnings: string[];
 };
 
 /**
@@ -394,11 +631,11 @@ export type NamespaceResponse = Message<"keelson.v1.NamespaceResponse"> & {
  * Use `create(NamespaceResponseSchema)` to create a new message.
  */
 export const NamespaceResponseSchema: GenMessage<NamespaceResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_namespace, 11);
+  messageDesc(file_keelson_v1_namespace, 14);
 
 /**
  * A namespace is a key prefix with limits. Keys, revisions and permissions stay as they are in etcd. Every method requires
- * the root role and a quorum. Names and prefixes may contain any bytes.
+ * a quorum, and all but Usage the root role. Names and prefixes may contain any bytes.
  *
  * @generated from service keelson.v1.Namespaces
  */
@@ -442,6 +679,26 @@ export const Namespaces: GenService<{
     methodKind: "unary";
     input: typeof NamespaceUpdateRequestSchema;
     output: typeof NamespaceResponseSchema;
+  },
+  /**
+   * Gives one child of a namespace with `each` other limits.
+   *
+   * @generated from rpc keelson.v1.Namespaces.UpdateChild
+   */
+  updateChild: {
+    methodKind: "unary";
+    input: typeof NamespaceUpdateChildRequestSchema;
+    output: typeof NamespaceResponseSchema;
+  },
+  /**
+   * Returns the limits and usage of the tenants whose keys the caller may all read.
+   *
+   * @generated from rpc keelson.v1.Namespaces.Usage
+   */
+  usage: {
+    methodKind: "unary";
+    input: typeof NamespaceUsageRequestSchema;
+    output: typeof NamespaceUsageResponseSchema;
   },
   /**
    * Removes a definition, also a damaged one, and returns it. The keys of the namespace are kept.

@@ -5,7 +5,7 @@ import type { HttpField } from "../../../io/net.ts";
 import { type Call, type Code, RpcError } from "../../../transport/rpc/call/mod.ts";
 
 /** Who asks, and whether a leader is needed. */
-const NAMES = ["token", "authorization", "hasleader"] as const;
+const NAMES = ["token", "authorization", "hasleader", "keelson-maintenance"] as const;
 
 const NOTHING: readonly HttpField[] = [];
 

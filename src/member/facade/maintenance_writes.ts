@@ -1,0 +1,90 @@
+import { create, toBinary } from "@bufbuild/protobuf";
+import { assert } from "../../base/assert.ts";
+import { MAINTENANCE_QUOTA_RATIO } from "../../base/namespace_limits.ts";
+import { AlarmRequest_AlarmAction as AlarmAction, AlarmRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
+import { TxnResponseSchema } from "../../gen/etcdserverpb/kv_pb.ts";
+import type { Outcome } from "../../state/apply/mod.ts";
+import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
+import type { Reservation } from "../../transport/admission/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
+import type { Caller, Settle } from "../core/mod.ts";
+
+/** Attempts at one transaction, while other members raise their alarms in between. */
+const ATTEMPTS_MAX = 8;
+
+type Result = Parameters<Settle>;
+
+export interface MaintenanceWritesParts {
+  readonly keyspace: Keyspace;
+  /** On this member's own behalf. */
+  readonly proposeOwn: (operation: number, body: Uint8Array, settle: Settle) => void;
+  readonly propose: (caller: Caller, operation: number, body: Uint8Array, settle: Settle, answer?: Reservation) => void;
+}
+
+/**
+ * Root's transactions in a cluster that is out of space: without them, the tenant that filled it could be neither
+ * limited nor rolled back.
+ *
+ * Applying is etcd's, which refuses every put under NOSPACE. So three things are proposed together: clearing the
+ * alarms, the transaction, and raising them again. If the last is lost, the next write that does not fit raises one.
+ * CORRUPT is never cleared in this way, since nothing would raise it again.
+ */
+export class MaintenanceWrites {
+  readonly #parts: MaintenanceWritesParts;
+  /** Under the alarm one at a time, or a transaction could be proposed while another has cleared it. */
+  #last: Promise<Result> = Promise.resolve([undefined, undefined]);
+
+  constructor(parts: MaintenanceWritesParts) {
+    this.#parts = parts;
+  }
+
+  /** Maintenance may exceed the quota, but not fill the disk. */
+  hasRoomFor(cost: number): boolean {
+    const { quota } = this.#parts.keyspace;
+    return quota.used + cost < MAINTENANCE_QUOTA_RATIO * quota.limit;
+  }
+
+  /** As StateFacade.propose, for a transaction. Beyond the quota, the response says only whether it wrote anything. */
+  propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, answer?: Reservation): void {
+    assert(operation === RaftOperation.TXN, "maintenance writes are transactions");
+    const copy = new Uint8Array(body);
+    void this.#repeat(() => this.#attempt(caller, copy, answer)).then((result) => settle(...result));
+  }
+
+  async #repeat(attempt: () => Promise<Result>): Promise<Result> {
+    const inTurn = (): Promise<Result> => this.#last = this.#last.then(attempt);
+    let [outcome, error] = await (this.#parts.keyspace.alarms.isRaised(AlarmType.NOSPACE) ? inTurn() : attempt());
+    for (let count = 1; count < ATTEMPTS_MAX && outcome !== undefined && isUnapplied(outcome); count++) {
+      [outcome, error] = await inTurn();
+    }
+    return [outcome?.error === "no_space" && !isUnapplied(outcome) ? asSuccess(outcome) : outcome, error];
+  }
+
+  async #attempt(caller: Caller, txn: Uint8Array, answer: Reservation | undefined): Promise<Result> {
+    const { keyspace, propose, proposeOwn } = this.#parts;
+    const alarms = keyspace.alarms.list(AlarmType.NOSPACE);
+    const change = (action: AlarmAction): Promise<unknown>[] =>
+      alarms.map(({ memberId }) => {
+        const request = create(AlarmRequestSchema, { action, memberID: memberId, alarm: AlarmType.NOSPACE });
+        return new Promise((resolve) =>
+          proposeOwn(RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), resolve)
+        );
+      });
+    change(AlarmAction.DEACTIVATE);
+    const settled = new Promise<Result>((resolve) =>
+      propose(caller, RaftOperation.TXN, txn, (...result) => resolve(result), answer)
+    );
+    await Promise.all(change(AlarmAction.ACTIVATE));
+    return await settled;
+  }
+}
+
+/** An alarm refused it. A transaction that only exceeds the quota is applied, and has a revision. */
+function isUnapplied({ error, revision }: Outcome): boolean {
+  return error === "no_space" && revision === 0;
+}
+
+function asSuccess(outcome: Outcome): Outcome {
+  const response = create(TxnResponseSchema, { succeeded: outcome.endRow > outcome.firstRow });
+  return { ...outcome, error: undefined, body: [toBinary(TxnResponseSchema, response)] };
+}

@@ -1,0 +1,47 @@
+/** What callers may do, as far as namespaces need to know it. */
+import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
+import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import type { Caller, WaitingCall } from "../core/mod.ts";
+
+export type AccessKind = "read" | "write";
+
+export class Permissions {
+  readonly #keyspace: Keyspace;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  may(caller: Caller, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
+    if (!this.#keyspace.auth.isEnabled) return true;
+    const requester = caller.identify((user) => this.#permits(user, kind, key, rangeEnd));
+    return typeof requester !== "string" && this.#permits(requester, kind, key, rangeEnd);
+  }
+
+  checkAdmin(caller: Caller): AuthError | undefined {
+    const { auth } = this.#keyspace;
+    if (!auth.isEnabled) return undefined;
+    const requester = caller.identify((user) => auth.checkAdmin(user) === undefined);
+    return typeof requester === "string" ? requester : auth.checkAdmin(requester);
+  }
+
+  /** See MAINTENANCE_METADATA. */
+  isMaintenance(caller: Caller, call: WaitingCall): boolean {
+    return call.metadata?.get(MAINTENANCE_METADATA) === "true" && this.checkAdmin(caller) === undefined;
+  }
+
+  spansOf(caller: Caller, kind: AccessKind): readonly KeySpan[] {
+    const requester = caller.identify();
+    const spans = typeof requester === "string" ? requester : this.#keyspace.auth.permittedKeys(requester, kind);
+    return typeof spans === "string" ? [] : spans;
+  }
+
+  #permits(requester: Requester, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {
+    const { auth } = this.#keyspace;
+    const denied = kind === "read"
+      ? auth.checkRead(requester, key, rangeEnd)
+      : auth.checkWrite(requester, key, rangeEnd);
+    return denied === undefined;
+  }
+}

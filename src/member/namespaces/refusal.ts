@@ -1,0 +1,38 @@
+import { NAMESPACE_LIMITS } from "../../base/namespace_limits.ts";
+import { quoted } from "./definition.ts";
+import type { RefusalCause, Tenant } from "./tenant.ts";
+
+/** Why a request is refused. It says nothing of any tenant but the caller's. */
+export class NamespaceRefusal {
+  /** "reserved": only root may write definitions. */
+  readonly cause: RefusalCause | "reserved";
+  /** 'namespace "acme" is limited to 5 keys' */
+  readonly text: string;
+  /** When to retry; 0 if waiting does not help. */
+  readonly waitMs: number;
+
+  constructor(cause: RefusalCause | "reserved", text: string, waitMs: number) {
+    this.cause = cause;
+    this.text = text;
+    this.waitMs = waitMs;
+  }
+}
+
+export const RESERVED: NamespaceRefusal = new NamespaceRefusal("reserved", "", 0);
+
+/** Counts the refusal. */
+export function refuse(tenant: Tenant, cause: RefusalCause, waitMs = 0): NamespaceRefusal {
+  tenant.refusals[cause]++;
+  return new NamespaceRefusal(cause, `${tenantText(tenant)} ${reasonOf(tenant, cause)}`, waitMs);
+}
+
+export function tenantText({ owner, prefix }: Tenant): string {
+  return `namespace ${quoted(owner.name)}${prefix.length === owner.prefix.length ? "" : ` (prefix ${quoted(prefix)})`}`;
+}
+
+function reasonOf({ limits, storedSize }: Tenant, cause: RefusalCause): string {
+  if (cause === "share") return `stores ${storedSize} bytes with its history and leases`;
+  if (cause === "readOnly") return "is read-only";
+  const { unit } = NAMESPACE_LIMITS.find(({ name }) => name === cause)!;
+  return `is limited to ${limits[cause]} ${unit[limits[cause] === 1 ? 0 : 1]}`;
+}

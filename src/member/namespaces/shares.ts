@@ -1,0 +1,95 @@
+/**
+ * Each tenant's share of the cluster's quota, which keeps one tenant from raising the alarm that stops all.
+ *
+ *     0                          SHARE_START_RATIO        SHARE_END_RATIO    1
+ *     | no tenant is refused     | the largest excess,    | every tenant     | NOSPACE
+ *     |                          | then ever smaller ones | is refused       |
+ *
+ * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
+ */
+import { SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
+import type { Namespace } from "./namespace.ts";
+import type { Tenant } from "./tenant.ts";
+
+/** The part of the space that byte limits can claim. The rest is divided equally, so a small tenant has a history too. */
+const CLAIMED_RATIO_MAX = 0.9;
+/** The shares are computed again when the usage has changed by this part of the quota, or after this time. */
+const SURVEY_CHANGE_RATIO = 0.001;
+const SURVEY_MS_MAX = 1000;
+
+/** The division of the quota at one moment, among the tenants that store anything. */
+export class Survey {
+  /** The most by which a tenant exceeds its share. */
+  readonly excessMax: number = 0;
+  readonly #space: number;
+  readonly #count: number;
+  readonly #claimFactor: number;
+  readonly #equalPart: number;
+
+  constructor(namespaces: readonly Namespace[], { used, limit }: Keyspace["quota"]) {
+    const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()].filter((one) => one.storedSize > 0));
+    const sum = (valueOf: (tenant: Tenant) => number): number => tenants.reduce((sum, one) => sum + valueOf(one), 0);
+    const outside = Math.max(0, used - sum(({ storedSize }) => storedSize));
+    // Where keys outside all namespaces fill the cluster, the tenants still get half of what those leave.
+    this.#space = Math.max(SHARE_START_RATIO * limit - outside, (SHARE_END_RATIO * limit - outside) / 2, 0);
+    this.#count = Math.max(1, tenants.length);
+    const claimed = sum((tenant) => this.#claimOf(tenant));
+    this.#claimFactor = claimed === 0 ? 1 : Math.min(1, CLAIMED_RATIO_MAX * this.#space / claimed);
+    this.#equalPart = (this.#space - claimed * this.#claimFactor) / this.#count;
+    for (const tenant of tenants) this.excessMax = Math.max(this.excessMax, tenant.storedSize - this.shareOf(tenant));
+  }
+
+  /** Bytes; Infinity if the cluster has no quota. */
+  shareOf(tenant: Tenant): number {
+    if (this.#space === Infinity) return Infinity;
+    return Math.floor(Math.min(this.#space, this.#claimOf(tenant) * this.#claimFactor + this.#equalPart));
+  }
+
+  #claimOf({ limits: { bytes } }: Tenant): number {
+    return bytes > 0 ? Math.min(bytes, this.#space) : this.#space / this.#count;
+  }
+}
+
+export class Shares {
+  /** Of all tenants' writes in flight. */
+  pendingCost = 0;
+  readonly #keyspace: Keyspace;
+  #last: { survey: Survey; namespaces: readonly Namespace[]; used: number; atMs: number } | undefined = undefined;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  /** Whether a write of this cost has to be refused. Under the alarm none is: its client gets etcd's error. */
+  refuses(namespaces: readonly Namespace[], tenant: Tenant, cost: number, nowMs: number): boolean {
+    const { quota, alarms } = this.#keyspace;
+    const used = quota.used + this.pendingCost, ratio = used / quota.limit;
+    const isPastEnd = used + cost >= SHARE_END_RATIO * quota.limit;
+    if ((ratio < SHARE_START_RATIO && !isPastEnd) || alarms.isRaised(AlarmType.NOSPACE)) return false;
+    if (isPastEnd) return true;
+    const survey = this.survey(namespaces, nowMs);
+    const excess = tenant.storedSize + tenant.pendingCost - survey.shareOf(tenant);
+    return excess > 0 && excess >= survey.excessMax * (SHARE_END_RATIO - ratio) / (SHARE_END_RATIO - SHARE_START_RATIO);
+  }
+
+  /** A recent one: it takes a pass over all tenants. */
+  survey(namespaces: readonly Namespace[], nowMs: number): Survey {
+    const { quota } = this.#keyspace, last = this.#last;
+    const isRecent = last?.namespaces === namespaces && nowMs - last.atMs < SURVEY_MS_MAX &&
+      Math.abs(quota.used - last.used) < SURVEY_CHANGE_RATIO * quota.limit;
+    if (isRecent) return last.survey;
+    this.#last = { survey: new Survey(namespaces, quota), namespaces, used: quota.used, atMs: nowMs };
+    return this.#last.survey;
+  }
+}
+
+/** The sum of all tenants' limits on bytes and history. A namespace without children counts for its first one. */
+export function committedSize(namespaces: readonly Namespace[]): number {
+  let sum = 0;
+  for (const namespace of namespaces) {
+    const tenants = namespace.children();
+    for (const { limits } of tenants.length > 0 ? tenants : [namespace.rest]) sum += limits.bytes + limits.historyBytes;
+  }
+  return sum;
+}

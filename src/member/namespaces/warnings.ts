@@ -1,0 +1,46 @@
+/** What an operator has to know after changing a namespace, in the same words for every client. */
+import { keyText, shellWord } from "../../base/key_text.ts";
+import { formatSize } from "../../base/size.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import type { Namespace } from "./namespace.ts";
+import { reachesInto } from "./ranges.ts";
+import { committedSize } from "./shares.ts";
+
+/** Roles, and users of a role, that a warning names. */
+const NAMED_MAX = 5;
+
+export function commitmentWarnings(namespaces: readonly Namespace[], { quota }: Keyspace): string[] {
+  const committed = committedSize(namespaces);
+  if (committed <= quota.limit) return [];
+  return [
+    `the quotas of all namespaces add up to ${formatSize(committed)}, but the cluster's is ` +
+    `${formatSize(quota.limit)} (--quota-backend-bytes): tenants can be refused before they reach theirs`,
+  ];
+}
+
+/** What the next tenant of the prefix shares with the last one: its history, and users who can still access it. */
+export function reuseWarnings(namespace: Namespace, keyspace: Keyspace): string[] {
+  const prefix = keyText(namespace.prefix);
+  const hasHistory = namespace.isCounting || [...namespace.tenants()].some(({ historySize }) => historySize > 0);
+  const history = `users of ${prefix} can read its deleted and replaced values with --rev. If those are a former ` +
+    `tenant's, discard the whole cluster's history: keelson compaction ${keyspace.store.revision}`;
+  // With `each`, every tenant has a role within the prefix.
+  return [...hasHistory ? [history] : [], ...namespace.definition.isEach ? [] : roleWarnings(namespace, keyspace)];
+}
+
+function roleWarnings({ prefix }: Namespace, { auth }: Keyspace): string[] {
+  const roles = auth.roleNames().filter((role) =>
+    role !== "root" &&
+    auth.permissions(role)!.some(({ key, rangeEnd }) => reachesInto(key, rangeEnd, prefix))
+  );
+  const userNames = auth.userNames();
+  return roles.slice(0, NAMED_MAX).flatMap((role) => {
+    const users = userNames.filter((user) => auth.hasRole(user, role));
+    if (users.length === 0) return [];
+    const named = `${users.slice(0, NAMED_MAX).join(", ")}${users.length > NAMED_MAX ? " and others" : ""}`;
+    return [
+      `role ${JSON.stringify(role)} gives ${named} access to ${keyText(prefix)}. If it is a former tenant's: ` +
+      `keelson role delete ${shellWord(role)}`,
+    ];
+  }).concat(roles.length > NAMED_MAX ? [`${roles.length - NAMED_MAX} more roles cover ${keyText(prefix)}`] : []);
+}
