@@ -38,6 +38,8 @@ const CHECKPOINT_LOG_SIZE = 2048;
 export const TICK_MS = 200;
 export const ELECTION_TICKS = 6;
 /** So small that compactions empty some, and move what is left in others. */
+/** Several passes in the life of a process. */
+const SCRUB = { intervalMs: 2000, bytesPerSecond: 1 << 20 };
 const SLAB_SIZE = 16 * 1024;
 const BACKLOG_SIZE_MAX = 8 * 1024;
 const REQUEST_SIZE_MAX = 64 * 1024;
@@ -408,6 +410,7 @@ export class Machine {
       learnersMax: LEARNERS_MAX,
       leaseCheckpointIntervalMs,
       corruptionChecks,
+      scrub: SCRUB,
       snapshotCatchUpEntries: CATCH_UP_ENTRIES,
       snapshotCount: SNAPSHOT_COUNT,
       checkpointLogSize: CHECKPOINT_LOG_SIZE,
