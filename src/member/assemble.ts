@@ -8,7 +8,7 @@
 import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import type { CompactionJob } from "../state/mvcc/mod.ts";
-import { assembleCluster, type ClusterSubsystem } from "./cluster/mod.ts";
+import { assembleCluster, type ClusterSubsystem, PeerQuestions } from "./cluster/mod.ts";
 import { assembleCore, type Core, NO_PROCESS_FIGURES, type OpenedState } from "./core/mod.ts";
 import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
@@ -77,14 +77,12 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
 
   const space = assembleSpace(core, { databaseSizes: database.sizes, onAwaited: () => checkpointer.hurry() });
 
+  const questions = new PeerQuestions({ transport: options.transport, memberId, requestTimeoutMs: core.timeoutMs });
+
   const integrity: IntegritySubsystem = assembleIntegrity(core, {
     checkpointer,
-    askHashKv: (to, revision) => cluster.questions.hashKv(to, revision),
-    askHashRows: (to, revision) => cluster.questions.hashRows(to, revision),
-    askPosition: (to) => cluster.questions.position(to),
-    askOrigin: (to, invites) => cluster.questions.origin(to, invites),
-    askToRepair: (id) => cluster.questions.repair(id),
-    fetchDatabase: (from) => cluster.questions.database(from),
+    ask: questions,
+    askOrigin: (to, invites) => questions.origin(to, invites),
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),
     onFatal,
@@ -98,6 +96,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   const cluster: ClusterSubsystem = assembleCluster(core, {
     checkpointer,
     integrity,
+    questions,
     learnerProgress: (id) => leadership.learnerProgress(id),
     onGone: (id) => leadership.onGone(id),
     renewLease: (id) => serving.leaseDuties.renewLeaseFor(id),
@@ -134,7 +133,6 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
 
   const serving: FacadeSubsystem = assembleFacade(core, {
     space,
-    integrity,
     cluster,
     leadership,
     requests,

@@ -103,7 +103,7 @@ export class Lifecycle {
     try {
       await corruptionChecks.checkAtStart();
     } catch (error) {
-      if (!(error instanceof CorruptionError) || await quarantine.answer() !== "accepted") throw error;
+      if (!(error instanceof CorruptionError) || await quarantine.onReport() !== "accepted") throw error;
     }
   }
 
@@ -162,7 +162,7 @@ export class Lifecycle {
     await new Promise<void>((resolve) => versions.start(resolve));
     defragmentAtStart(this.#database, options.bootstrapDefragThresholdSize ?? 0, options.log);
     this.#ready.resolve();
-    this.#parts.integrity.agreement?.start();
+    this.#parts.integrity.onReady();
   }
 
   #tick(): void {
@@ -190,17 +190,13 @@ export class Lifecycle {
     const { leaseDuties: duties, revisionTimes } = this.#parts.serving;
     const { monitor: space, autoCompaction, compactions } = this.#parts.space;
     const { figures, bootstrapped } = this.#parts;
-    const { checks: corruptionChecks } = this.#parts.integrity;
-    this.#parts.integrity.quarantine.start();
-    this.#parts.integrity.damage.start();
-    this.#parts.integrity.scrub?.start();
+    this.#parts.integrity.start();
     const { compaction } = bootstrapped;
     duties.start();
     space.start();
     figures.start();
     void revisionTimes.start();
     autoCompaction?.start();
-    corruptionChecks.start();
     if (compaction !== undefined) compactions.start(compaction);
   }
 
@@ -208,43 +204,30 @@ export class Lifecycle {
   #stopDuties(): void {
     const { leaseDuties: duties } = this.#parts.serving;
     const { monitor: space, autoCompaction } = this.#parts.space;
-    const { figures } = this.#parts;
-    const { versions } = this.#parts.cluster;
-    const { transfer: leaderTransfer } = this.#parts.leading;
-    const { checks: corruptionChecks, firstContact, agreement, damage, scrub } = this.#parts.integrity;
+    const { firstContact } = this.#parts.integrity;
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
     duties.stop();
     space.stop();
-    figures.stop();
     autoCompaction?.stop();
-    versions.stop();
-    leaderTransfer.stop();
-    corruptionChecks.stop();
     firstContact.stop();
-    agreement?.stop();
-    damage.stop();
-    scrub?.stop();
   }
 
   async #stop({ transfersLeadership = false, endMs }: StopOptions): Promise<void> {
     const parts = this.#parts;
     const saveEndMs = endMs ?? parts.core.options.clock.monotonicMs() + SAVE_MS;
     if (transfersLeadership) await parts.leading.handOver();
-    parts.cluster.ownMembership.stop();
     this.#stopDuties();
     parts.core.replica.stop();
-    await parts.integrity.quarantine.stop();
+    await parts.integrity.quarantine.settled();
     await parts.integrity.lineage.settled();
     await parts.serving.revisionTimes.stop();
     await parts.database.checkpointer.stop();
     const stopped = parts.loop.stop();
-    await parts.database.install.stop();
+    await parts.database.install.settled();
     await stopped;
     await parts.cluster.peers.stop();
     parts.requests.stop();
-    parts.publication.stop();
     parts.cluster.reconfiguration.stop();
-    parts.cluster.promotions.stop();
     parts.core.appliedWaits.stop();
     parts.core.tokenWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));

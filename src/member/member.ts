@@ -30,7 +30,6 @@ import { logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
 import type { ReconfigurationSettle, Versions } from "./cluster/mod.ts";
 import type { FacadeSubsystem, StateFacade } from "./facade/mod.ts";
-import { QUARANTINE_HOLD_TEXTS } from "./integrity/mod.ts";
 
 /** The part of `Status` about raft. */
 export interface RaftStatus {
@@ -177,8 +176,12 @@ export class Member implements MemberDatabase {
 
   /** Why this member stays in quarantine until an operator acts, and what to do; undefined if it does not. */
   get quarantineAdvice(): string | undefined {
-    const { hold } = this.#parts.integrity.quarantine;
-    return hold && QUARANTINE_HOLD_TEXTS[hold];
+    return this.#parts.integrity.quarantine.advice;
+  }
+
+  /** Why the last attempt to end the quarantine failed. */
+  get repairObstacle(): string | undefined {
+    return this.#parts.integrity.quarantine.obstacle;
   }
 
   /** This member's data has matched that of the others at least once, so it may repair itself. */

@@ -69,7 +69,7 @@ export {
   type ReconfigurationSettle,
   shortVersion,
 } from "./cluster/mod.ts";
-export { CorruptionError, type KvHashSettle, parseObject, QuarantineFile } from "./integrity/mod.ts";
+export { CorruptionError, type KvHashSettle, parseObject, readQuarantine } from "./integrity/mod.ts";
 export type { TransferError } from "./leadership/mod.ts";
 export {
   Bucket,
@@ -121,4 +121,3 @@ export { OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
 export { type WatchCreateRequest, watcherCost, type WatchOwner, type WatchStream } from "../state/watch/mod.ts";
-export { lostValuesIn } from "./integrity/mod.ts";

@@ -36,7 +36,7 @@ export class HealthAdvice {
       case "disk":
         return `look after the disk below ${config.walDir}: is it full of work, failing, or a network volume that hangs?`;
       case "quarantine":
-        return member.quarantineAdvice ??
+        return member.quarantineAdvice ?? member.repairObstacle ??
           "it rebuilds its data from the other members, which must be running for that; see its log";
       default:
         return undefined;

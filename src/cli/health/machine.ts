@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { formatDuration } from "../../base/duration.ts";
 import { formatSize } from "../../base/size.ts";
 import { descriptorLimit, systemDisk } from "../../io/system/mod.ts";
-import { LOST_VALUE_ADVICE, lostValuesIn } from "../../member/mod.ts";
+import { LOST_VALUE_ADVICE, readQuarantine } from "../../member/mod.ts";
 import { FSYNC_WARNING_MS } from "../../base/thresholds.ts";
 import { SLOW_DISK_REMEDY } from "../../cluster/membership/mod.ts";
 import type { Finding } from "../overview/mod.ts";
@@ -81,7 +81,10 @@ export function diskFindings(directory: string): Finding[] {
 /** Damage that the member of this data directory has recorded. A single member exits then, so only its directory shows it. */
 export async function damageFindings(directory: string): Promise<Finding[]> {
   const about = `database in ${directory}`;
-  const lost = await lostValuesIn(systemDisk, join(directory, "member", "snap")).catch((error: Error) => error);
+  const lost = await readQuarantine(systemDisk, join(directory, "member", "snap")).then(
+    ({ lost }) => lost ?? [],
+    (error: Error) => error,
+  );
   if (lost instanceof Error) {
     const text = `was not checked for recorded damage: ${lost.message}`;
     return [{ severity: "warning", about, text, remedy: "run this command as the user that owns the data directory" }];

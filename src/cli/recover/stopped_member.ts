@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { StoppedLog } from "../../backup/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemDisk } from "../../io/system/mod.ts";
-import { newestRevisionTime, OfflineState, QuarantineFile, type RevisionTime } from "../../member/mod.ts";
+import { newestRevisionTime, OfflineState, readQuarantine, type RevisionTime } from "../../member/mod.ts";
 import type { Entry } from "../../cluster/raft/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
@@ -37,7 +37,7 @@ export async function readStopped(
   progress: FileProgress,
 ): Promise<StoppedMember> {
   const { walPath } = directory;
-  const { isOver } = await new QuarantineFile(systemDisk, directory.snapshots).read();
+  const { isOver } = await readQuarantine(systemDisk, directory.snapshots.path);
   if (!isOver) {
     throw new DataDirectoryError(
       "the data of this member is known to differ from that of the others, or to be damaged: take another survivor, or " +

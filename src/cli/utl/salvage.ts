@@ -12,7 +12,7 @@ import { hex, utf8, utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { Bucket, lostValuesIn, OfflineState } from "../../member/mod.ts";
+import { Bucket, OfflineState, readQuarantine } from "../../member/mod.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import { type IndexFile, indexFilesOf } from "../../storage/index_file.ts";
@@ -47,7 +47,7 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
  * member computes new ones over the damaged bytes.
  */
 export async function refuseRecordedDamage({ file: { path } }: BoltDatabase): Promise<void> {
-  if ((await lostValuesIn(systemDisk, dirname(path))).length === 0) return;
+  if (!(await readQuarantine(systemDisk, dirname(path))).lost?.length) return;
   throw new CommandError(
     ExitCode.ERROR,
     `the member has found a damaged value in ${path}. Restore a backup, or pass --drop-damaged to keep the other keys.`,
@@ -81,7 +81,7 @@ async function salvage(
   const spill = await spillFor(plan);
   const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, log, spill, index));
   const state = await applySourceWal(database, options, load) ?? await load();
-  const lost = await lostValuesIn(systemDisk, dirname(database.file.path));
+  const { lost = [] } = await readQuarantine(systemDisk, dirname(database.file.path));
   const drop = () =>
     state.dropDamaged(({ main, sub, bytes, key, value }) => {
       const known = lost.find((each) => each.main === main && each.sub === sub);

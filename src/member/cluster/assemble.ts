@@ -3,10 +3,10 @@
 import { ETCD_VERSION } from "../../base/version.ts";
 import type { Core } from "../core/mod.ts";
 import { type Checkpointer, storageVersionOf } from "../database/mod.ts";
-import type { IntegritySubsystem } from "../integrity/mod.ts";
+import { hashStore, type IntegritySubsystem, positioned } from "../integrity/mod.ts";
 import { OwnMembership, type OwnMembershipParts } from "./own_membership.ts";
 import { PeerAnswers, type PeerAnswersParts } from "./peer_answers.ts";
-import { PeerQuestions } from "./peer_questions.ts";
+import type { PeerQuestions } from "./peer_questions.ts";
 import { Peers, type PeersParts } from "./peers.ts";
 import { Promotions } from "./promotions.ts";
 import { Reconfiguration, type ReconfigurationParts } from "./reconfiguration.ts";
@@ -20,6 +20,7 @@ export interface ClusterLinks
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
   readonly checkpointer: Checkpointer;
   readonly integrity: IntegritySubsystem;
+  readonly questions: PeerQuestions;
 }
 
 export interface ClusterSubsystem {
@@ -33,10 +34,9 @@ export interface ClusterSubsystem {
 }
 
 export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsystem {
-  const { options, clock, raft, memberId, membership } = core;
-  const { integrity } = links;
+  const { options, clock, raft, keyspace, membership, replica } = core;
+  const { integrity, questions } = links;
   const { transport } = options;
-  const questions = new PeerQuestions({ transport, memberId, requestTimeoutMs: core.timeoutMs });
   const peers: Peers = new Peers({
     ...core,
     transport,
@@ -70,11 +70,14 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     ...core,
     ...links,
     promote: (id, token, settle) => promotions.begin(id, token, settle),
-    hashKv: integrity.hashKv,
-    hashRows: integrity.hashRows,
-    position: integrity.position,
+    hashKv: (revision, settle) => hashStore(core, keyspace.store, "hashKv", revision, settle),
+    hashRows: (revision, settle) => hashStore(core, keyspace.store, "hashRows", revision, settle),
+    position: () =>
+      new Promise((resolve) =>
+        replica.whenWhole(() => resolve(positioned(keyspace.store, replica.appliedIndex).position))
+      ),
     origin: (inviter) => integrity.firstContact.answer(inviter),
-    repair: () => integrity.quarantine.answer(),
+    repair: () => integrity.quarantine.onReport(),
     sendDatabase: (to) => peers.sendDatabase(to),
     isInQuarantine: () => integrity.quarantine.isOn,
     storageVersion: () => storageVersionOf(membership.clusterVersion),

@@ -17,3 +17,4 @@ export { Reconfiguration, type ReconfigurationSettle } from "./reconfiguration.t
 export type { LearnerProgress, ReconfigurationError } from "./reconfiguration_checks.ts";
 export { type DowngradeError, type DowngradeSettle, shortVersion, Versions } from "./versions.ts";
 export { assembleCluster, type ClusterSubsystem } from "./assemble.ts";
+export { PeerQuestions } from "./peer_questions.ts";

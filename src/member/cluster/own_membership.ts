@@ -1,5 +1,5 @@
 import { applyConfChange } from "../../state/apply/mod.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText, type Membership } from "../../cluster/membership/mod.ts";
 import type { ConfChange, ConfState, Entry, Raft } from "../../cluster/raft/mod.ts";
@@ -7,7 +7,7 @@ import type { Peers } from "./peers.ts";
 import type { Reconfiguration } from "./reconfiguration.ts";
 
 export interface OwnMembershipParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly raft: Raft;
   readonly membership: Membership;
@@ -36,7 +36,7 @@ const REMOVAL_DELAYS_MAX = 60;
 export class OwnMembership {
   readonly #parts: OwnMembershipParts;
   #isLearner = false;
-  #removal: Timer | undefined;
+  #isLeaving = false;
   #isToldOfRemoval = false;
 
   constructor(parts: OwnMembershipParts) {
@@ -76,7 +76,8 @@ export class OwnMembership {
   }
 
   #leave(): void {
-    if (this.#removal !== undefined) return;
+    if (this.#isLeaving) return;
+    this.#isLeaving = true;
     const { log, raft } = this.#parts;
     log.warn("this member was removed from the cluster and is stopping", { "id": idText(raft.id) });
     this.#awaitOthers(1);
@@ -87,14 +88,10 @@ export class OwnMembership {
    * lead again, and without it the cluster would have no leader any more.
    */
   #awaitOthers(count: number): void {
-    const { clock, onRemoved } = this.#parts;
-    this.#removal = clock.after(REMOVAL_DELAY_MS, () => {
+    const { tasks, onRemoved } = this.#parts;
+    tasks.after(REMOVAL_DELAY_MS, () => {
       if (this.#isToldOfRemoval || count === REMOVAL_DELAYS_MAX) onRemoved(new MemberRemovedError());
       else this.#awaitOthers(count + 1);
     });
-  }
-
-  stop(): void {
-    this.#removal?.cancel();
   }
 }

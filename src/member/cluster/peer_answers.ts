@@ -15,7 +15,7 @@ import { MemberStateSchema, SeriesResponseSchema } from "../../gen/keelson/v1/in
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { idFromText, type Membership, membersJson } from "../../cluster/membership/mod.ts";
 import type { Answer, Question } from "../../cluster/peer/mod.ts";
-import type { KvHashSettle, RepairAnswer } from "../integrity/mod.ts";
+import type { KvHashSettle, RepairResponse } from "../integrity/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { MEMBER_ERROR_TEXTS, type Read } from "../core/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
@@ -65,7 +65,7 @@ export interface PeerAnswersParts {
   /** See FirstContact.answer. */
   readonly origin: (inviter: bigint | undefined) => OriginReport;
   /** Somebody says that this member's data differs. */
-  readonly repair: () => Promise<RepairAnswer>;
+  readonly repair: () => Promise<RepairResponse>;
   /** See SnapshotSender. */
   readonly sendDatabase: (to: bigint) => Promise<number | undefined>;
   /** This member's data is known to be wrong: it says nothing of it. */
@@ -82,7 +82,7 @@ export interface PeerAnswersParts {
   readonly nowMs: () => number;
 }
 
-const REPAIR_STATUSES: Readonly<Record<RepairAnswer, number>> = { accepted: 200, refused: 409, unknown: 503 };
+const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };
 
 /** The handler of one path. */
 interface Endpoint {

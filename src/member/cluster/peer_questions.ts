@@ -10,7 +10,7 @@ import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../g
 import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
 import type { Answer, Question, Transport } from "../../cluster/peer/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
-import type { KvHash, PeerHashError, RepairAnswer } from "../integrity/mod.ts";
+import type { KvHash, PeerHashError, RepairResponse } from "../integrity/mod.ts";
 import { hashKvQuestion, readHashKv } from "./peer_hash.ts";
 import {
   DATABASE_PATH,
@@ -132,20 +132,22 @@ export class PeerQuestions {
   }
 
   /** Tells a member that its data differs from that of the majority. It looks for itself, and says what it makes of it. */
-  async repair(to: bigint): Promise<RepairAnswer> {
+  async repair(to: bigint): Promise<RepairResponse> {
     const question = { method: "POST", path: REPAIR_PATH, contentType: "", body: EMPTY_BYTES } as const;
     const answer = await this.#ask(to, question, PEER_REPAIR_MS_MAX);
     if (answer === undefined || answer.status === 503) return "unknown";
     return answer.status === 200 ? "accepted" : "refused";
   }
 
-  /** Asks a member to send this one its database, and returns the last entry in it once it has arrived. */
-  async database(to: bigint): Promise<number | undefined> {
+  /** Asks a member to send this one its database, and returns the last entry in it, or why it did not arrive. */
+  async database(to: bigint): Promise<number | string> {
     const body = utf8(idText(this.#parts.memberId));
     const question = { method: "POST", path: DATABASE_PATH, contentType: "text/plain", body } as const;
     const answer = await this.#ask(to, question, PEER_DATABASE_MS_MAX);
-    const index = answer?.status === 200 ? Number(utf8Text(answer.body)) : 0;
-    return Number.isSafeInteger(index) && index > 0 ? index : undefined;
+    if (answer === undefined) return "it did not respond";
+    if (answer.status === 404) return "it runs etcd, which cannot send its database for a repair";
+    const text = utf8Text(answer.body.subarray(0, 200)).trim(), index = Number(text);
+    return answer.status === 200 && Number.isSafeInteger(index) && index > 0 ? index : `it responded "${text}"`;
   }
 
   /**

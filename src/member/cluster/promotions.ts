@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import type { PromotionAnswer } from "./peer_questions.ts";
@@ -6,7 +6,7 @@ import { PROMOTION_TEXTS } from "./peer_texts.ts";
 import type { Statistics } from "../core/mod.ts";
 
 export interface PromotionParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly memberId: bigint;
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
@@ -37,26 +37,14 @@ interface Promotion {
 /** Promotions through any member: only the leader knows whether a learner is ready, so that it is asked. */
 export class Promotions {
   readonly #parts: PromotionParts;
-  readonly #timers = new Map<Promotion, Timer>();
-  #isStopped = false;
 
   constructor(parts: PromotionParts) {
     this.#parts = parts;
   }
 
   begin(id: bigint, token: string | undefined, settle: ReconfigurationSettle): void {
-    const { clock, timeoutMs } = this.#parts;
-    this.#try({ id, token, settle, untilMs: clock.monotonicMs() + timeoutMs });
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    const waiting = [...this.#timers];
-    this.#timers.clear();
-    for (const [{ settle }, timer] of waiting) {
-      timer.cancel();
-      settle(undefined, "stopped");
-    }
+    const { tasks, timeoutMs } = this.#parts;
+    this.#try({ id, token, settle, untilMs: tasks.monotonicMs() + timeoutMs });
   }
 
   #try(promotion: Promotion): void {
@@ -80,11 +68,11 @@ export class Promotions {
   }
 
   #forward(promotion: Promotion): void {
-    const { clock, memberId, leader, ask } = this.#parts;
+    const { tasks, memberId, leader, ask } = this.#parts;
     const { id, token, settle, untilMs } = promotion;
-    const leftMs = untilMs - clock.monotonicMs();
+    const leftMs = untilMs - tasks.monotonicMs();
     const to = leader();
-    if (this.#isStopped) return settle(undefined, "stopped");
+    if (tasks.isStopped) return settle(undefined, "stopped");
     if (leftMs <= 0) return settle(undefined, to === NO_MEMBER ? "no_leader" : "timeout");
     // One that has just come to lead here will know in a moment.
     if (to === NO_MEMBER || to === memberId) return this.#retry(promotion);
@@ -96,11 +84,6 @@ export class Promotions {
   }
 
   #retry(promotion: Promotion): void {
-    if (this.#isStopped) return promotion.settle(undefined, "stopped");
-    const timer = this.#parts.clock.after(RETRY_MS, () => {
-      this.#timers.delete(promotion);
-      this.#try(promotion);
-    });
-    this.#timers.set(promotion, timer);
+    this.#parts.tasks.sleep(RETRY_MS).then(() => this.#try(promotion), () => promotion.settle(undefined, "stopped"));
   }
 }

@@ -8,14 +8,14 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { ClusterVersionSetRequestSchema, DowngradeInfoSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { compareVersions, idText, type Membership, parseVersion, type Version } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { MemberError, Read, Settle } from "../core/mod.ts";
 
 export interface VersionsParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly membership: Membership;
   readonly clusterId: bigint;
@@ -47,7 +47,7 @@ const CHECK_INTERVAL_MS = 4000;
 
 export class Versions {
   readonly #parts: VersionsParts;
-  #timers: Timer[] = [];
+  #isStarted = false;
   #isChanging = false;
   /** The version that the database file still has to be brought to; empty if none. */
   #unsaved = "";
@@ -70,16 +70,17 @@ export class Versions {
 
   /** Calls back once the cluster version has been looked at for the first time. */
   start(onSettled: () => void): void {
-    const { clock, downgradeCheckMs, membership } = this.#parts;
+    const { tasks, downgradeCheckMs, membership } = this.#parts;
     this.#known = membership.clusterVersion;
-    this.#timers.push(clock.every(CHECK_INTERVAL_MS, () => this.#update(() => {})));
-    if (downgradeCheckMs > 0) this.#timers.push(clock.every(downgradeCheckMs, () => this.#endDowngrade()));
+    this.#isStarted = true;
+    tasks.every(CHECK_INTERVAL_MS, () => this.#update(() => {}));
+    if (downgradeCheckMs > 0) tasks.every(downgradeCheckMs, () => this.#endDowngrade());
     this.#update(onSettled);
   }
 
   /** This member leads now: what is to be decided need not wait for the next look. */
   consider(): void {
-    if (this.#timers.length > 0) this.#update(() => {});
+    if (this.#isStarted && !this.#parts.tasks.isStopped) this.#update(() => {});
   }
 
   /** A cluster version is in force here. A program of that version has to find it in the database file, on every member. */
@@ -95,11 +96,6 @@ export class Versions {
       });
     }
     this.#save(clusterVersion);
-  }
-
-  stop(): void {
-    for (const timer of this.#timers) timer.cancel();
-    this.#timers = [];
   }
 
   /** Whether a downgrade to `target`, "3.6" or "3.6.0", could begin now. */

@@ -18,12 +18,15 @@ export interface ReplicaParts {
 
 /**
  * - "whole": the state is the one after `applied`.
- * - "applying": the next entry is being applied, in steps, or could not be applied (`isBroken`).
+ * - "applying": the next entry is being applied, in steps.
+ * - "broken": an entry could not be applied, because it needs a value that is lost. Until another state is installed, only
+ *   membership changes are applied. So the member keeps voting and its log leaves memory, but the keyspace is older than
+ *   `applied`, and must be neither served nor saved.
  * - "installing": a snapshot from the leader is about to take the place of the state.
  */
-export type ReplicaPhase = "whole" | "applying" | "installing";
+export type ReplicaPhase = "whole" | "applying" | "broken" | "installing";
 
-/** Somebody who wants to copy something of the state. */
+/** A caller that waits to copy something of the state. */
 interface Capture {
   readonly take: () => void;
   readonly giveUp: (reason: WriteGivenUp) => void;
@@ -40,11 +43,10 @@ export class Replica {
   #appliedIndex: number;
   #appliedTerm: number;
   #phase: ReplicaPhase = "whole";
-  #isBroken = false;
   #waiting: (() => void)[] = [];
   #captures: Capture[] = [];
   /** While a snapshot is being installed. */
-  #installation: PromiseWithResolvers<void> | undefined;
+  #installation: (PromiseWithResolvers<void> & { readonly replacesBroken: boolean }) | undefined;
 
   constructor({ keyspace, membership, applied }: ReplicaParts) {
     this.keyspace = keyspace;
@@ -57,13 +59,9 @@ export class Replica {
     return this.#phase;
   }
 
-  /**
-   * An entry could not be applied, because it needs a value that is lost. Until another state is installed, only membership
-   * changes are applied and other entries are skipped. So the member keeps voting and its log leaves memory, but the
-   * keyspace is older than `applied`, and must be neither served nor saved.
-   */
+  /** The keyspace is broken, also while the snapshot that replaces it is being installed. */
   get isBroken(): boolean {
-    return this.#isBroken;
+    return this.#phase === "broken" || this.#installation?.replacesBroken === true;
   }
 
   /** The last entry that the state holds; while the next one is being applied, some of that is in it too. */
@@ -88,12 +86,12 @@ export class Replica {
 
   /**
    * Copies something of the whole state, at once or after the entry at hand. Rejects when a snapshot is installed first: that
-   * may have to wait for whoever wants the copy. It also rejects if the state is broken.
+   * may have to wait for the caller. It also rejects if the state is broken.
    */
   capture<T>(take: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#phase === "installing") reject(new StateReplaced());
-      else if (this.#isBroken) reject(new StateBroken());
+      else if (this.#phase === "broken") reject(new StateBroken());
       else if (this.#phase === "whole") resolve(take());
       else this.#captures.push({ take: () => resolve(take()), giveUp: reject });
     });
@@ -125,10 +123,10 @@ export class Replica {
     this.#appliedTerm = term;
   }
 
-  /** The entry that is being applied in steps cannot be completed: see `isBroken`. */
+  /** The entry that is being applied in steps cannot be completed. */
   failSteps(): void {
     assert(this.#phase === "applying", "an entry was being applied in steps");
-    this.#isBroken = true;
+    this.#phase = "broken";
     this.dropCaptures(new StateBroken());
   }
 
@@ -144,9 +142,9 @@ export class Replica {
    */
   beginInstalling(): void {
     assert(this.#phase !== "installing", "snapshots are installed one after the other");
+    this.#installation = { ...Promise.withResolvers(), replacesBroken: this.isBroken };
     this.#phase = "installing";
-    this.#installation = Promise.withResolvers();
-    // The promise may reject while nobody waits for it.
+    // The promise may reject while nothing awaits it.
     this.#installation.promise.catch(() => {});
     this.dropCaptures(new StateReplaced());
   }
@@ -159,7 +157,6 @@ export class Replica {
     this.keyspace.replaceBy(keyspace);
     this.#appliedIndex = applied.index;
     this.#appliedTerm = applied.term;
-    this.#isBroken = false;
     this.#installation!.resolve();
     this.#installation = undefined;
     this.#becomeWhole();
@@ -183,7 +180,7 @@ export class Replica {
   }
 }
 
-/** See Replica.isBroken. */
+/** See ReplicaPhase. */
 export class StateBroken extends WriteGivenUp {
   constructor() {
     super("this member has lost a value that an entry needs, and waits for its repair");

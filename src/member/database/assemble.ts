@@ -3,11 +3,11 @@
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { Wal } from "../../storage/wal/mod.ts";
-import { type Core, type DatabaseSizes, databaseSizes, newKeyspace, newMembership } from "../core/mod.ts";
+import { type Core, type DatabaseSizes, databaseSizes } from "../core/mod.ts";
 import { BackPressure } from "./checkpoint/back_pressure.ts";
 import type { CheckpointState } from "./checkpoint/state.ts";
 import { Checkpointer, type CheckpointerParts } from "./checkpoint/checkpointer.ts";
-import { Eviction, valueFileOf } from "./eviction.ts";
+import { Eviction } from "./eviction.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 
 export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" | "retention"> {
@@ -28,7 +28,7 @@ export interface DatabaseSubsystem {
 }
 
 export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubsystem {
-  const { options, raft, directory, keyspace, statistics, nowMs } = core;
+  const { raft, directory, keyspace, statistics, nowMs } = core;
   const saveSnapshot = (snapshot: Snapshot): Promise<void> => {
     const startMs = nowMs();
     const saved = directory.snapshots.save(snapshot);
@@ -49,14 +49,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     recordSnapshot: links.recordSnapshot,
     retention: links.retention,
   });
-  const install = new SnapshotInstall({
-    ...core,
-    checkpointer,
-    newKeyspace: () => newKeyspace(options),
-    newMembership: () => newMembership(options),
-    valueFile: () => valueFileOf(directory.database, options),
-    onInstalled: links.onInstalled,
-  });
+  const install = new SnapshotInstall({ ...core, checkpointer, onInstalled: links.onInstalled });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);
   return { eviction, checkpointer, backPressure, install, saveSnapshot, sizes };
 }

@@ -15,6 +15,7 @@ export { damagedValueText, LOST_VALUE_ADVICE, shownKey } from "./damaged_value.t
 export type { DatabaseSnapshot, MemberDatabase, PositionedSnapshot } from "./database_snapshot.ts";
 export { createDatabase, loadDatabase, type LoadedDatabase } from "./database_start.ts";
 export { LeaseRows } from "./lease_rows.ts";
+export { loadBeside, type LoadedState, yieldToOthers } from "./load_beside.ts";
 export { openNameless } from "./offline/value_file.ts";
 export { OfflineState, type StateDigest } from "./offline/state.ts";
 export { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";

@@ -1,41 +1,26 @@
 import { formatDuration } from "../../base/duration.ts";
-import type { Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/log.ts";
-import { Keyspace } from "../../state/keyspace/mod.ts";
-import { Membership } from "../../cluster/membership/mod.ts";
-import type { CompactionJob, ValueFile } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
-import { WriteGivenUp } from "../../storage/database.ts";
-import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
+import type { CompactionJob } from "../../state/mvcc/mod.ts";
+import { DataDirectoryError } from "../../storage/data_directory.ts";
+import type { Core } from "../core/mod.ts";
 import type { Checkpointer } from "./checkpoint/checkpointer.ts";
 import { checkpointState } from "./database_start.ts";
-import type { Replica } from "../core/mod.ts";
-import { readMeta, restoreState } from "./restore.ts";
-import { Scheduler } from "../../transport/admission/mod.ts";
+import { valueFileOf } from "./eviction.ts";
+import { loadBeside } from "./load_beside.ts";
 
-export interface SnapshotInstallParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly directory: DataDirectory;
+export interface SnapshotInstallParts extends Core {
   readonly checkpointer: Checkpointer;
-  readonly replica: Replica;
-  /** An empty one, made as this member's. */
-  readonly newKeyspace: () => Keyspace;
-  readonly newMembership: () => Membership;
-  /** See `valueFileOf`. */
-  readonly valueFile: () => ValueFile | undefined;
   /** The state has been replaced; a compaction may have been scheduled in it. */
   readonly onInstalled: (compaction: CompactionJob | undefined) => void;
 }
 
 /**
  * Puts a received state in the place of this member's: first the file, then what it holds. That is read beside the
- * present state, which goes on answering reads at revisions that it knows until the other takes over in one turn.
+ * present state, which keeps serving reads at revisions that it knows until the other takes over in one turn.
  */
 export class SnapshotInstall {
   readonly #parts: SnapshotInstallParts;
   #running: Promise<void> | undefined;
-  #isStopped = false;
 
   constructor(parts: SnapshotInstallParts) {
     this.#parts = parts;
@@ -48,33 +33,29 @@ export class SnapshotInstall {
     return running;
   }
 
-  /** Gives up; resolves when nothing is read any more. The next start finds the file. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
+  /** After the member's tasks have stopped: resolves when nothing is read any more. The next start finds the file. */
+  async settled(): Promise<void> {
     await this.#running;
   }
 
   async #install({ index, term }: Snapshot): Promise<void> {
-    const { clock, log, directory, checkpointer, replica } = this.#parts;
+    const { options, tasks, clock, log, directory, checkpointer, replica } = this.#parts;
     const startMs = clock.monotonicMs();
     log.info("applying snapshot", { "incoming-leader-snapshot-index": index });
     await checkpointer.giveWay();
-    this.#checkGoesOn();
+    tasks.throwIfStopped();
     const { database, snapshots } = directory;
     const name = await snapshots.receivedDatabase(index);
     if (name === undefined) throw new DataDirectoryError(`the database received for the snapshot at ${index} is gone`);
     await database.replaceBy(name);
     const found = await database.read();
     if (found === undefined) throw new DataDirectoryError(`${database.path} is empty`);
-    const meta = await readMeta(found);
-    const target = {
-      keyspace: this.#parts.newKeyspace(),
-      membership: this.#parts.newMembership(),
-      log,
-      valueFile: this.#parts.valueFile(),
-    };
-    const { storedSize, compaction } = await restoreState(found, meta, target, () => this.#turn());
-    this.#checkGoesOn();
+    const { meta, storedSize, compaction, ...target } = await loadBeside(
+      this.#parts,
+      found,
+      valueFileOf(database, options),
+    );
+    tasks.throwIfStopped();
     replica.install({ ...target, applied: { index, term } });
     checkpointer.takeState(checkpointState(replica, meta, index, storedSize));
     log.info("applied snapshot", {
@@ -83,14 +64,5 @@ export class SnapshotInstall {
       "took": formatDuration(clock.monotonicMs() - startMs),
     });
     this.#parts.onInstalled(compaction);
-  }
-
-  #turn(): Promise<void> {
-    this.#checkGoesOn();
-    return Scheduler.of(this.#parts.clock).wait(undefined);
-  }
-
-  #checkGoesOn(): void {
-    if (this.#isStopped) throw new WriteGivenUp("the member is being stopped");
   }
 }

@@ -4,7 +4,7 @@ import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import { HeaderIdentity } from "../../transport/wire/mod.ts";
 import type { ClusterSubsystem } from "../cluster/mod.ts";
 import type { Core } from "../core/mod.ts";
-import { hashWhole, type IntegritySubsystem } from "../integrity/mod.ts";
+import { hashStore, hashWhole } from "../integrity/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import type { SpaceSubsystem } from "../space/mod.ts";
 import { AppliedOperations } from "./applied_operations.ts";
@@ -15,7 +15,6 @@ import { StateFacade, type StateFacadeParts } from "./state_facade.ts";
 
 export interface FacadeLinks extends Pick<StateFacadeParts, "timeline"> {
   readonly space: SpaceSubsystem;
-  readonly integrity: IntegritySubsystem;
   readonly cluster: ClusterSubsystem;
   readonly leadership: { readonly isConfirmed: boolean; readonly canReadAlone: boolean };
   readonly requests: Requests;
@@ -57,8 +56,8 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     compactions: space.compactions,
     spaceAlarm: space.alarm,
     hasLeader,
-    hash: (settle) => hashWhole({ ...core, confState: () => raft.confState }, settle),
-    hashKv: links.integrity.hashKv,
+    hash: (settle) => hashWhole(core, settle),
+    hashKv: (revision, settle, isCancelled) => hashStore(core, keyspace.store, "hashKv", revision, settle, isCancelled),
   });
   const revisionTimes = new RevisionTimes({
     ...core,

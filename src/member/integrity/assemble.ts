@@ -1,150 +1,107 @@
 /** Assembles corruption checks, quarantine and self-repair. */
 
+import { create, toBinary } from "@bufbuild/protobuf";
+import { AlarmRequest_AlarmAction, AlarmRequestSchema, AlarmType } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import { BoltError } from "../../storage/bolt/mod.ts";
-import { type Core, newKeyspace, newMembership } from "../core/mod.ts";
+import { RaftOperation } from "../../transport/wire/mod.ts";
+import type { Core } from "../core/mod.ts";
 import type { Checkpointer, PositionedSnapshot } from "../database/mod.ts";
-import { Agreement } from "./agreement.ts";
-import { CorruptionChecks, type CorruptionParts, NO_CORRUPTION_CHECKS } from "./corruption.ts";
+import { agreeWithPeers } from "./agreement.ts";
+import { CorruptionChecks } from "./corruption.ts";
 import { Damage } from "./damage.ts";
-import { Evidence } from "./evidence.ts";
 import { FirstContact, type FirstContactParts } from "./first_contact.ts";
-import { hashKv, type KvHashSettle } from "./kv_hash.ts";
+import { hashStore } from "./kv_hash.ts";
 import { Lineage } from "./lineage.ts";
-import { Majority, type MajorityParts } from "./majority.ts";
-import { type Position, positioned, type PositionedStore } from "./position.ts";
-import { Quarantine, type QuarantineParts } from "./quarantine.ts";
-import { QuarantineFile } from "./quarantine_record.ts";
+import { Majority } from "./majority.ts";
+import type { IntegrityLinks, IntegrityParts, KvHash } from "./parts.ts";
+import { positioned } from "./position.ts";
+import { Quarantine } from "./quarantine.ts";
 import { Scrub } from "./scrub.ts";
-import { StateRebuild, type StateRebuildParts } from "./state_rebuild.ts";
-
-export interface IntegrityLinks
-  extends
-    Pick<CorruptionParts, "askHashKv">,
-    Pick<MajorityParts, "askHashRows" | "askPosition">,
-    Pick<FirstContactParts, "askOrigin">,
-    Pick<StateRebuildParts, "fetchDatabase" | "isActive" | "onInstalled">,
-    Pick<QuarantineParts, "handOver" | "onFatal"> {
-  readonly checkpointer: Checkpointer;
-  /** Asks a peer to repair itself. */
-  readonly askToRepair: CorruptionParts["repair"];
-}
+import { StateRebuild } from "./state_rebuild.ts";
 
 export interface IntegritySubsystem {
   readonly checks: CorruptionChecks;
   readonly lineage: Lineage;
   readonly firstContact: FirstContact;
-  /** Undefined where members are never compared. */
-  readonly agreement: Agreement | undefined;
   readonly quarantine: Quarantine;
   readonly rebuild: StateRebuild;
   readonly damage: Damage;
-  readonly scrub: Scrub | undefined;
   /** See Member.hasKnownDamage. */
   readonly hasKnownDamage: () => boolean;
-  /** Computes etcd's HashKV in the background. */
-  readonly hashKv: (revision: number, settle: KvHashSettle, isCancelled?: () => boolean) => void;
-  /** See Store.hashRows. */
-  readonly hashRows: (revision: number, settle: KvHashSettle) => void;
-  /** Of the next state in which no entry is half applied. */
-  readonly position: () => Promise<Position>;
+  /** Starts repairs, the scrub and the periodic checks. Peers can be reached by then. */
+  readonly start: () => void;
+  /** This member has joined its cluster, and so can be compared with it. */
+  readonly onReady: () => void;
   /** Opens a snapshot of the database. Rejects while this member is in quarantine. */
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
 }
 
-export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegritySubsystem {
-  const { options, keyspace, membership, memberId, replica, raft, directory } = core;
-  const settings = options.corruptionChecks ?? NO_CORRUPTION_CHECKS;
-  const hashKeys: IntegritySubsystem["hashKv"] = (revision, settle, isCancelled = () => false) =>
-    hashKv({ ...core, store: keyspace.store }, revision, isCancelled, settle);
-  const hashRows = (store: Store, revision: number, settle: KvHashSettle): void =>
-    hashKv({ ...core, store, isWhole: true }, revision, () => false, settle);
-  const state = (): Promise<PositionedStore> =>
-    new Promise((resolve) => replica.whenWhole(() => resolve(positioned(keyspace.store, replica.appliedIndex))));
-  const position = async (): Promise<Position> => (await state()).position;
-  // Every cluster begins with entries of term 1, and its first election brings term 2.
-  const hasJoined = (): boolean => raft.log.lastTerm > 1;
-  const lineage = new Lineage(options.disk, directory.path);
-
-  const checks: CorruptionChecks = new CorruptionChecks({
-    ...core,
-    hashKv: hashKeys,
-    askHashKv: links.askHashKv,
-    position,
-    askPosition: links.askPosition,
-    repair: (id) => id === memberId ? quarantine.answer() : links.askToRepair(id),
-    options: settings,
-  });
-  const majority = new Majority({
-    ...core,
-    hashRows: (store, settle) => hashRows(store, 0, settle),
-    askHashRows: links.askHashRows,
-    askPosition: links.askPosition,
-  });
-  const rebuild = new StateRebuild({
-    ...core,
-    ...links,
-    newKeyspace: () => newKeyspace(options),
-    newMembership: () => newMembership(options),
-    judge: (prepare) => majority.judge(prepare),
-  });
-  const { database } = directory;
+export function assembleIntegrity(
+  core: Core,
+  links: IntegrityLinks & Pick<FirstContactParts, "askOrigin">,
+): IntegritySubsystem {
+  const parts = sharedParts(core, links);
+  const { options, tasks, memberId, directory, settings, lineage } = parts;
+  const majority = new Majority(parts);
+  const rebuild = new StateRebuild(parts, majority);
   const damage: Damage = new Damage({
-    ...core,
-    database,
-    rewrite: () => links.checkpointer.writeAnew(),
+    ...parts,
     isInQuarantine: () => quarantine.isOn,
-    onLost: (value) => void quarantine.onLost(value),
+    onLost: (value) => quarantine.onLost(value),
   });
-  const quarantine = new Quarantine({
-    ...core,
-    damage,
-    isUnreadable: () => keyspace.store.damagedCount > 0 || replica.isBroken,
-    others: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
-    isActive: links.isActive,
-    onFatal: links.onFatal,
-    file: new QuarantineFile(options.disk, directory.snapshots),
-    rebuild,
-    evidence: new Evidence(options.disk, directory.snapshots.path, directory.database.path),
-    repairsItself: settings.repairsItself ?? true,
-    hasJoined,
-    hasAgreed: () => lineage.record.hasAgreed,
-    // A broken state stays so until the quarantine repairs it, so the quarantine must not wait for a whole one.
-    state: () =>
-      replica.whenInstalled.then(() => replica.capture(() => positioned(keyspace.store, replica.appliedIndex))),
-    canJudge: () => majority.canJudge(),
-    judge: (prepare) => majority.judge(prepare),
-    handOver: links.handOver,
-    raiseAlarm: () => checks.raiseAlarm(memberId),
-    alwaysAlarms: settings.alarmsAtCompactions ?? true,
+  const quarantine = new Quarantine({ ...parts, majority, rebuild, damage });
+  const checks = new CorruptionChecks({
+    ...parts,
+    report: (id) => id === memberId ? quarantine.onReport() : links.ask.repair(id),
   });
   const firstContact = new FirstContact({
-    ...core,
-    lineage,
-    hasJoined,
-    hashRows: (store, settle) => hashRows(store, 0, settle),
+    ...parts,
+    hashRows: (store, settle) => hashStore(core, store, "hashRows", 0, settle),
     askOrigin: links.askOrigin,
-    raiseAlarm: (id) => checks.raiseAlarm(id),
   });
-  const isCompared = options.transport !== undefined && (settings.compactionIntervalMs > 0 || settings.checksAtStart);
+  const start = (): void => {
+    const { scrub } = options;
+    for (const part of [quarantine, damage, checks]) part.start();
+    if (scrub && scrub.intervalMs > 0) tasks.run(() => new Scrub({ ...core, damage, settings: scrub }).run());
+  };
+  const onReady = (): void => {
+    const isCompared = options.transport !== undefined && (settings.compactionIntervalMs > 0 || settings.checksAtStart);
+    if (isCompared) tasks.run(() => agreeWithPeers(parts, majority, quarantine));
+  };
+  const openSnapshot = async (): Promise<PositionedSnapshot> => {
+    const snapshot = await openUnlessQuarantined(links.checkpointer, quarantine);
+    const { file } = directory.database.state!;
+    return reportingDamage(snapshot, (error) => damage.onFile(file, error.message));
+  };
+  const hasKnownDamage = (): boolean => damage.isKnown || quarantine.isOn;
+  return { checks, lineage, firstContact, quarantine, rebuild, damage, hasKnownDamage, start, onReady, openSnapshot };
+}
+
+function sharedParts(core: Core, links: IntegrityLinks): IntegrityParts {
+  const { options, keyspace, membership, memberId, replica, raft, directory, propose } = core;
+  const hash = (store: Store, method: "hashKv" | "hashRows"): Promise<KvHash | undefined> =>
+    new Promise((resolve) =>
+      hashStore(core, store, method, 0, (hash, revision) => resolve(hash && { ...hash, revision }))
+    );
+  const noChecks = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 0 };
   return {
-    checks,
-    lineage,
-    firstContact,
-    agreement: isCompared ? new Agreement({ ...core, lineage, majority, quarantine, state }) : undefined,
-    position,
-    quarantine,
-    rebuild,
-    damage,
-    scrub: options.scrub && new Scrub({ ...core, entropy: options.entropy, database, damage, settings: options.scrub }),
-    hasKnownDamage: () => damage.isKnown || quarantine.isOn,
-    hashKv: hashKeys,
-    hashRows: (revision, settle) => hashRows(keyspace.store, revision, settle),
-    openSnapshot: async () => {
-      const snapshot = await openUnlessQuarantined(links.checkpointer, quarantine);
-      const { file } = database.state!;
-      return reportingDamage(snapshot, (error) => damage.onFile(file, error.message));
+    ...core,
+    ...links,
+    settings: { ...noChecks, alarmsAtCompactions: true, repairsItself: true, ...options.corruptionChecks },
+    lineage: new Lineage(options.disk, directory.path),
+    peerIds: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
+    // Every cluster begins with entries of term 1, and its first election brings term 2.
+    hasJoined: () => raft.log.lastTerm > 1,
+    ownHash: () => hash(keyspace.store, "hashKv"),
+    rowsHash: (store) => hash(store, "hashRows"),
+    wholeState: () =>
+      replica.whenInstalled.then(() => replica.capture(() => positioned(keyspace.store, replica.appliedIndex))),
+    raiseAlarm: (memberID) => {
+      const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID, alarm: AlarmType.CORRUPT };
+      const body = toBinary(AlarmRequestSchema, create(AlarmRequestSchema, alarm));
+      return new Promise((resolve) => propose(RaftOperation.ALARM, body, (_, error) => resolve(error === undefined)));
     },
   };
 }

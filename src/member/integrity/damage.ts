@@ -1,12 +1,9 @@
+import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/duration.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import type { File } from "../../io/disk.ts";
-import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Places, Store, ValueDamage } from "../../state/mvcc/mod.ts";
-import type { Database } from "../../storage/database.ts";
-import type { Statistics } from "../core/mod.ts";
 import { damagedValueText, shownKey } from "../database/mod.ts";
+import type { IntegrityParts } from "./parts.ts";
 import type { LostValue } from "./quarantine_record.ts";
 
 /** Pause after a rewrite that failed. It doubles with each further failure, up to the maximum. */
@@ -15,14 +12,7 @@ const HEAL_RETRY_MS_MAX = 600_000;
 /** Findings that are logged for one file: a disk that has failed would otherwise fill the server log. */
 const LOGGED_FINDINGS_MAX = 100;
 
-export interface DamageParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly keyspace: Keyspace;
-  readonly statistics: Statistics;
-  readonly database: Database;
-  /** See Checkpointer.writeAnew. */
-  readonly rewrite: () => Promise<void>;
+export interface DamageParts extends IntegrityParts {
   readonly isInQuarantine: () => boolean;
   /** A value that the state needs is neither in memory nor in the file. */
   readonly onLost: (value: LostValue) => void;
@@ -42,7 +32,6 @@ export class Damage {
   /** Counts the reads that found a value lost, and describes the last one. */
   #lossCount = 0;
   #lossText = "";
-  #timer: Timer | undefined;
   #isHealing = false;
   #isStarted = false;
 
@@ -52,22 +41,17 @@ export class Damage {
 
   /** The present file is known to be damaged. */
   get isKnown(): boolean {
-    return this.#file !== undefined && this.#file === this.#parts.database.state?.file;
+    return this.#file !== undefined && this.#file === this.#parts.directory.database.state?.file;
   }
 
   start(): void {
     this.#isStarted = true;
-    this.#heal(0);
-  }
-
-  stop(): void {
-    this.#isStarted = false;
-    this.#timer?.cancel();
+    this.#heal();
   }
 
   /** The read of a value has failed. This is called within that read, so all that touches the store is deferred. */
   onValue(damage: ValueDamage): void {
-    const { clock, log, keyspace: { store }, database, onLost } = this.#parts;
+    const { tasks, log, keyspace: { store }, directory: { database }, onLost } = this.#parts;
     const { row, key, main, sub, position, reason, hasCopy } = damage;
     const { places } = store;
     const index = places?.indexOf(row) ?? -1;
@@ -82,20 +66,20 @@ export class Damage {
         "error": reason,
       });
     }
-    this.#heal(0);
+    this.#heal();
     if (hasCopy) return;
     this.#lossCount++;
     this.#lossText = `${database.path}: ${damagedValueText(damage)}`;
     const checksum = places!.checksumAt(index);
-    clock.defer(() => onLost({ main, sub, checksum }));
+    tasks.defer(() => onLost({ main, sub, checksum }));
   }
 
   /** A read of `file` has failed, or its bytes do not match their checksum. */
   onFile(file: File, error: string): void {
-    const { log, database } = this.#parts;
+    const { log, directory: { database } } = this.#parts;
     if (file !== database.state?.file) return;
     if (this.#isNews(error)) log.error("the database file is damaged", { "path": database.path, error });
-    this.#heal(0);
+    this.#heal();
   }
 
   /** Reads the values that overlap these bytes of the present file. That names the damaged ones, and keeps their copies in memory. */
@@ -111,7 +95,7 @@ export class Damage {
    * error may pass, and a compaction may have removed the revision.
    */
   async stillLost(values: readonly LostValue[]): Promise<string | undefined> {
-    const { keyspace, database } = this.#parts;
+    const { keyspace, directory: { database } } = this.#parts;
     for (const { main, sub, checksum } of values) {
       const { store } = keyspace;
       const row = rowOf(store, main, sub);
@@ -131,7 +115,7 @@ export class Damage {
 
   /** Notes a finding about the present file. Returns whether it is to be logged. */
   #isNews(finding: string): boolean {
-    const { database, statistics } = this.#parts;
+    const { directory: { database }, statistics } = this.#parts;
     if (!this.isKnown) {
       this.#file = database.state?.file;
       this.#findings.clear();
@@ -142,33 +126,30 @@ export class Damage {
     return true;
   }
 
-  #heal(pauseMs: number): void {
+  #heal(): void {
     if (this.#isHealing || !this.#isStarted || !this.isKnown) return;
     this.#isHealing = true;
-    this.#timer = this.#parts.clock.after(pauseMs, async () => {
-      const nextMs = await this.#rewrite(pauseMs);
-      this.#isHealing = false;
-      this.#heal(nextMs);
-    });
+    this.#parts.tasks.run(() => this.#rewriteUntilHealed().finally(() => this.#isHealing = false));
   }
 
-  /** Returns the pause before the next try, if one is needed. */
-  async #rewrite(pausedMs: number): Promise<number> {
-    const { log, database, rewrite, isInQuarantine } = this.#parts;
-    if (!this.isKnown || isInQuarantine()) return HEAL_RETRY_MS;
-    try {
-      await rewrite();
-      log.info("healed the database file by rewriting it; check the disk", { "path": database.path });
-      return HEAL_RETRY_MS;
-    } catch (error) {
-      const retryMs = Math.min(Math.max(2 * pausedMs, HEAL_RETRY_MS), HEAL_RETRY_MS_MAX);
-      if (this.#isStarted) {
+  async #rewriteUntilHealed(): Promise<void> {
+    const { tasks, log, directory, checkpointer, isInQuarantine } = this.#parts;
+    const backoff = new Backoff(HEAL_RETRY_MS, HEAL_RETRY_MS_MAX);
+    for (let pauseMs = 0; this.isKnown;) {
+      await tasks.sleep(pauseMs);
+      pauseMs = HEAL_RETRY_MS;
+      if (!this.isKnown || isInQuarantine()) continue;
+      try {
+        await checkpointer.writeAnew();
+        log.info("healed the database file by rewriting it; check the disk", { "path": directory.database.path });
+      } catch (error) {
+        tasks.throwIfStopped();
+        pauseMs = backoff.next();
         log.warn("cannot heal the database file yet", {
           "error": (error as Error).message,
-          "retry-in": formatDuration(retryMs),
+          "retry-in": formatDuration(pauseMs),
         });
       }
-      return retryMs;
     }
   }
 }

@@ -1,29 +1,28 @@
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { KeyValueHash, Store } from "../../state/mvcc/mod.ts";
-import type { Job } from "../../base/steps.ts";
-import type { Statistics } from "../core/mod.ts";
+import type { Core } from "../core/mod.ts";
 
 /** Why there is no hash at a revision. "unreadable": a value on this member's disk is damaged. */
 export type KvHashError = "compacted" | "future_revision" | "unreadable";
-/** The hash, and the revision of the store when it was asked for; or why there is none. */
+/** The hash, and the revision of the store at the time of the call; or why there is none. */
 export type KvHashSettle = (hash: KeyValueHash | undefined, revision: number, error: KvHashError | undefined) => void;
 
-export interface KvHashParts {
-  readonly store: Store;
-  readonly statistics: Statistics;
-  readonly runJob: (job: Job) => void;
-  readonly nowMs: () => number;
-  /** Hashes all rows (Store.hashRows), and not only what etcd's HashKV covers. Default: false. */
-  readonly isWhole?: boolean;
-}
-
-/** Hashes the revisions up to one (0 or less: the newest) in the background, or finds the hash that a compaction left. */
-export function hashKv(parts: KvHashParts, upTo: number, isCancelled: () => boolean, settle: KvHashSettle): void {
-  const { store, statistics, runJob, nowMs, isWhole = false } = parts;
+/**
+ * Hashes the revisions up to one (0 or less: the newest) in the background. "hashKv" is etcd's HashKV, which may be the hash
+ * that a compaction left; "hashRows" covers all rows as they are now.
+ */
+export function hashStore(
+  { statistics, runJob, nowMs }: Core,
+  store: Store,
+  method: "hashKv" | "hashRows",
+  upTo: number,
+  settle: KvHashSettle,
+  isCancelled: () => boolean = () => false,
+): void {
   const { revision } = store;
   // A compaction's hash is combined from checksums, so it would vouch for the damaged value.
   if (store.damagedCount > 0) return settle(undefined, revision, "unreadable");
-  const job = isWhole ? store.hashRows(upTo) : store.hashKv(upTo);
+  const job = store[method](upTo);
   if (job === "compacted") return settle(undefined, revision, "compacted");
   if (job === "future") return settle(undefined, revision, "future_revision");
   const startMs = nowMs();

@@ -1,47 +1,26 @@
 import { formatDuration } from "../../base/duration.ts";
-import type { Clock } from "../../io/clock.ts";
-import { idText, type Membership, quorumOf } from "../../cluster/membership/mod.ts";
+import { idText, quorumOf } from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
-import type { KvHash, PeerHashError } from "./corruption.ts";
-import type { KvHashSettle } from "./kv_hash.ts";
+import type { IntegrityParts, KvHash } from "./parts.ts";
 import { areContradictory, type Position, type PositionedStore } from "./position.ts";
 
-/** Tries of one comparison, and the pause between them. Members can be compared only after the same compaction. */
+/** Attempts of one comparison, and the pause between them. Members can be compared only after the same compaction. */
 export const STATE_COMPARISONS_MAX = 10;
 export const STATE_COMPARISON_PAUSE_MS = 500;
-
-/** A quorum of other members agrees on other data. */
-export interface Difference {
-  readonly kind: "different";
-  readonly members: readonly bigint[];
-  /** Theirs and this member's, each with the revision that it covers. */
-  readonly hash: KvHash;
-  readonly ownHash: Pick<KvHash, "hash" | "hashRevision">;
-}
 
 /** How a state compares with those of the other members. */
 export type Judgement =
   | { readonly kind: "same" }
-  | Difference
+  /** A quorum of peers, `members`, agrees on other data. */
+  | { readonly kind: "different"; readonly members: readonly bigint[]; readonly hash: KvHash; readonly ownHash: KvHash }
   /** All have responded and no quorum agrees, or a member cannot take part. */
   | { readonly kind: "disputed"; readonly reason: string }
   /** Too few have responded, or they were at other revisions. `members` have responded, if they are a quorum; else empty. */
   | { readonly kind: "unknown"; readonly reason: string; readonly members: readonly bigint[] };
 
-type HashAnswer = KvHash | PeerHashError | "other_program";
+type MajorityParts = Pick<IntegrityParts, "tasks" | "peerIds" | "rowsHash" | "ask">;
 
-export interface MajorityParts {
-  readonly clock: Clock;
-  readonly membership: Membership;
-  readonly memberId: bigint;
-  /** Hashes all revisions of a store, as its rows are now. */
-  readonly hashRows: (store: Store, settle: KvHashSettle) => void;
-  /** The same of another member, up to a revision. */
-  readonly askHashRows: (to: bigint, revision: number) => Promise<HashAnswer>;
-  readonly askPosition: (to: bigint) => Promise<Position | undefined>;
-}
-
-/** The positions seen during the tries of one comparison. Under load only those of different tries may contradict. */
+/** The positions seen during the attempts of one comparison. Under load only those of different attempts may contradict. */
 interface Sightings {
   readonly store: Store;
   readonly own: Position[];
@@ -63,7 +42,7 @@ export class Majority {
 
   /** Whether enough members respond for a comparison to have a result. Hashes nothing. */
   async canJudge(): Promise<boolean> {
-    const others = this.#others;
+    const others = this.#parts.peerIds();
     return others.length > 0 && (await this.#positionsOf(others)).length >= agreeingMin(others);
   }
 
@@ -72,17 +51,18 @@ export class Majority {
    * none of their revisions. `catchUp` resolves to a state that holds everything committed before the call.
    */
   async isComplete(catchUp: () => Promise<PositionedStore>): Promise<boolean> {
-    const others = this.#others;
+    const others = this.#parts.peerIds();
     const positions = await this.#positionsOf(others);
     const { position: own } = await catchUp();
     return positions.filter((other) => !areContradictory(own, other)).length >= agreeingMin(others);
   }
 
-  /** `prepare` is called before each try, and brings the state to where the cluster is. */
+  /** `prepare` is called before each attempt, and brings the state to where the cluster is. */
   async judge(prepare: () => Promise<PositionedStore>): Promise<Judgement> {
-    const { clock } = this.#parts;
+    const { tasks } = this.#parts;
     let seen: Sightings | undefined;
     for (let count = 1;; count++) {
+      tasks.throwIfStopped();
       const { store, position } = await prepare();
       if (seen?.store !== store) seen = { store, own: [], others: new Map() };
       seen.own.push(position);
@@ -92,45 +72,38 @@ export class Majority {
         const forMs = STATE_COMPARISON_PAUSE_MS * STATE_COMPARISONS_MAX;
         return { ...judgement, reason: `${judgement.reason}, for ${formatDuration(forMs)}` };
       }
-      await new Promise<void>((resolve) => void clock.after(STATE_COMPARISON_PAUSE_MS, resolve));
+      await tasks.sleep(STATE_COMPARISON_PAUSE_MS);
     }
   }
 
-  get #others(): bigint[] {
-    const { membership, memberId } = this.#parts;
-    return membership.list().map(({ id }) => id).filter((id) => id !== memberId);
-  }
-
   async #judgeOnce(seen: Sightings): Promise<Judgement> {
-    const { hashRows, askHashRows } = this.#parts;
-    const others = this.#others;
+    const { rowsHash, ask } = this.#parts;
+    const others = this.#parts.peerIds();
     if (others.length === 0) return { kind: "disputed", reason: "there is no other member to compare with" };
-    const own = await new Promise<Parameters<KvHashSettle>[0]>((resolve) => hashRows(seen.store, resolve));
+    const own = await rowsHash(seen.store);
     if (own === undefined) return { kind: "unknown", reason: "a compaction interrupted the comparison", members: [] };
-    const answers = await Promise.all(others.map((id) => askHashRows(id, own.hashRevision)));
-    const foreign = others.find((_, i) => answers[i] === "other_program");
+    const responses = await Promise.all(others.map((id) => ask.hashRows(id, own.hashRevision)));
+    const foreign = others.find((_, i) => responses[i] === "other_program");
     if (foreign !== undefined) {
       return { kind: "disputed", reason: `member ${idText(foreign)} runs a program that cannot take part in a repair` };
     }
     // A member that counts revisions differently may never be comparable, or may agree up to the revision that was hashed.
-    const answered = others.filter((_, i) => answers[i] !== undefined);
-    const contradicting = await this.#contradicting(answered, seen);
-    const hashes = answers.map((answer, i) => {
-      if (typeof answer !== "object" || answer.compactRevision !== own.compactRevision) return undefined;
-      return answer.hash === own.hash && contradicting.includes(others[i]) ? undefined : answer;
+    const responding = others.filter((_, i) => responses[i] !== undefined);
+    const contradicting = await this.#contradicting(responding, seen);
+    const hashes = responses.map((response, i) => {
+      if (typeof response !== "object" || response.compactRevision !== own.compactRevision) return undefined;
+      return response.hash === own.hash && contradicting.includes(others[i]) ? undefined : response;
     });
-    if (hashes.filter((answer) => answer?.hash === own.hash).length >= agreeingMin(others)) return { kind: "same" };
+    if (hashes.filter((response) => response?.hash === own.hash).length >= agreeingMin(others)) return { kind: "same" };
     const quorum = quorumOf(others.length + 1);
-    const agreed = findAgreed(others, hashes, quorum);
+    const differing = others.filter((id, i) => contradicting.includes(id) || (hashes[i] ?? own).hash !== own.hash);
+    const agreed = groupByHash(others, hashes).find(({ members }) => members.length >= quorum) ??
+      (differing.length >= quorum ? await this.#compareOthers(differing, quorum) : undefined);
     if (agreed !== undefined) return { kind: "different", ...agreed, ownHash: own };
 
-    const differing = others.filter((id, i) => contradicting.includes(id) || (hashes[i] ?? own).hash !== own.hash);
-    const agreedElsewhere = differing.length >= quorum ? await this.#compareOthers(differing, quorum) : undefined;
-    if (agreedElsewhere !== undefined) return { kind: "different", ...agreedElsewhere, ownHash: own };
-
     const elsewhere = others.filter((_, i) => hashes[i] === undefined);
-    const members = answered.length >= quorum ? answered : [];
-    const silent = others.find((id) => !answered.includes(id));
+    const members = responding.length >= quorum ? responding : [];
+    const silent = others.find((id) => !responding.includes(id));
     if (silent !== undefined) return { kind: "unknown", reason: `member ${idText(silent)} reports no hash`, members };
     const open = differing.length >= quorum ? elsewhere[0] : elsewhere.find((id) => !contradicting.includes(id));
     if (open === undefined) return { kind: "disputed", reason: "no quorum of members holds the same data" };
@@ -140,7 +113,7 @@ export class Majority {
   /** Those of these members whose position proves that their data is not this member's. */
   async #contradicting(ids: readonly bigint[], seen: Sightings): Promise<bigint[]> {
     await Promise.all(ids.map(async (id) => {
-      const position = await this.#parts.askPosition(id);
+      const position = await this.#parts.ask.position(id);
       if (position !== undefined) seen.others.set(id, [...seen.others.get(id) ?? [], position]);
     }));
     return ids.filter((id) =>
@@ -150,33 +123,34 @@ export class Majority {
 
   /** Leaves out members that do not respond. */
   async #positionsOf(ids: readonly bigint[]): Promise<Position[]> {
-    const positions = await Promise.all(ids.map((id) => this.#parts.askPosition(id)));
+    const positions = await Promise.all(ids.map((id) => this.#parts.ask.position(id)));
     return positions.filter((position) => position !== undefined);
   }
 
   /** Compares other members with one another, at a revision that all of them have. */
-  async #compareOthers(ids: readonly bigint[], quorum: number): Promise<Agreed | undefined> {
-    const { askHashRows } = this.#parts;
+  async #compareOthers(ids: readonly bigint[], quorum: number): Promise<HashGroup | undefined> {
     const revisions = (await this.#positionsOf(ids)).map(({ revision }) => revision);
     if (revisions.length < quorum) return undefined;
     const revision = Math.min(...revisions);
-    return findAgreed(ids, await Promise.all(ids.map((id) => askHashRows(id, revision))), quorum);
+    const hashes = await Promise.all(ids.map((id) => this.#parts.ask.hashRows(id, revision)));
+    return groupByHash(ids, hashes).find(({ members }) => members.length >= quorum);
   }
 }
 
-type Agreed = Pick<Difference, "members" | "hash">;
+export interface HashGroup {
+  readonly hash: KvHash;
+  readonly members: bigint[];
+}
 
-/** The hash that a quorum of these members reports, if there is one. */
-function findAgreed(ids: readonly bigint[], answers: readonly HashAnswer[], quorum: number): Agreed | undefined {
-  for (const hash of answers) {
+/** Groups the members that reported a hash by what they hold, in the order of their first members. */
+export function groupByHash(ids: readonly bigint[], hashes: readonly (KvHash | string | undefined)[]): HashGroup[] {
+  const groups = new Map<string, HashGroup>();
+  for (const [i, hash] of hashes.entries()) {
     if (typeof hash !== "object") continue;
-    const members = ids.filter((_, i) => {
-      const other = answers[i];
-      return typeof other === "object" && other.hash === hash.hash && other.compactRevision === hash.compactRevision;
-    });
-    if (members.length >= quorum) return { members, hash };
+    const key = `${hash.compactRevision} ${hash.hash}`;
+    groups.set(key, { hash, members: [...groups.get(key)?.members ?? [], ids[i]] });
   }
-  return undefined;
+  return [...groups.values()];
 }
 
 /** How many other members must hold the same data. In a cluster of two, the other one is all there is to agree with. */

@@ -12,17 +12,28 @@
  *     and never while the state is broken.
  *  4. A database that was found to differ is kept until an operator deletes it.
  *
- * Read: kv_hash, state_hash, position, corruption, majority, lineage (json_file), first_contact, agreement, quarantine
- * (quarantine_record, evidence), state_rebuild (row_digest), damage, scrub; assemble.
+ * `Quarantine` holds the state, and executes what the pure `decide` returns. In every state but the first, the member serves no
+ * client, votes, and leaves it to others to lead.
+ *
+ *   state      event                                                              next state
+ *   serving    a quorum of peers agrees on other data (`Majority`)                confirmed
+ *   serving    a value is lost (`Damage`), or the last run ended in quarantine    suspected
+ *   suspected  the data matches a quorum's, or the lost values are back or gone   serving
+ *   confirmed  the data matches a quorum's                                        serving
+ *   any other  a peer's database, with the WAL replayed, matches its reference    rebuilt
+ *   rebuilt    the database is rewritten                                          serving
+ *   any other  a `Hold` forbids the repair, or an attempt fails                   unchanged
+ *
+ * Comparisons begin at the start, at compactions and at differing positions (corruption.ts), and once for each data directory
+ * (agreement.ts). The scrub and any failed read report to `Damage`, which rewrites the file unless a value is lost.
  */
 
-export { CorruptionError, type KvHash, type PeerHashError, type RepairAnswer } from "./corruption.ts";
-export type { KvHashError, KvHashSettle } from "./kv_hash.ts";
+export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";
+export { CorruptionError } from "./corruption.ts";
 export { asOriginReport, type OriginReport } from "./first_contact.ts";
 export { parseObject } from "./json_file.ts";
-export { asPosition, type Position } from "./position.ts";
-export { QUARANTINE_HOLD_TEXTS } from "./quarantine.ts";
-export { QuarantineFile } from "./quarantine_record.ts";
+export { hashStore, type KvHashError, type KvHashSettle } from "./kv_hash.ts";
+export type { KvHash, PeerHashError, RepairResponse } from "./parts.ts";
+export { asPosition, type Position, positioned } from "./position.ts";
+export { readQuarantine } from "./quarantine_record.ts";
 export { type HashSettle, hashWhole } from "./state_hash.ts";
-export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";
-export { lostValuesIn } from "./quarantine_record.ts";

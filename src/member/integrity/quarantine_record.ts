@@ -1,12 +1,14 @@
 /**
- * What a member remembers of its quarantine, in `snap/db.quarantine`: one line of JSON, in milliseconds since 1970.
+ * What a quarantine leaves in `member/snap`. `db.quarantine` is one line of JSON, in milliseconds since 1970:
  *
  *     {"foundMs":1766602707000,"previousMs":0,"isOver":false,"copy":1}
  *
- * A quarantine for damage adds `"lost":[{"main":7,"sub":0,"checksum":3735928559}]`.
+ * A quarantine for damage adds `"lost":[{"main":7,"sub":0,"checksum":3735928559}]`. Databases that were found to differ are
+ * kept as `db.diverged`, `db.diverged.2` and so on. Only an operator deletes them.
  */
 import type { Disk } from "../../io/disk.ts";
-import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
+import type { Logger } from "../../io/log.ts";
+import type { DataDirectory } from "../../storage/data_directory.ts";
 import { readJsonFile, writeJsonFile } from "./json_file.ts";
 
 /** A value that could not be read: its revision, and the checksum with which it was written. */
@@ -18,55 +20,101 @@ export interface LostValue {
 
 /** Lost values that a record lists. Others are found again by the next read or rewrite. */
 export const LOST_VALUES_MAX = 48;
+/** Each is as large as the database. With this many, self-repair waits until one is deleted. */
+export const DIVERGED_COPIES_MAX = 5;
 
 export interface QuarantineRecord {
   /** When the member's data was found to differ; 0: never. */
   readonly foundMs: number;
   /** The time before that; 0: there was none. */
   readonly previousMs: number;
-  /** It has been put right since. */
+  /** The quarantine has ended. */
   readonly isOver: boolean;
-  /** The number under which the database of this quarantine is kept (see Evidence); 0: none is chosen yet. */
+  /** The number under which the database of this quarantine is kept; 0: none is chosen yet. */
   readonly copy: number;
   /** Present if the state is not known to differ from that of the others, but these values of it cannot be read. */
   readonly lost?: readonly LostValue[] | undefined;
 }
 
-export const NO_QUARANTINE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: true, copy: 0 };
+const NO_QUARANTINE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: true, copy: 0 };
 
-/** Somebody was writing here. The member looks for itself whether its data differs. */
+/** Stands for a damaged file: the member verifies its data before it serves. */
 const UNREADABLE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: false, copy: 0 };
 
 const NAME = "db.quarantine";
 
 export class QuarantineFile {
   readonly #disk: Disk;
-  readonly #directory: SnapshotDirectory;
+  readonly #directory: DataDirectory;
+  readonly #log: Logger;
+  #writing: Promise<void> = Promise.resolve();
+  record: QuarantineRecord = NO_QUARANTINE;
 
-  constructor(disk: Disk, directory: SnapshotDirectory) {
+  constructor(disk: Disk, directory: DataDirectory, log: Logger) {
     this.#disk = disk;
     this.#directory = directory;
+    this.#log = log;
   }
 
-  /** As it was when the process started. Rejects with DiskError. */
-  async read(): Promise<QuarantineRecord> {
-    if (!this.#directory.hadAtStart(NAME)) return NO_QUARANTINE;
-    return await readRecord(this.#disk, this.#directory.path);
+  /** Reads the record as it was when the process started. Rejects with DiskError. */
+  async load(): Promise<void> {
+    const { snapshots } = this.#directory;
+    if (snapshots.hadAtStart(NAME)) this.record = await readQuarantine(this.#disk, snapshots.path);
   }
 
-  /** Durable once it resolves. Rejects with DiskError; the file is then as it was, or as it was to be. */
-  write(record: QuarantineRecord): Promise<void> {
-    return writeJsonFile(this.#disk, this.#directory.path, NAME, record);
+  /** Changes the record at once, and writes it after earlier writes. A failure is only logged: the state stays right. */
+  update(change: Partial<QuarantineRecord>): Promise<void> {
+    this.record = { ...this.record, ...change };
+    const write = (): Promise<void> => writeJsonFile(this.#disk, this.#directory.snapshots.path, NAME, this.record);
+    return this.#writing = this.#writing.then(write).catch(({ message: error }) =>
+      this.#log.warn("cannot record the quarantine state; after a restart it is found by the next comparison", {
+        error,
+      })
+    );
+  }
+
+  settled(): Promise<void> {
+    return this.#writing;
+  }
+
+  async canKeepCopy(): Promise<boolean> {
+    return await this.#copyNumber() > 0;
+  }
+
+  /**
+   * Hard-links the database, and returns true if that was done now. The name is recorded first, so that a restart makes no
+   * second copy. A file system without hard links is no reason to stay in quarantine.
+   */
+  async keepCopy(): Promise<boolean> {
+    const copy = await this.#copyNumber(), path = this.#pathOf(copy);
+    if (copy !== this.record.copy) await this.update({ copy });
+    try {
+      if (copy === 0 || await this.#disk.stat(path) !== undefined) return false;
+      await this.#disk.link(this.#directory.database.path, path);
+      await this.#disk.syncDirectory(this.#directory.snapshots.path);
+      this.#log.info("kept the diverged database", { path });
+      return true;
+    } catch (error) {
+      this.#log.warn("cannot keep the diverged database", { path, "error": (error as Error).message });
+      return false;
+    }
+  }
+
+  /** The number of this quarantine's copy, or else a free one; 0 if none is free. */
+  async #copyNumber(): Promise<number> {
+    if (this.record.copy > 0) return this.record.copy;
+    for (let copy = 1; copy <= DIVERGED_COPIES_MAX; copy++) if (!await this.#disk.stat(this.#pathOf(copy))) return copy;
+    return 0;
+  }
+
+  #pathOf(copy: number): string {
+    return `${this.#directory.snapshots.path}/db.diverged${copy === 1 ? "" : `.${copy}`}`;
   }
 }
 
-/** For offline tools: the values that the member of this `snap` directory has found damaged. Rejects with DiskError. */
-export async function lostValuesIn(disk: Disk, directory: string): Promise<readonly LostValue[]> {
-  if (await disk.stat(`${directory}/${NAME}`) === undefined) return [];
-  return (await readRecord(disk, directory)).lost ?? [];
-}
-
-async function readRecord(disk: Disk, directory: string): Promise<QuarantineRecord> {
+/** Reads the record in a `snap` directory. Rejects with DiskError. */
+export async function readQuarantine(disk: Disk, directory: string): Promise<QuarantineRecord> {
+  if (await disk.stat(`${directory}/${NAME}`) === undefined) return NO_QUARANTINE;
   const { foundMs, previousMs, isOver, copy = 0, lost } = await readJsonFile(disk, `${directory}/${NAME}`) ?? {};
   const isSound = [foundMs, previousMs, copy].every(Number.isFinite) && typeof isOver === "boolean" &&
     (lost === undefined || (Array.isArray(lost) && lost.every(isLostValue)));

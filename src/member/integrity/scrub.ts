@@ -1,12 +1,7 @@
 import { formatDuration } from "../../base/duration.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import { DiskError } from "../../io/disk.ts";
-import type { Entropy } from "../../io/entropy.ts";
-import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
-import type { Database } from "../../storage/database.ts";
-import type { MemberOptions, Statistics } from "../core/mod.ts";
+import type { Core, MemberOptions } from "../core/mod.ts";
 import { type Damage, verifyRows } from "./damage.ts";
 
 /** The first pass begins this long after the start, when the member has caught up and its clients have filled the cache. */
@@ -16,14 +11,8 @@ const SCRUB_READ_SIZE = 1024 * 1024;
 /** Pause before the meta pages are read again, if a checkpoint was writing them. */
 const META_RETRY_MS = 100;
 
-export interface ScrubParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly entropy: Entropy;
-  readonly keyspace: Keyspace;
-  readonly statistics: Statistics;
-  readonly database: Database;
-  readonly damage: Pick<Damage, "onFile" | "verifyBetween" | "isKnown">;
+export interface ScrubParts extends Core {
+  readonly damage: Damage;
   readonly settings: NonNullable<MemberOptions["scrub"]>;
 }
 
@@ -36,27 +25,16 @@ export interface ScrubParts {
  */
 export class Scrub {
   readonly #parts: ScrubParts;
-  #timer: Timer | undefined;
-  #isStopped = false;
 
   constructor(parts: ScrubParts) {
     this.#parts = parts;
   }
 
-  start(): void {
-    if (this.#parts.settings.intervalMs > 0) void this.#run();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-  }
-
-  async #run(): Promise<void> {
-    const { clock, log, statistics, database, damage, settings: { intervalMs } } = this.#parts;
+  async run(): Promise<void> {
+    const { clock, log, statistics, directory: { database }, damage, settings: { intervalMs } } = this.#parts;
     const delayMs = Math.min(FIRST_PASS_DELAY_MS, intervalMs);
     for (let pauseMs = delayMs;;) {
-      await this.#pause(pauseMs);
+      await this.#parts.tasks.sleep(pauseMs);
       const { state } = database;
       const startMs = clock.monotonicMs();
       pauseMs = delayMs;
@@ -111,12 +89,12 @@ export class Scrub {
 
   /** Reads the meta pages and the checksums themselves, as a start would. */
   async #checkMetas({ file }: BoltDatabase): Promise<void> {
-    const { database, damage } = this.#parts;
+    const { directory: { database }, damage } = this.#parts;
     // A checkpoint that commits between two of these reads looks like damage, so only a finding that is repeated counts.
     let suspected: BoltDatabase | undefined;
     for (;;) {
       const { state } = database;
-      if (state?.file !== file || this.#isStopped) return;
+      if (state?.file !== file) return;
       const problem = await BoltDatabase.open(file).then((found) => {
         const isLost = found.txid < state.txid || found.checksums !== state.checksums;
         return found.damage?.message ?? (isLost ? "its newest meta page is not what was written" : undefined);
@@ -124,13 +102,13 @@ export class Scrub {
       if (problem === undefined) return;
       if (suspected === database.state) return damage.onFile(file, problem);
       suspected = state;
-      await this.#pause(META_RETRY_MS);
+      await this.#parts.tasks.sleep(META_RETRY_MS);
     }
   }
 
   /** Returns why the bytes could not be read. The file is held only meanwhile, or a replaced one would keep its disk space. */
   async #read(target: Uint8Array, position: number): Promise<string | undefined> {
-    const held = this.#parts.database.hold();
+    const held = this.#parts.directory.database.hold();
     try {
       return await held.readUncached(target, position) === target.length ? undefined : "the file ends too early";
     } catch (error) {
@@ -149,24 +127,17 @@ export class Scrub {
   }
 
   #isPresent({ file }: BoltDatabase): boolean {
-    return !this.#isStopped && this.#parts.database.state?.file === file;
+    return !this.#parts.tasks.isStopped && this.#parts.directory.database.state?.file === file;
   }
 
   #pace(size: number): Promise<void> {
     const { statistics, settings } = this.#parts;
     statistics.scrubbedSize += size;
-    return this.#pause(1000 * size / settings.bytesPerSecond);
-  }
-
-  /** Never resolves after `stop`. */
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      if (!this.#isStopped) this.#timer = this.#parts.clock.after(ms, resolve);
-    });
+    return this.#parts.tasks.sleep(1000 * size / settings.bytesPerSecond);
   }
 
   #randomBelow(count: number): number {
-    return new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getUint32(0) % count;
+    return new DataView(this.#parts.options.entropy.fill(new Uint8Array(4)).buffer).getUint32(0) % count;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Maintenance.Hash: one checksum over everything a member stores, as etcd computes it over its database: CRC-32C of each
- * bucket's name followed by its keys and values, buckets and keys in byte order. What changes without a client's doing
- * (consistent index, term, storage version) is left out. A compaction that is on its way counts as carried out.
+ * bucket's name followed by its keys and values, buckets and keys in byte order. What changes without any request
+ * (consistent index, term, storage version) is left out. A compaction in progress counts as complete.
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
@@ -11,8 +11,8 @@ import type { Membership } from "../../cluster/membership/mod.ts";
 import { RevisionCursor, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../../state/mvcc/mod.ts";
 import type { ConfState } from "../../cluster/raft/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
-import { type Job, jobOf, type Steps } from "../../base/steps.ts";
-import type { Replica, Statistics } from "../core/mod.ts";
+import { jobOf, type Steps } from "../../base/steps.ts";
+import type { Core } from "../core/mod.ts";
 
 export interface HashedState {
   readonly keyspace: Keyspace;
@@ -20,26 +20,18 @@ export interface HashedState {
   readonly confState: ConfState;
 }
 
-export interface WholeHashParts {
-  readonly replica: Replica;
-  readonly confState: () => ConfState;
-  readonly statistics: Statistics;
-  readonly runJob: (job: Job) => void;
-  readonly nowMs: () => number;
-}
-
 /** Gets a checksum over everything stored, with the revision that it was taken at. Undefined: a value could not be read. */
 export type HashSettle = (hash: number | undefined, revision: number) => void;
 
 /** Hashes the next whole state in the background. */
-export function hashWhole({ replica, confState, statistics, runJob, nowMs }: WholeHashParts, settle: HashSettle): void {
+export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, settle: HashSettle): void {
   const startMs = nowMs();
   replica.whenWhole(() => {
     const { keyspace, membership } = replica;
     const { revision } = keyspace.store;
     if (keyspace.store.damagedCount > 0) return settle(undefined, revision);
     const window = new ValueWindow(keyspace.store, "scan");
-    const steps = hashState({ keyspace, membership, confState: confState() }, window);
+    const steps = hashState({ keyspace, membership, confState: raft.confState }, window);
     runJob(jobOf(steps, (hash) => {
       statistics.hashSeconds.observe((nowMs() - startMs) / 1000);
       const isValid = window.error === undefined;

@@ -1,10 +1,10 @@
 import { formatDuration } from "../../base/duration.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText, type Membership } from "../../cluster/membership/mod.ts";
 
 export interface LeaderTransferParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly membership: Membership;
   readonly memberId: bigint;
@@ -23,7 +23,6 @@ export type TransferSettle = (error: TransferError | undefined) => void;
 /** Hands the leadership to another member because somebody asked for it. */
 export class LeaderTransfer {
   readonly #parts: LeaderTransferParts;
-  readonly #waiting = new Map<Timer, TransferSettle>();
 
   constructor(parts: LeaderTransferParts) {
     this.#parts = parts;
@@ -31,7 +30,7 @@ export class LeaderTransfer {
 
   /** Settles once the target leads, at once where it does already; `timeoutMs` is all it waits. */
   begin(target: bigint, settle: TransferSettle): void {
-    const { clock, log, membership, memberId, leader, transfer } = this.#parts;
+    const { tasks, log, membership, memberId, leader, transfer } = this.#parts;
     if (leader() !== memberId) return settle("not_leader");
     const member = membership.get(target);
     if (member === undefined || member.isLearner) return settle("bad_leader_transferee");
@@ -40,41 +39,27 @@ export class LeaderTransfer {
       "current-leader-member-id": idText(memberId),
       "transferee-member-id": idText(target),
     });
-    const startMs = clock.monotonicMs();
+    const startMs = tasks.monotonicMs();
     transfer(target);
-    this.#waitFor(target, startMs, (error) => {
+    void this.#waitFor(target, startMs, (error) => {
       if (error === undefined) {
         log.info("leadership transfer finished", {
           "local-member-id": idText(memberId),
           "old-leader-member-id": idText(memberId),
           "new-leader-member-id": idText(target),
-          took: formatDuration(clock.monotonicMs() - startMs),
+          took: formatDuration(tasks.monotonicMs() - startMs),
         });
       }
       settle(error);
     });
   }
 
-  /** Ends all waiting: this member will not see the transfer succeed. */
-  stop(): void {
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    for (const [timer, settle] of waiting) {
-      timer.cancel();
-      settle("leader_transfer_timeout");
+  async #waitFor(target: bigint, startMs: number, settle: TransferSettle): Promise<void> {
+    const { tasks, leader, tickMs, timeoutMs } = this.#parts;
+    while (leader() !== target) {
+      if (tasks.isStopped || tasks.monotonicMs() - startMs >= timeoutMs) return settle("leader_transfer_timeout");
+      await tasks.sleep(tickMs).catch(() => {});
     }
-  }
-
-  #waitFor(target: bigint, startMs: number, settle: TransferSettle): void {
-    const { clock, leader, tickMs, timeoutMs } = this.#parts;
-    if (leader() === target) return settle(undefined);
-    const timer = clock.every(tickMs, () => {
-      const isDone = leader() === target;
-      if (!isDone && clock.monotonicMs() - startMs < timeoutMs) return;
-      timer.cancel();
-      this.#waiting.delete(timer);
-      settle(isDone ? undefined : "leader_transfer_timeout");
-    });
-    this.#waiting.set(timer, settle);
+    settle(undefined);
   }
 }

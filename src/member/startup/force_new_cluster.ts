@@ -5,11 +5,11 @@ import { ChangeType, idText, memberJson, type Membership, promotionJson } from "
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import type { Disk } from "../../io/disk.ts";
-import { QuarantineFile } from "../integrity/mod.ts";
+import { readQuarantine } from "../integrity/mod.ts";
 
 /** Rejects with DataDirectoryError, before anything is changed: alone, this member could never have its data verified. */
 export async function refuseQuarantined(disk: Disk, { snapshots, database }: DataDirectory): Promise<void> {
-  if ((await new QuarantineFile(disk, snapshots).read()).isOver) return;
+  if ((await readQuarantine(disk, snapshots.path)).isOver) return;
   throw new DataDirectoryError(
     "--force-new-cluster is refused: this member is in quarantine because its data differs from that of the majority, " +
       "or is damaged. Force the new cluster from another member, or restore a backup. To use this data anyway, run " +

@@ -1,7 +1,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { formatDuration } from "../../base/duration.ts";
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
@@ -12,7 +12,7 @@ import type { Requests } from "../loop/mod.ts";
 const RETRY_MS = 250;
 
 export interface PublicationParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly memberId: bigint;
   readonly clusterId: bigint;
@@ -26,8 +26,6 @@ export interface PublicationParts {
 export class Publication {
   readonly #parts: PublicationParts;
   #again: () => void = () => {};
-  #pause: Timer | undefined;
-  #isStopped = false;
 
   constructor(parts: PublicationParts) {
     this.#parts = parts;
@@ -35,28 +33,28 @@ export class Publication {
 
   /** Resolves once it is done. Rejects if the member stops before. */
   async run(): Promise<void> {
-    const { clock, log, memberId, clusterId, name, clientUrls, timeoutMs } = this.#parts;
+    const { tasks, log, memberId, clusterId, name, clientUrls, timeoutMs } = this.#parts;
     const request = create(ClusterMemberAttrSetRequestSchema, {
       memberID: memberId,
       memberAttributes: { name, clientUrls: [...clientUrls] },
     });
     const body = toBinary(ClusterMemberAttrSetRequestSchema, request);
     let loggedMs = -Infinity;
+    tasks.onStop(() => this.#again());
     for (;;) {
       const interrupted = new Promise<"interrupted">((resolve) => this.#again = () => resolve("interrupted"));
       const error = await Promise.race([this.#propose(body), interrupted]);
       if (error === undefined) break;
-      if (error === "stopped" || this.#isStopped) throw new Error("the member is stopped");
+      tasks.throwIfStopped();
       if (error === "interrupted") continue;
-      if (clock.monotonicMs() - loggedMs >= timeoutMs) {
-        loggedMs = clock.monotonicMs();
+      if (tasks.monotonicMs() - loggedMs >= timeoutMs) {
+        loggedMs = tasks.monotonicMs();
         log.warn("failed to publish local member to cluster through raft", {
           "local-member-id": idText(memberId),
           error,
         });
       }
-      await Promise.race([new Promise<void>((resolve) => this.#pause = clock.after(RETRY_MS, resolve)), interrupted]);
-      this.#pause?.cancel();
+      await Promise.race([tasks.sleep(RETRY_MS), interrupted]);
     }
     log.info("published local member to cluster through raft", {
       "local-member-id": idText(memberId),
@@ -70,12 +68,6 @@ export class Publication {
    * whole timeout.
    */
   onInstalled(): void {
-    this.#again();
-  }
-
-  /** Makes `run` reject. Call it after pending proposals have been failed. */
-  stop(): void {
-    this.#isStopped = true;
     this.#again();
   }
 

@@ -2,7 +2,7 @@ import { create, type MessageInitShape, type MessageShape } from "@bufbuild/prot
 import { SERIES_HOUR_STEP_MS } from "./limits.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import type { ProcessFigures } from "../core/mod.ts";
@@ -12,7 +12,7 @@ import { Series } from "./series.ts";
 export interface FiguresParts {
   /** See Member.hasKnownDamage. */
   readonly isDamaged: () => boolean;
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly raft: Raft;
   readonly memberId: bigint;
   readonly membership: Membership;
@@ -34,20 +34,15 @@ export class Figures {
   readonly #series = new Series(READING_NAMES);
   readonly #startMs: number;
   #latest: readonly number[] = [];
-  #timer: Timer | undefined;
 
   constructor(parts: FiguresParts) {
     this.#parts = parts;
-    this.#startMs = parts.clock.wallMs();
+    this.#startMs = parts.tasks.wallMs();
   }
 
   start(): void {
     this.#read();
-    this.#timer = this.#parts.clock.every(SERIES_HOUR_STEP_MS, () => this.#read());
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
+    this.#parts.tasks.every(SERIES_HOUR_STEP_MS, () => this.#read());
   }
 
   /** This member as the others see it; how far it is behind them, only they know. */
@@ -74,7 +69,7 @@ export class Figures {
       callsPerSecond: this.#latest[READING_NAMES.indexOf("calls_per_second")] || 0,
       certificateEndMs: BigInt(certificateEndMs),
       startMs: BigInt(Math.round(this.#startMs)),
-      nowMs: BigInt(Math.round(this.#parts.clock.wallMs())),
+      nowMs: BigInt(Math.round(this.#parts.tasks.wallMs())),
       peerLatencies: peerLatencies.filter((peer) => membership.get(peer.memberId) !== undefined),
       leaderId: raft.leader,
       commitIndex: BigInt(raft.commitIndex),
@@ -112,8 +107,8 @@ export class Figures {
   }
 
   #read(): void {
-    const { clock, host, sources } = this.#parts;
-    this.#latest = this.#readings.read(clock.monotonicMs(), { ...sources(), host: host() });
-    this.#series.add(clock.wallMs(), this.#latest);
+    const { tasks, host, sources } = this.#parts;
+    this.#latest = this.#readings.read(tasks.monotonicMs(), { ...sources(), host: host() });
+    this.#series.add(tasks.wallMs(), this.#latest);
   }
 }

@@ -4,11 +4,13 @@ import { Promotions } from "../../../src/member/cluster/promotions.ts";
 import type { ReconfigurationSettle } from "../../../src/member/cluster/reconfiguration.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
 import { NO_MEMBER } from "../../../src/cluster/raft/mod.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 /** Member 1, which does not lead unless it is told to, and a leader that answers as it is told. */
 class World {
   readonly clock = new SimulatedClock();
+  readonly tasks = new TaskGroup(this.clock);
   leader = 2n;
   isLeading = false;
   answer: PromotionAnswer | undefined;
@@ -16,7 +18,7 @@ class World {
   readonly results: string[] = [];
   readonly statistics = new Statistics();
   readonly promotions: Promotions = new Promotions({
-    clock: this.clock,
+    tasks: this.tasks,
     memberId: 1n,
     leader: () => this.leader,
     promote: (_id, settle) => this.isLeading ? settle([], undefined) : settle(undefined, "not_leader"),
@@ -80,7 +82,8 @@ test("a member that stops tells those who wait, and those who come", async () =>
   const world = new World();
   world.promotions.begin(9n, undefined, world.settle);
   await world.clock.advance(10);
-  world.promotions.stop();
+  world.tasks.stop();
+  await world.clock.settle();
   expect(world.results).toEqual(["stopped"]);
   world.promotions.begin(9n, undefined, world.settle);
   expect(world.results).toEqual(["stopped", "stopped"]);

@@ -9,10 +9,12 @@ import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { Versions } from "../../../src/member/cluster/versions.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 class World {
   readonly clock = new SimulatedClock();
+  readonly tasks = new TaskGroup(this.clock);
   readonly log = new RecordingLog();
   readonly membership = new Membership();
   readonly versions: Versions;
@@ -23,7 +25,7 @@ class World {
   constructor(clusterVersion: string, downgradeCheckMs = 5000) {
     if (clusterVersion !== "") this.membership.setClusterVersion(clusterVersion);
     this.versions = new Versions({
-      clock: this.clock,
+      tasks: this.tasks,
       log: this.log,
       membership: this.membership,
       clusterId: 1n,
@@ -217,6 +219,6 @@ describe("a downgrade", () => {
 
 test("stopping leaves no timer behind", () => {
   const world = new World("3.7.0").started();
-  world.versions.stop();
+  world.tasks.stop();
   expect(world.clock.timerCount).toBe(0);
 });

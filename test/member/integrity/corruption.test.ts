@@ -1,19 +1,14 @@
 import { beforeEach, describe, expect, test } from "bun:test";
-import { fromBinary } from "@bufbuild/protobuf";
 import {
   COMPACTION_COMPARISONS_MAX,
   CorruptionChecks,
   CorruptionError,
-  type KvHash,
-  type PeerHashError,
-  type RepairAnswer,
 } from "../../../src/member/integrity/corruption.ts";
-import { AlarmRequestSchema, AlarmType } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import type { CorruptionOptions } from "../../../src/member/core/options.ts";
-import type { KvHashSettle } from "../../../src/member/integrity/kv_hash.ts";
-import { Membership } from "../../../src/cluster/membership/mod.ts";
-import type { KeyValueHash } from "../../../src/state/mvcc/mod.ts";
+import type { IntegrityRequests, KvHash, PeerHashError, RepairResponse } from "../../../src/member/integrity/parts.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
+import type { KeyValueHash, Store } from "../../../src/state/mvcc/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { Position } from "../../../src/member/integrity/position.ts";
@@ -28,9 +23,10 @@ let isLeader: boolean;
 let isReadable: boolean;
 let alarms: bigint[];
 /** What a member says when it is told that its data differs, and who was told. */
-let repairAnswer: RepairAnswer;
+let repairAnswer: RepairResponse;
 let told: bigint[];
 let clock: SimulatedClock;
+let tasks: TaskGroup;
 let log: RecordingLog;
 
 beforeEach(() => {
@@ -44,6 +40,7 @@ beforeEach(() => {
   repairAnswer = "refused";
   told = [];
   clock = new SimulatedClock();
+  tasks = new TaskGroup(clock);
   log = new RecordingLog();
 });
 
@@ -52,37 +49,34 @@ function at(revision: number, hash: number, compactRevision = 0, storeRevision =
 }
 
 function checks(options: Partial<CorruptionOptions> = {}): CorruptionChecks {
-  const membership = new Membership();
-  for (const id of [1n, ...peers.keys()]) {
-    membership.add({ id, name: `m${id}`, peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: false });
-  }
   return new CorruptionChecks({
-    clock,
+    tasks,
     log,
     keyspace: { store: { compactionHashes } } as unknown as Keyspace,
-    membership,
+    peerIds: () => [...peers.keys()],
     memberId: 1n,
     isLeader: () => isLeader,
-    hashKv: (_revision, settle: KvHashSettle) => {
-      const next = own.length > 1 ? own.shift()! : own[0];
-      settle(next, next.revision, undefined);
-    },
-    askHashKv: (to, revision) => Promise.resolve(peers.get(to)!(revision)),
-    position: () => Promise.resolve(OWN_POSITION),
-    askPosition: (to) => Promise.resolve(positions.get(to)),
+    ownHash: () => Promise.resolve(own.length > 1 ? own.shift()! : own[0]),
+    ask: {
+      hashKv: (to, revision) => Promise.resolve(peers.get(to)!(revision)),
+      position: (to) => Promise.resolve(positions.get(to)),
+    } as IntegrityRequests,
+    wholeState: () => Promise.resolve({ store: {} as Store, position: OWN_POSITION }),
     linearizableRead: (read) => read(isReadable ? undefined : "timeout"),
-    propose: (_operation, body, settle) => {
-      const { memberID, alarm } = fromBinary(AlarmRequestSchema, body);
-      expect(alarm).toBe(AlarmType.CORRUPT);
-      alarms.push(memberID);
-      settle(undefined, undefined);
-    },
-    repair: (id) => {
+    raiseAlarm: (id) => Promise.resolve(alarms.push(id) > 0),
+    report: (id) => {
       told.push(id);
       return Promise.resolve(repairAnswer);
     },
     timeoutMs: 7000,
-    options: { checksAtStart: true, intervalMs: 0, compactionIntervalMs: 0, ...options },
+    settings: {
+      checksAtStart: true,
+      intervalMs: 0,
+      compactionIntervalMs: 0,
+      alarmsAtCompactions: true,
+      repairsItself: true,
+      ...options,
+    },
   });
 }
 
@@ -186,7 +180,7 @@ describe("from time to time, a leader", () => {
     isLeader = true;
     await clock.advance(2000);
     expect(alarms).toEqual([2n, 2n]);
-    running.stop();
+    tasks.stop();
     await clock.advance(5000);
     expect(alarms).toEqual([2n, 2n]);
   });
@@ -307,7 +301,7 @@ describe("after compactions, a leader", () => {
     const running = checks({ compactionIntervalMs: 1000 });
     running.start();
     await clock.advance(3000);
-    running.stop();
+    tasks.stop();
     expect(alarms).toEqual([]);
   });
 });

@@ -161,3 +161,14 @@ test("a damaged member whose data also differs from its peers' is rebuilt from t
   expectAllValues(bad);
   await cluster.stopAll();
 });
+
+test("members that cannot send each other a database say why each source failed", async () => {
+  const cluster = await startFilled(2, { scrub: SCRUB });
+  for (const [i, machine] of cluster.machines.entries()) await damageValue(machine, i);
+  await Promise.all(cluster.machines.map((machine, i) => loadValue(cluster, machine, i)));
+  await cluster.until(() => cluster.machines.every(({ running }) => running.repairObstacle !== undefined));
+  for (const { running } of cluster.machines) {
+    expect(running.repairObstacle).toMatch(/no member sent its database .*this member is in quarantine.*add it again/);
+  }
+  await cluster.stopAll();
+});

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { Majority, STATE_COMPARISON_PAUSE_MS, STATE_COMPARISONS_MAX } from "../../../src/member/integrity/majority.ts";
-import type { KvHash, PeerHashError } from "../../../src/member/integrity/corruption.ts";
-import { Membership } from "../../../src/cluster/membership/mod.ts";
+import type { IntegrityRequests, KvHash, PeerHashError } from "../../../src/member/integrity/parts.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import type { Store } from "../../../src/state/mvcc/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { Position } from "../../../src/member/integrity/position.ts";
@@ -23,23 +23,20 @@ const at = (hash: number, compactRevision = 3): KvHash => ({ hash, hashRevision:
 /** What member 1, whose own hash is 5, makes of the answers of the others. */
 async function judge(...answers: Answer[]): Promise<string> {
   const clock = new SimulatedClock();
-  const membership = new Membership();
-  for (let id = 1n; id <= answers.length + 1; id++) {
-    membership.add({ id, name: `m${id}`, peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: false });
-  }
   const majority = new Majority({
-    clock,
-    membership,
-    memberId: 1n,
-    hashRows: (_store, settle) => settle(at(5), 10, undefined),
-    askHashRows(to, revision) {
-      const answer = answers[Number(to) - 2];
-      return Promise.resolve(!isShorter(answer) ? answer : revision > 7 ? "future_revision" : at(answer.hashAt7));
-    },
-    askPosition(to) {
-      const answer = answers[Number(to) - 2];
-      return Promise.resolve(isShorter(answer) ? { ...OWN, index: answer.index, revision: 7 } : undefined);
-    },
+    tasks: new TaskGroup(clock),
+    peerIds: () => answers.map((_, i) => BigInt(i + 2)),
+    rowsHash: () => Promise.resolve(at(5)),
+    ask: {
+      hashRows(to, revision) {
+        const answer = answers[Number(to) - 2];
+        return Promise.resolve(!isShorter(answer) ? answer : revision > 7 ? "future_revision" : at(answer.hashAt7));
+      },
+      position(to) {
+        const answer = answers[Number(to) - 2];
+        return Promise.resolve(isShorter(answer) ? { ...OWN, index: answer.index, revision: 7 } : undefined);
+      },
+    } as IntegrityRequests,
   });
   const store = {} as Store;
   const judgement = majority.judge(() => Promise.resolve({ store, position: OWN }));

@@ -2,17 +2,19 @@ import { expect, test } from "bun:test";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { LeaderTransfer } from "../../../src/member/leadership/leader_transfer.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 class World {
   readonly clock = new SimulatedClock();
+  readonly tasks = new TaskGroup(this.clock);
   readonly log = new RecordingLog();
   readonly membership = new Membership();
   leader = 1n;
   readonly asked: bigint[] = [];
   result: string | undefined = "not settled";
   readonly transfer: LeaderTransfer = new LeaderTransfer({
-    clock: this.clock,
+    tasks: this.tasks,
     log: this.log,
     membership: this.membership,
     memberId: 1n,
@@ -68,7 +70,8 @@ test("it is not waited for for ever", async () => {
   expect(world.result).toBe("leader_transfer_timeout");
   world.begin(2n);
   world.result = "not settled";
-  world.transfer.stop();
+  world.tasks.stop();
+  await world.clock.settle();
   expect(world.result).toBe("leader_transfer_timeout");
   expect(world.clock.timerCount).toBe(0);
 });

@@ -3,11 +3,13 @@ import type { MemberError, Settle } from "../../../src/member/core/mod.ts";
 import type { Requests } from "../../../src/member/loop/mod.ts";
 import { Publication } from "../../../src/member/startup/publication.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 /** A member that is far behind, so that each of its proposals is refused at once. */
 function behind() {
   const [clock, log] = [new SimulatedClock(), new RecordingLog()];
+  const tasks = new TaskGroup(clock);
   const proposals = { count: 0, error: "too_many_requests" as MemberError | undefined };
   const propose = (_operation: number, _body: Uint8Array, settle: Settle): void => {
     if (++proposals.count > 10_000) throw new Error("the retries do not wait");
@@ -17,9 +19,10 @@ function behind() {
   const identity = { memberId: 1n, clusterId: 2n, name: "m1", clientUrls: [] };
   return {
     clock,
+    tasks,
     log,
     proposals,
-    publication: new Publication({ ...identity, clock, log, requests, timeoutMs: 7000 }),
+    publication: new Publication({ ...identity, tasks, log, requests, timeoutMs: 7000 }),
   };
 }
 
@@ -36,10 +39,10 @@ test("a refused publication waits between tries, logs little, and succeeds once 
 });
 
 test("a stop ends the wait and leaves no timer", async () => {
-  const { clock, publication } = behind();
+  const { clock, tasks, publication } = behind();
   const failure = publication.run().catch((error: Error) => error.message);
   await clock.advance(100);
-  publication.stop();
+  tasks.stop(new Error("the member is stopped"));
   expect(await failure).toBe("the member is stopped");
   expect(clock.timerCount).toBe(0);
 });

@@ -231,9 +231,9 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "leave-quarantine-unproven",
     replacements: [{
-      file: "src/member/integrity/quarantine.ts",
-      before: '    if (judgement.kind === "same") return await this.#end();\n',
-      after: '    if (judgement.kind !== "unknown") return await this.#end();\n',
+      file: "src/member/integrity/decide.ts",
+      before: '  if (finding.kind === "same") return { kind: "serve" };\n',
+      after: '  if (finding.kind !== "unknown" && finding.kind !== "lost") return { kind: "serve" };\n',
     }],
   },
   {
@@ -266,8 +266,7 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "retry-publication-at-once",
     replacements: [{
       file: "src/member/startup/publication.ts",
-      before:
-        "      await Promise.race([new Promise<void>((resolve) => this.#pause = clock.after(RETRY_MS, resolve)), interrupted]);\n",
+      before: "      await Promise.race([tasks.sleep(RETRY_MS), interrupted]);\n",
       after: "",
     }],
   },
@@ -290,15 +289,15 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "wait-for-member-that-is-ahead",
     replacements: [{
       file: "src/member/integrity/majority.ts",
-      before: "await this.#contradicting(answered, seen);\n",
+      before: "await this.#contradicting(responding, seen);\n",
       after: "await this.#contradicting([], seen);\n",
     }],
   },
   {
     name: "repair-member-that-never-agreed",
     replacements: [{
-      file: "src/member/integrity/quarantine.ts",
-      before: '    if (lost === undefined && !this.#parts.hasAgreed()) return "never_agreed";\n',
+      file: "src/member/integrity/decide.ts",
+      before: '  if (lost === undefined && !facts.hasAgreed) return "never_agreed";\n',
       after: "",
     }],
   },

@@ -1,0 +1,56 @@
+/** What the classes of this folder work with. `assemble.ts` gives all of them the same object. */
+import type { KeyValueHash, Store } from "../../state/mvcc/mod.ts";
+import type { Core, CorruptionOptions } from "../core/mod.ts";
+import type { Checkpointer } from "../database/mod.ts";
+import type { KvHashError } from "./kv_hash.ts";
+import type { Lineage } from "./lineage.ts";
+import type { Position, PositionedStore } from "./position.ts";
+
+/** A hash, and the revision of the store that it was taken from. */
+export interface KvHash extends KeyValueHash {
+  readonly revision: number;
+}
+
+/** Why a peer reported no hash; undefined: it did not respond. */
+export type PeerHashError = Exclude<KvHashError, "unreadable"> | "cluster_id_mismatch" | undefined;
+
+/** A member's response to the report that its data differs. "refused": it cannot repair itself; "unknown": report it again. */
+export type RepairResponse = "accepted" | "refused" | "unknown";
+
+/** Requests to peers. None rejects; "other_program" comes from a member that runs etcd. */
+export interface IntegrityRequests {
+  hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError>;
+  hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program">;
+  position(to: bigint): Promise<Position | undefined>;
+  repair(to: bigint): Promise<RepairResponse>;
+  /** Has a peer send its database. Resolves to the index of the last entry in it, or to why it did not arrive. */
+  database(from: bigint): Promise<number | string>;
+}
+
+/** Calls into the parts of the member that are assembled later. */
+export interface IntegrityLinks {
+  readonly checkpointer: Checkpointer;
+  readonly ask: IntegrityRequests;
+  /** Whether a peer can be reached now. */
+  readonly isActive: (id: bigint) => boolean;
+  /** Transfers the leadership, if this member has it. */
+  readonly handOver: () => Promise<void>;
+  /** The state has been replaced. */
+  readonly onInstalled: () => void;
+  readonly onFatal: (reason: Error) => void;
+}
+
+export interface IntegrityParts extends Core, IntegrityLinks {
+  readonly settings: Required<CorruptionOptions>;
+  readonly lineage: Lineage;
+  readonly peerIds: () => bigint[];
+  /** The log has an entry from an elected leader. */
+  readonly hasJoined: () => boolean;
+  /** etcd's HashKV of this member at its newest revision, and the hash of all rows of a store. Undefined: interrupted. */
+  readonly ownHash: () => Promise<KvHash | undefined>;
+  readonly rowsHash: (store: Store) => Promise<KvHash | undefined>;
+  /** The next state in which no entry is half applied. Rejects if the state is broken or replaced first. */
+  readonly wholeState: () => Promise<PositionedStore>;
+  /** Raises CORRUPT for a member. Resolves to false if the proposal failed. */
+  readonly raiseAlarm: (id: bigint) => Promise<boolean>;
+}
