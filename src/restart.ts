@@ -81,6 +81,9 @@ function restart(): void {
   const program = isExecutable() ? [] : [...process.execArgv, Bun.main];
   // Only there was it tried.
   if (process.platform !== "linux") return;
+  // U+FFFD may stand for bytes that are not UTF-8. Passing it on would hide that from cli/raw_arguments.ts.
+  const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();
+  if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) return;
   try {
     process.execve?.(process.execPath, [process.argv0, ...program, ...process.argv.slice(2)], environment);
   } catch {

@@ -12,6 +12,7 @@ const NANOSECONDS_PER_UNIT: Record<string, number> = {
   s: 1e9,
   m: 60e9,
   h: 3600e9,
+  d: 86_400e9,
 };
 
 const MAX_NANOSECONDS = 2 ** 63;
@@ -41,7 +42,7 @@ function decimal(nanoseconds: number, unit: number): string {
   return `${whole}.${digits}`;
 }
 
-/** Go's `time.ParseDuration`, in milliseconds. Undefined if Go would refuse the text. */
+/** Go's `time.ParseDuration`, in milliseconds, and the unit `d` for 24 hours. Undefined for other text. */
 export function parseDuration(text: string): number | undefined {
   const match = /^([+-]?)(.*)$/s.exec(text)!;
   const sign = match[1] === "-" ? -1 : 1;
@@ -50,7 +51,7 @@ export function parseDuration(text: string): number | undefined {
   if (rest === "") return undefined;
   let nanoseconds = 0;
   while (rest !== "") {
-    const part = /^(\d+\.?\d*|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/.exec(rest);
+    const part = /^(\d+\.?\d*|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h|d)/.exec(rest);
     if (part === null) return undefined;
     nanoseconds += Math.floor(Number(part[1]) * NANOSECONDS_PER_UNIT[part[2]]);
     if (nanoseconds >= MAX_NANOSECONDS) return undefined;

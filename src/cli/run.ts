@@ -1,4 +1,5 @@
 import type { Environment } from "../config/mod.ts";
+import { recoverBytes } from "./raw_arguments.ts";
 import { findKeyTool } from "./tool_root.ts";
 
 /**
@@ -8,11 +9,21 @@ import { findKeyTool } from "./tool_root.ts";
  * `argv` is the name the program was called by, then its arguments.
  */
 export async function run(argv: readonly string[], environment: Environment): Promise<number> {
+  try {
+    [argv, environment] = recoverBytes(argv, environment);
+  } catch (error) {
+    (await import("../terminal/mod.ts")).print(2, `Error: ${(error as Error).message}\n`);
+    return 1;
+  }
+  return await dispatch(argv, environment);
+}
+
+async function dispatch(argv: readonly string[], environment: Environment): Promise<number> {
   const [program, ...args] = argv;
   const name = program.replace(/^.*[/\\]/, "");
   // etcd's image has no entry point, so its users name the program first: `docker run IMAGE etcd --name m1`.
   if (!name.startsWith("etcd") && /^(?:\/.*\/)?etcd(?:ctl|utl)?$/.test(args[0] ?? "")) {
-    return await run(args, environment);
+    return await dispatch(args, environment);
   }
   const tool = findKeyTool(name, args) ?? (await import("./tools.ts")).findTool(name, args);
   if (tool !== undefined) return await (await import("./run_tool.ts")).runTool(tool, args, environment);

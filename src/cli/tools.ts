@@ -12,6 +12,7 @@ import { CONSOLE } from "./console/mod.ts";
 import {
   ACCESS_COMMANDS,
   BENCH,
+  BROWSE_COMMANDS,
   CLUSTER_COMMANDS,
   DEFRAG,
   KEY_COMMANDS,
@@ -133,13 +134,13 @@ const SHORT_VERSION: Command = {
 };
 
 const RUN_A_MEMBER = "`keelson` without a command runs a member; `keelson dev` runs a throwaway one.";
-const LIST_KEYS = 'To list keys, run `keelson get "" --prefix --keys-only`.';
+const LIST_KEYS = 'To list keys, run `keelson ls`, or `keelson get "" --prefix --keys-only` for all.';
 
 const KEELSON: Command = {
   ...toolRoot("keelson"),
   guesses: {
     ...Object.fromEntries(["serve", "server", "start", "run", "up"].map((word) => [word, RUN_A_MEMBER])),
-    ...Object.fromEntries(["ls", "list", "keys"].map((word) => [word, LIST_KEYS])),
+    ...Object.fromEntries(["list", "keys"].map((word) => [word, LIST_KEYS])),
     restore: "See `keelson snapshot restore` for a snapshot file, and `keelson backup restore` for a backup.",
     undo: "To restore a prefix to an earlier state, run `keelson rollback`.",
     join: "To join a cluster, run a member with --join.",
@@ -150,6 +151,7 @@ const KEELSON: Command = {
   examples: ["dev", "put greeting hello", "watch greeting", "status"],
   subcommands: [
     ...COMMANDS,
+    ...BROWSE_COMMANDS,
     ...HEALTH_COMMANDS,
     CONSOLE,
     {

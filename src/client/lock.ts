@@ -90,6 +90,25 @@ export class Candidacy {
     }
   }
 
+  /** Whether its key still exists. */
+  async isQueued(options?: CallOptions): Promise<boolean> {
+    return await this.#queuedAt(options) !== undefined;
+  }
+
+  /** Resolves when its key has been deleted. Rejects with an EtcdError if the lease ends first. */
+  async untilRemoved(): Promise<void> {
+    const signal = this.lease.lost;
+    for (let revision; (revision = await this.#queuedAt({ signal, waitsForReady: true })) !== undefined;) {
+      await waitForDelete(this.#caller, this.key, revision, signal);
+    }
+  }
+
+  /** The current revision; undefined if the key is gone. */
+  async #queuedAt(options: CallOptions | undefined): Promise<bigint | undefined> {
+    const { kvs, header } = await this.#caller.call(KV.range, { key: this.key }, options);
+    return kvs[0]?.create_revision === this.#createRevision ? header!.revision : undefined;
+  }
+
   /** Changes the value, for those who observe. */
   async proclaim(value: Uint8Array, options?: CallOptions): Promise<void> {
     const { succeeded } = await this.#caller.call(OWN_TXN, {

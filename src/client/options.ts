@@ -3,6 +3,7 @@
  * that the caller expects an effect: a misspelled option, or an option of another etcd client.
  */
 
+import { isTypo } from "../base/typo.ts";
 import { isInteger, isRecord, wrongType } from "./arguments.ts";
 
 export type Rule = readonly [expected: string, accepts: (given: unknown) => boolean];
@@ -20,15 +21,6 @@ export const ANY: Rule = ["", () => true];
 /** Without case, separators and the prefixes that differ between clients: `isSerializable` is `serializable`. */
 export function stemOf(name: string): string {
   return name.replace(/^(?:is|has|with|if)(?=[A-Z_])/, "").replace(/[-_]/g, "").toLowerCase();
-}
-
-/** Whether one inserted, removed, replaced or transposed letter makes the difference. */
-function isTypo(a: string, b: string): boolean {
-  if (b.length < 4) return a === b;
-  let same = 0;
-  while (same < a.length && a[same] === b[same]) same++;
-  const [x, y] = [a.slice(same), b.slice(same)];
-  return x.slice(1) === y.slice(1) || x.slice(1) === y || x === y.slice(1) || x === y[1] + y[0] + y.slice(2);
 }
 
 export class OptionSet {

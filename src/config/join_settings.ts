@@ -38,7 +38,7 @@ export function readJoin(settings: Settings): JoinSettings | undefined {
   const [user, ...rest] = text("join-user").split(":");
   const password = text("join-password") || rest.join(":");
   if (user !== "" && password === "") {
-    throw new Error("--join-user needs a password: write it as name:password, or set ETCD_JOIN_PASSWORD");
+    throw new Error("--join-user needs a password: write it as name:password, or set KEELSON_JOIN_PASSWORD");
   }
   const hasTls = ["join-cert", "join-key", "join-cacert", "secret-file"].some((name) => text(name) !== "");
   // Where nothing else is said, the cluster takes this member's certificate, and has one from the same authority.

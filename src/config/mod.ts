@@ -7,7 +7,7 @@
  */
 
 export { addressText, type AutopilotSettings, parseClusterSize } from "./autopilot_settings.ts";
-export type { BackupSettings } from "./backup_settings.ts";
+export { type BackupSettings, backupUrlProblem, checkBackupKey } from "./backup_settings.ts";
 export { type BudgetSettings, tellConnectionRefused, withinDescriptors } from "./client_budget.ts";
 export { type Config, ConfigError, makeConfig } from "./config.ts";
 export { configText } from "./config_text.ts";
@@ -24,8 +24,10 @@ export {
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readFileSettings,
+  reportIgnoredEnvironment,
   Settings,
   variableName,
+  variableNames,
   withoutSecrets,
 } from "./flags/mod.ts";
 export { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "./initial_members.ts";

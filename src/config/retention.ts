@@ -2,6 +2,7 @@
 
 import { durationProblem, parseDuration } from "../base/duration.ts";
 import type { CompactionRetention } from "../member/mod.ts";
+import { DURATION_FORM } from "../terminal/command_line/mod.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -17,6 +18,9 @@ export function parseRetention(mode: "periodic" | "revision", text: string): Com
   const isNumber = /^\+?\d+$/.test(text) && BigInt(text) < 1n << 63n;
   const number = isNumber ? Number(text) : 0;
   const durationMs = isNumber ? number * HOUR_MS : text === "" ? 0 : readDuration(text);
+  if (mode === "revision" && text.includes("d")) {
+    throw new Error(`--auto-compaction-retention=${text} is a time: use --auto-compaction-mode=periodic`);
+  }
   if (durationMs === 0) return undefined;
   if (durationMs < 0) throw new Error(`--auto-compaction-retention must not be negative (set to ${text})`);
   if (mode === "revision") return { mode, revisions: isNumber ? number : Math.round(durationMs * 1e6) };
@@ -26,6 +30,8 @@ export function parseRetention(mode: "periodic" | "revision", text: string): Com
 
 function readDuration(text: string): number {
   const durationMs = parseDuration(text);
-  if (durationMs === undefined) throw new Error(`error parsing CompactionRetention: ${durationProblem(text)}`);
+  if (durationMs === undefined) {
+    throw new Error(`error parsing CompactionRetention: ${durationProblem(text)}; use a number, or ${DURATION_FORM}`);
+  }
   return durationMs;
 }

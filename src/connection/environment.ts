@@ -27,6 +27,13 @@ export function variableName(flag: Flag): string {
  */
 export async function readEnvironment(flags: FlagValues, console: Console): Promise<void> {
   for (const name in console.environment) {
+    const meant = name.replace(/^KEELSON_/, PREFIX);
+    if (meant !== name && CLIENT_FLAGS.some((flag) => variableName(flag) === meant)) {
+      (await console.log()).warn("unrecognized environment variable", {
+        "environment-variable": name,
+        advice: `use ${meant}`,
+      });
+    }
     if (!name.startsWith(PREFIX) || OF_WATCH.has(name)) continue;
     const text = console.environment[name];
     if (text === undefined) continue;
@@ -44,7 +51,7 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
       throw new CommandError(ExitCode.ERROR, `both --${flag.name} and ${name} are given`);
     }
     try {
-      flags.set(flag, readFlagValue(flag.kind, text));
+      flags.set(flag, readFlagValue(flag, text));
     } catch (error) {
       if (!(error instanceof FlagError)) throw error;
       throw new CommandError(

@@ -12,6 +12,15 @@ import { isatty } from "node:tty";
  * @returns {void}
  */
 export function runInForeground(program, args, options = {}) {
+  // Node.js, and npx before it, have replaced bytes that are not UTF-8 with U+FFFD, and cannot pass the originals on.
+  const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)/.test(name)).flat();
+  if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) {
+    console.error(
+      "keelson: an argument or a variable is not valid UTF-8, and Node.js cannot pass it on\n" +
+        'Pass a value on standard input, write "\\xff" in a txn, or run the executable of the release.',
+    );
+    process.exit(1);
+  }
   // Before the child starts: a signal sent as soon as it runs would otherwise end this process alone.
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   // A terminal signals the child itself, and a second signal would end a server without a clean shutdown.

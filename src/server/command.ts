@@ -1,8 +1,10 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { formatDuration } from "../base/duration.ts";
+import { hasRawBytes, rawText } from "../base/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
+  checkBackupKey,
   type Config,
   ConfigError,
   configText,
@@ -20,11 +22,12 @@ import {
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readFileSettings,
+  reportIgnoredEnvironment,
   Settings,
   UnplacedError,
   withoutSecrets,
 } from "../config/mod.ts";
-import { namesNear } from "../terminal/command_line/mod.ts";
+import { namesNear, NOT_UTF8 } from "../terminal/command_line/mod.ts";
 import { faultText, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
 import { defaultToDataVolume, withoutOverriddenDefaults } from "./container.ts";
@@ -73,6 +76,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       print(1, configText(start.settings));
       return 0;
     }
+    if (start.config.backupKeyFile !== "") checkBackupKey(start.config.backupKeyFile);
     log = await openConfiguredLog(start.config, environment);
   } catch (error) {
     reportRefusal(error as Error, read.settings);
@@ -109,6 +113,10 @@ interface ReadSettings {
 
 /** Reads what flags leave open from the environment, or everything from a file. */
 function readSettings(flagSettings: Settings, environment: Environment): ReadSettings {
+  const raw = ["ETCD_CONFIG_FILE", "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"].find((name) =>
+    hasRawBytes(environment[name] ?? "")
+  );
+  if (raw !== undefined) throw new ConfigError(`cannot use ${raw}: ${NOT_UTF8}`);
   const path = flagSettings.string("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path === "") return { settings: flagSettings, notes: readEnvironment(environment, flagSettings) };
   const settings = new Settings();
@@ -117,7 +125,7 @@ function readSettings(flagSettings: Settings, environment: Environment): ReadSet
   if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
     throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
   }
-  return { notes, settings };
+  return { notes: [...notes, ...reportIgnoredEnvironment(environment, settings)], settings };
 }
 
 async function configure({ settings, notes }: ReadSettings, environment: Environment): Promise<Configured> {
@@ -153,10 +161,16 @@ async function openConfiguredLog(config: Config, environment: Environment): Prom
   });
 }
 
+/** UTF-16 with a byte order mark, as etcd reads it, or else UTF-8. Other bytes are refused if a value holds them. */
+function decodeFile(bytes: Buffer): string {
+  const encoding = ({ fffe: "utf-16le", feff: "utf-16be" } as const)[bytes.toString("hex", 0, 2)];
+  return encoding === undefined ? rawText(bytes) : new TextDecoder(encoding as "utf-16", { fatal: true }).decode(bytes);
+}
+
 function readConfigFile(path: string, settings: Settings): Note[] {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = decodeFile(readFileSync(path));
   } catch (error) {
     throw new ConfigError(`--config-file cannot be read: ${(error as Error).message}`);
   }

@@ -1,6 +1,8 @@
 /** Passwords: typed without being shown, or the next line of standard input where that is no terminal. */
 
 import process from "node:process";
+import { hasRawBytes, rawBytes, rawText } from "../base/raw_text.ts";
+import { CommandError, ExitCode } from "./command_line/mod.ts";
 
 /**
  * A line that is being typed with the terminal's own editing switched off. Terminals then send bytes as keys are pressed, and
@@ -33,7 +35,6 @@ export function askSecret(prompt: string, write: (text: string) => void): Promis
   const { stdin } = process;
   const isTerminal = stdin.isTTY === true;
   const line = new SecretLine();
-  const decoder = new TextDecoder();
   return new Promise((resolve, reject) => {
     const end = () => {
       stdin.off("data", onData).off("end", onEnd).off("error", onError).pause();
@@ -42,21 +43,27 @@ export function askSecret(prompt: string, write: (text: string) => void): Promis
       stdin.setRawMode(false);
       write("\n");
     };
+    const complete = () => {
+      // A character may have arrived in two pieces.
+      const text = rawText(rawBytes(line.text));
+      if (hasRawBytes(text)) reject(new CommandError(ExitCode.BAD_ARGUMENTS, "the password is not valid UTF-8"));
+      else resolve(text);
+    };
     const onEnd = () => {
       end();
-      resolve(line.text);
+      complete();
     };
     const onError = (error: Error) => {
       end();
       reject(error);
     };
     const onData = (bytes: Uint8Array | string) => {
-      const state = line.type(typeof bytes === "string" ? bytes : decoder.decode(bytes, { stream: true }));
+      const state = line.type(typeof bytes === "string" ? bytes : rawText(bytes));
       if (state === "typing") return;
       end();
       if (state === "interrupted") return void process.kill(process.pid, "SIGINT");
-      if (line.rest !== "") stdin.unshift(new TextEncoder().encode(line.rest));
-      resolve(line.text);
+      if (line.rest !== "") stdin.unshift(rawBytes(line.rest));
+      complete();
     };
     // A terminal would stay as it is now, and show nothing that is typed into it.
     const onSignal = (signal: "SIGTERM" | "SIGHUP") => {

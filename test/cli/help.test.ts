@@ -55,7 +55,7 @@ test("the help of a program describes each of its commands in one line", async (
 test("a common guess names what is meant", async () => {
   const guesses = {
     "serve": "`keelson` without a command runs a member",
-    "ls": "--prefix --keys-only",
+    "list": "keelson ls",
     "delete a": "\tdel\n",
     "set a 1": "\tput\n",
     "member ls": "\tlist\n",

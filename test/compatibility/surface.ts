@@ -52,7 +52,7 @@ export async function readSurface(release: Release): Promise<Set<string>> {
 
 async function commandLines({ executable, directory }: Release): Promise<string[]> {
   const { stdout } = await executeOrThrow(executable, ["help", "flags"]);
-  const lines = [...stdout.matchAll(/^ [ ~] ?(--[\w-]+)/gm)].map(([, flag]) => `flag member ${flag}`);
+  const lines = [...stdout.matchAll(/^ [ ~+] ?(--[\w-]+)/gm)].map(([, flag]) => `flag member ${flag}`);
   for (const name of ["keelson", "etcdctl", "etcdutl"]) {
     const program = join(directory, name);
     symlinkSync(executable, program);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type Config, makeConfig } from "../../src/config/config.ts";
-import { parseArguments, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
+import { FLAGS, parseArguments, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
 
 function configOf(args: string[], defaultHost?: string): Config {
   const settings = new Settings();
@@ -94,8 +94,8 @@ test("what etcd refuses is refused in its words", () => {
     [["--auto-compaction-mode=x"], 'unknown auto-compaction-mode "x"'],
     [["--auto-compaction-mode="], "undefined auto-compaction-mode"],
     [
-      ["--auto-compaction-retention=1d"],
-      'error parsing CompactionRetention: time: unknown unit "d" in duration "1d"',
+      ["--auto-compaction-retention=1y"],
+      'error parsing CompactionRetention: time: unknown unit "y" in duration "1y"',
     ],
     [["--discovery-token=x"], "both --discovery-token and --discovery-endpoints must be set"],
     [["--discovery-endpoints=a:1"], "both --discovery-token and --discovery-endpoints must be set"],
@@ -141,7 +141,7 @@ test("the scrub runs daily at 16 MiB/s by default, and a rate that would never f
   expect(configOf(["--scrub-bytes-per-second=50MB"]).scrubBytesPerSecond).toBe(50e6);
   expect(parseArguments(["--scrub-bytes-per-second=fast"], new Settings())).toEqual({
     kind: "error",
-    message: expect.stringContaining("-scrub-bytes-per-second: must be a size"),
+    message: expect.stringContaining("-scrub-bytes-per-second: parse error; use a size such as"),
   });
   expect(() => configOf(["--scrub-bytes-per-second=16"])).toThrow("must be at least 65536");
   expect(() => configOf(["--scrub-interval=-1s"])).toThrow("must not be negative");
@@ -290,4 +290,42 @@ test("a backup has a place, and the archiver gets the flags that were given", ()
   });
   expect(() => configOf(["--backup-interval=5s"])).toThrow("--backup-interval needs --backup-to");
   expect(() => configOf(["--backup-to=s3://b", "--backup-retention=0s"])).toThrow("must be more than 0");
+});
+
+test("sizes and durations take units in every flag, and plain integers keep etcd's meaning", () => {
+  const args = [
+    "--quota-backend-bytes=8GB",
+    "--max-request-bytes=16MiB",
+    "--election-timeout=2s",
+    "--auth-token-ttl=5m",
+  ];
+  expect(configOf([...args, "--bootstrap-defrag-threshold-megabytes=1GiB", "--auto-compaction-retention=7d"]))
+    .toMatchObject({
+      quotaBackendBytes: 8e9,
+      maxRequestBytes: 16 << 20,
+      electionTimeoutMs: 2000,
+      authTokenTtl: 300,
+      bootstrapDefragThresholdMegabytes: 1024,
+      autoCompactionRetention: { periodMs: 7 * 86_400_000 },
+    });
+  expect(configOf(["--quota-backend-bytes=0x1b", "--heartbeat-interval=010"]))
+    .toMatchObject({ quotaBackendBytes: 27, heartbeatIntervalMs: 8 });
+  expect(() => configOf(["--auto-compaction-mode=revision", "--auto-compaction-retention=7d"])).toThrow("is a time");
+
+  const settings = new Settings();
+  readFileSettings("quota-backend-bytes: 8GiB\nscrub-interval: 7d\ncorrupt-check-time: 1_000_000_000", settings);
+  expect(makeConfig(settings))
+    .toMatchObject({ quotaBackendBytes: 2 ** 33, scrubIntervalMs: 7 * 86_400_000, corruptCheckTimeMs: 1000 });
+});
+
+test("every flag that counts bytes takes a unit", () => {
+  const plain = FLAGS.filter(({ name, kind, unit }) => /bytes/.test(name) && kind !== "size" && unit === undefined);
+  expect(plain.map(({ name }) => name)).toEqual([]);
+});
+
+test("--backup-to takes a path, and refuses what no object store has", () => {
+  expect(configOf(["--backup-to=/back ups"]).backup!.args).toEqual(["--to", "file:///back%20ups"]);
+  for (const address of ["bucket/prod", "s3:/bucket", "s3://", "https://host/bucket", "file://backups"]) {
+    expect(() => configOf([`--backup-to=${address}`])).toThrow("is not a backup URL");
+  }
 });

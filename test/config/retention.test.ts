@@ -19,7 +19,7 @@ test("what is neither is refused in etcd's words", () => {
     ["x", 'error parsing CompactionRetention: time: invalid duration "x"'],
     ["1.5", 'error parsing CompactionRetention: time: missing unit in duration "1.5"'],
     ["-5", 'error parsing CompactionRetention: time: missing unit in duration "-5"'],
-    ["1d", 'error parsing CompactionRetention: time: unknown unit "d" in duration "1d"'],
+    ["1y", 'error parsing CompactionRetention: time: unknown unit "y" in duration "1y"'],
     [
       "9223372036854775808",
       'error parsing CompactionRetention: time: missing unit in duration "9223372036854775808"',

@@ -15,7 +15,7 @@ test("with a secret the default URLs are https", () => {
   expect(urls.map(({ scheme }) => scheme)).toEqual(["https", "https", "https", "https"]);
   expect(config.initialCluster).toBe("default=https://localhost:2380");
   expect(config.isAdoptingSecret).toBe(false);
-  expect(configOf([], { ETCD_SECRET_FILE: "s" }).secretFile).toBe("");
+  expect(() => configOf([], { ETCD_SECRET_FILE: "s" })).toThrow("KEELSON_SECRET_FILE");
 });
 
 test("certificates name the advertised hosts, those of --tls-san, and loopback", () => {

@@ -38,7 +38,7 @@ test("the size may come from the environment, or from a file as a number", () =>
 });
 
 test.each(["-1", "25%", "lots", "1e9", "0.1", "99999999PB"])("%j is no size", (text) => {
-  const message = expect.stringContaining("-value-cache-bytes: must be a size");
+  const message = expect.stringContaining("-value-cache-bytes: parse error; use a size");
   expect(parseArguments([`--value-cache-bytes=${text}`], new Settings())).toEqual({ kind: "error", message });
 });
 

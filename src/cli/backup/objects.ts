@@ -3,7 +3,8 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
+import { backupUrlProblem } from "../../config/mod.ts";
 import type { Objects } from "../../io/objects.ts";
 import { DirectoryObjects, S3Objects, SealedObjects } from "../../io/stores/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
@@ -22,14 +23,10 @@ export function openObjects(
 }
 
 function openPlain(address: string, environment: Readonly<Record<string, string | undefined>>): Objects {
-  if (/^s3:\/\/[\w.-]+(?:\/|$)/.test(address)) return new S3Objects(address, environment);
-  if (/^file:\/\/(?:localhost)?\//.test(address)) {
-    return new DirectoryObjects(systemDisk, resolve(fileURLToPath(address)), randomUUID());
-  }
-  const advice = address === "" || /^[a-z0-9]+:/i.test(address)
-    ? "Use s3://bucket/folder, or file:///backups with an absolute path."
-    : `Did you mean ${pathToFileURL(resolve(address)).href}?`;
-  throw new CommandError(ExitCode.BAD_ARGUMENTS, `${JSON.stringify(address)} is not a backup URL\n${advice}`);
+  const problem = backupUrlProblem(address);
+  if (problem !== undefined) throw new CommandError(ExitCode.BAD_ARGUMENTS, problem);
+  if (address.startsWith("s3:")) return new S3Objects(address, environment);
+  return new DirectoryObjects(systemDisk, resolve(fileURLToPath(address)), randomUUID());
 }
 
 function readKey(path: string): Uint8Array {

@@ -1,6 +1,6 @@
 /** `auth`, `user` and `role`. */
 
-import { utf8, utf8Text } from "../../base/bytes.ts";
+import { hasRawBytes, rawBytes, rawText } from "../../base/raw_text.ts";
 import { EtcdError, prefixEnd } from "../../client/mod.ts";
 import { Auth, type HeaderResponse, type Init, type Method } from "../../client/messages/mod.ts";
 import { type Console, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -83,7 +83,9 @@ export async function addUser(invocation: Invocation): Promise<number> {
 /** A new password, typed twice, or with --interactive=false the first word of standard input. */
 async function ask(name: string, flags: FlagValues, console: Console): Promise<string> {
   if (!flags.boolean("interactive")) {
-    return /^[^\S\n]*(\S*)/.exec(utf8Text(await readAll(console.input())))![1];
+    const [, word] = /^[^\S\n]*(\S*)/.exec(rawText(await readAll(console.input())))!;
+    if (hasRawBytes(word)) throw badArguments("the password is not valid UTF-8");
+    return word;
   }
   const read = async (prompt: string) => {
     try {
@@ -187,7 +189,7 @@ export async function revokePermission(invocation: Invocation): Promise<number> 
     throw badArguments("role revoke-permission command requires role name and key [endkey] as its argument");
   }
   const range = permittedRange(keys, flags);
-  const end = utf8Text(range.range_end);
+  const end = rawText(range.range_end);
   const what = end === "" ? `key ${keys[0]}` : `range [${keys[0]}, ${end === "\0" ? "<open ended>" : `${end})`}`;
   const sentence = `Permission of ${what} is revoked from role ${role}`;
   return await change(invocation, Auth.roleRevokePermission, { role, ...range }, sentence);
@@ -199,9 +201,9 @@ function permittedRange([key, end]: readonly string[], flags: FlagValues): { key
   if (isPrefix && isFromKey && (key === "" || end === undefined)) {
     throw badArguments("--from-key and --prefix flags are mutually exclusive");
   }
-  if (key === "") return { key: ZERO, range_end: isPrefix || isFromKey ? ZERO : utf8("") };
+  if (key === "") return { key: ZERO, range_end: isPrefix || isFromKey ? ZERO : rawBytes("") };
   if (end !== undefined && isPrefix) throw badArguments("unexpected endkey argument with --prefix flag");
   if (end !== undefined && isFromKey) throw badArguments("unexpected endkey argument with --from-key flag");
-  const range_end = isPrefix ? prefixEnd(utf8(key)) : isFromKey ? ZERO : utf8(end ?? "");
-  return { key: utf8(key), range_end };
+  const range_end = isPrefix ? prefixEnd(rawBytes(key)) : isFromKey ? ZERO : rawBytes(end ?? "");
+  return { key: rawBytes(key), range_end };
 }

@@ -1,4 +1,5 @@
-import { concatBytes, utf8Text } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes.ts";
+import { rawText } from "../../base/raw_text.ts";
 
 export async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
@@ -12,7 +13,7 @@ export async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerat
   for await (const piece of input) {
     rest = concatBytes([rest, piece]);
     for (let end = rest.indexOf(0x0a); end >= 0; end = rest.indexOf(0x0a)) {
-      yield utf8Text(rest.subarray(0, end));
+      yield rawText(rest.subarray(0, end));
       rest = rest.subarray(end + 1);
     }
   }

@@ -1,11 +1,12 @@
 /** `get`, `put`, `del` and `compaction`; the requests of the first three serve `txn`, too. */
 
-import { utf8 } from "../../base/bytes.ts";
+import { rawBytes } from "../../base/raw_text.ts";
 import { prefixRange } from "../../client/mod.ts";
 import {
   type DeleteRangeRequest,
   type Init,
   KV,
+  Lease,
   type PutRequest,
   type RangeRequest,
   type RangeResponse,
@@ -17,7 +18,7 @@ import {
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
-import { quotedText } from "../../terminal/output/mod.ts";
+import { quotedBytes, quotedText } from "../../terminal/output/mod.ts";
 import { badArguments, expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
@@ -44,7 +45,23 @@ export async function get(invocation: Invocation): Promise<number> {
     throw badArguments("print-value-only is only for `--write-out=simple`");
   }
   session.show("get", { response, isValueOnly });
+  const { console } = invocation;
+  const isMissing = response.count === 0n && request.range_end === undefined;
+  if (isMissing && console.isOutputTerminal && console.program === "keelson") {
+    await notePrefix(session, request, console);
+  }
   return ExitCode.SUCCESS;
+}
+
+/** Tells the user if a missing key is a prefix of others. It is only a hint, so errors are ignored. */
+async function notePrefix(session: Session, request: Init<RangeRequest>, console: Console): Promise<void> {
+  const below = { ...prefixRange(request.key!), revision: request.revision, serializable: true, count_only: true };
+  const { count } = await session.caller.call(KV.range, below, session.deadline()).catch(() => ({ count: 0n }));
+  if (count === 0n) return;
+  const others = count === 1n ? "1 other key" : `${count} other keys`;
+  console.error(
+    `No key ${quotedBytes(request.key!)}, but it is a prefix of ${others}: add --prefix, or use \`keelson ls\`.\n`,
+  );
 }
 
 /** The same in pieces, for answers that would be too large for one. */
@@ -120,21 +137,31 @@ function refuseBoth(flags: FlagValues, one: string, other: string): void {
 /** The key, and with a second argument or a flag the end of a range. */
 function rangeOf(args: readonly string[], flags: FlagValues): { key: Uint8Array; range_end?: Uint8Array } {
   const isPrefix = flags.boolean("prefix"), isFromKey = flags.boolean("from-key");
-  const key = utf8(args[0]);
+  const key = rawBytes(args[0]);
   if (args.length > 1) {
     if (isPrefix || isFromKey) {
       throw badArguments("too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
     }
-    return { key, range_end: utf8(args[1]) };
+    return { key, range_end: rawBytes(args[1]) };
   }
   if (isPrefix) return prefixRange(key);
   return isFromKey ? { key: key.length === 0 ? ZERO : key, range_end: ZERO } : { key };
 }
 
 export async function put(invocation: Invocation): Promise<number> {
-  const request = await putRequest(invocation.arguments, invocation.flags, invocation.console);
+  const { flags } = invocation;
+  const TTL = flags.integer("ttl");
+  if (flags.isSet("ttl")) {
+    if (TTL <= 0n) throw badArguments("--ttl must be more than 0");
+    const other = ["lease", "ignore-lease"].find((name) => flags.isSet(name));
+    if (other !== undefined) {
+      throw badArguments(`--ttl and --${other} cannot be used together: --ttl grants a new lease`);
+    }
+  }
+  const request = await putRequest(invocation.arguments, flags, invocation.console);
   const session = await openSession(invocation);
-  session.show("put", { response: await session.call(KV.put, request) });
+  const lease = TTL > 0n ? (await session.call(Lease.grant, { TTL })).ID : request.lease;
+  session.show("put", { response: await session.call(KV.put, { ...request, lease }) });
   return ExitCode.SUCCESS;
 }
 
@@ -150,13 +177,16 @@ export async function putRequest(
   if (ignore_value && args.length > 1) {
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
+  if (args.length > 2 && console.program === "keelson") {
+    console.error("Warning: arguments after the value are ignored; quote a value that has spaces.\n");
+  }
   const isTyped = !ignore_value && args.length === 1;
   if (isTyped && console.isInputTerminal) console.error(`Type the value of ${quotedText(args[0])}, then Ctrl-D:\n`);
-  const value = isTyped ? await (await import("./input.ts")).readAll(console.input()) : utf8(args[1] ?? "");
+  const value = isTyped ? await (await import("./input.ts")).readAll(console.input()) : rawBytes(args[1] ?? "");
   if (isTyped && value.length === 0) throw badArguments(usage);
   const lease = parseLeaseId(flags.string("lease"), "bad lease ID");
   const prev_kv = flags.boolean("prev-kv"), ignore_lease = flags.boolean("ignore-lease");
-  return { key: utf8(args[0]), value, lease, prev_kv, ignore_value, ignore_lease };
+  return { key: rawBytes(args[0]), value, lease, prev_kv, ignore_value, ignore_lease };
 }
 
 export async function del(invocation: Invocation): Promise<number> {

@@ -1,6 +1,6 @@
 /** `lock` and `elect`. */
 
-import { utf8, utf8Text } from "../../base/bytes.ts";
+import { rawBytes, rawText } from "../../base/raw_text.ts";
 import { Candidacy, EtcdError, grant, observeLeader } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -15,14 +15,21 @@ export async function lock(invocation: Invocation): Promise<number> {
   const { arguments: [name, ...command], console, flags } = invocation;
   if (name === undefined) throw badArguments("lock takes a lock name argument and an optional command to execute");
   const session = await openSession(invocation);
-  const hold = async ({ key, revision }: Held): Promise<number> => {
-    const variables = { ETCD_LOCK_KEY: utf8Text(key), ETCD_LOCK_REV: String(revision) };
-    const problem = await runCommand(command, { ...console.environment, ...variables });
+  const hold = async ({ key, revision, lost, isHeld }: Held): Promise<number> => {
+    const variables = { ETCD_LOCK_KEY: rawText(key), ETCD_LOCK_REV: String(revision) };
+    if (lost.aborted) throw lockLost("before the command was started");
+    const problem = await runCommand(command, { ...console.environment, ...variables }, lost);
+    if (lost.aborted) throw lockLost("while the command ran, so the command was stopped");
+    if (!await isHeld()) throw lockLost("before the command had ended");
     if (problem === undefined) return ExitCode.SUCCESS;
     throw new CommandError(problem.exitCode, problem.message);
   };
   const ttl = Number(flags.integer("ttl"));
   return await holding(session, console, name, "", ttl, command.length > 0 ? hold : undefined);
+}
+
+function lockLost(when: string): CommandError {
+  return new CommandError(ExitCode.ERROR, `the lock was lost ${when}; another client may have held it meanwhile`);
 }
 
 export async function elect(invocation: Invocation): Promise<number> {
@@ -48,6 +55,10 @@ interface Held {
   readonly key: Uint8Array;
   /** At which it was won. */
   readonly revision: bigint;
+  /** Aborted when the lease may have expired, or the key is deleted. */
+  readonly lost: AbortSignal;
+  /** Also notices a loss that `lost` has not reported yet. */
+  isHeld(): Promise<boolean>;
 }
 
 /** Holds a name until this process is told to end, or for as long as `work` takes. */
@@ -64,13 +75,21 @@ async function holding(
     const lease = await grant(session.caller, ttl, { signal: interrupted });
     const candidacy = new Candidacy(session.caller, name, lease);
     try {
-      const revision = await candidacy.win(utf8(value), { signal: interrupted });
+      const revision = await candidacy.win(rawBytes(value), { signal: interrupted });
       const { key } = candidacy;
-      if (work !== undefined) return await work({ key, revision });
+      const deleted = new AbortController();
+      // If the watch fails, the lease still guards the lock.
+      candidacy.untilRemoved().then(() => deleted.abort(), () => {});
+      const lost = AbortSignal.any([lease.lost, deleted.signal]);
+      const isHeld = async () => lease.isHeld && await candidacy.isQueued(session.deadline()).catch(() => true);
+      if (work !== undefined) return await work({ key, revision, lost, isHeld });
       session.show("get", { response: await session.caller.call(KV.range, { key }) });
       await new Promise<void>((resolve, reject) => {
+        if (interrupted.aborted) resolve();
         interrupted.addEventListener("abort", () => resolve());
-        lease.lost.addEventListener("abort", () => reject(new CommandError(ExitCode.ERROR, "session expired")));
+        const onLost = () => reject(new CommandError(ExitCode.ERROR, "session expired"));
+        if (lost.aborted) onLost();
+        lost.addEventListener("abort", onLost);
       });
       return ExitCode.SUCCESS;
     } finally {

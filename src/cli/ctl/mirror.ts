@@ -1,6 +1,7 @@
 /** `make-mirror`: the keys of one cluster in another, first as they are, then every change in its order. */
 
-import { concatBytes, utf8 } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes.ts";
+import { rawBytes } from "../../base/raw_text.ts";
 import { type Caller, EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
 import { type Init, type KeyValue, KV, type RequestOp } from "../../client/messages/mod.ts";
 import {
@@ -61,7 +62,7 @@ export async function makeMirror(invocation: Invocation): Promise<number> {
   const destination = new Destination(
     openCaller(settings),
     settings,
-    { from: utf8(prefix), to: utf8(hasNone ? "" : newPrefix || prefix) },
+    { from: rawBytes(prefix), to: rawBytes(hasNone ? "" : newPrefix || prefix) },
     Number(flags.integer("max-txn-ops")),
     console,
   );
@@ -83,7 +84,9 @@ async function mirror(
   });
   const { signal } = abort;
   const report = setInterval(() => console.out(`${destination.changeCount}\n`), REPORT_INTERVAL_MS);
-  const range = prefix === "" ? { key: new Uint8Array(1), range_end: new Uint8Array(1) } : prefixRange(utf8(prefix));
+  const range = prefix === ""
+    ? { key: new Uint8Array(1), range_end: new Uint8Array(1) }
+    : prefixRange(rawBytes(prefix));
   const line = new LiveLine(console);
   const show = () => line.show(() => `${destination.changeCount} changes, up to revision ${next - 1n}`);
   /** The first revision that is not at the destination yet; 0: nothing is. */

@@ -7,13 +7,14 @@
  * 1. What a command needs is loaded when it is called: `get` of a key takes no longer than etcdctl's.
  * 2. A file appears under its name only complete, compared with its digest, and durable.
  *
- * Read in this order: key_flags, commands/; numbers, input, words; keys, txn, watch, leases, locks, members, endpoints,
+ * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, txn, watch, leases, locks, members, endpoints,
  * maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench; namespace/.
  */
 
 export {
   ACCESS_COMMANDS,
   BENCH,
+  BROWSE_COMMANDS,
   CLUSTER_COMMANDS,
   DEFRAG,
   KEY_COMMANDS,

@@ -1,20 +1,34 @@
-/** Why a command did not end well, with the exit code for ours. */
+/** Runs the command of `lock` or `watch`. */
+
+import { execFileSync, spawn } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { hasRawBytes } from "../../base/raw_text.ts";
+
+/** Milliseconds between SIGTERM and SIGKILL. Short, since the next holder of a lock may already be at work. */
+const STOP_GRACE_MS = 2000;
+const STOP_POLL_MS = 50;
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Why a command failed, with the exit code for ours. */
 export interface Problem {
   readonly message: string;
   readonly exitCode: number;
 }
 
-/** Runs a program with this process's input and outputs. Undefined: it ended with exit code 0. */
+/** Runs a program with this process's outputs. Undefined: it exited with 0. `stop` ends it and its descendants. */
 export async function runCommand(
   command: readonly string[],
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
+  stop?: AbortSignal,
 ): Promise<Problem | undefined> {
-  const { spawn } = await import("node:child_process");
-  return await new Promise((resolve) => {
-    const child = spawn(command[0], command.slice(1), {
-      stdio: ["ignore", "inherit", "inherit"],
-      env: { ...environment },
-    });
+  const [program, ...args] = withRawBytes(command, environment);
+  const child = spawn(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
+  let stopped: Promise<void> | undefined;
+  const onStop = () => stopped = child.pid === undefined ? undefined : stopTree(child.pid);
+  stop?.addEventListener("abort", onStop);
+  const problem = await new Promise<Problem | undefined>((resolve) => {
     child.once("error", (error: NodeJS.ErrnoException) => {
       const reason = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
       resolve({ message: `exec: ${JSON.stringify(command[0])}: ${reason}`, exitCode: 1 });
@@ -24,5 +38,73 @@ export async function runCommand(
       else if (signal !== null) resolve({ message: `signal: ${signal}`, exitCode: 1 });
       else resolve({ message: `exit status ${code}`, exitCode: code! });
     });
+  });
+  stop?.removeEventListener("abort", onStop);
+  await stopped;
+  return problem;
+}
+
+/** `spawn` passes only UTF-8, so a shell has to produce other bytes. */
+function withRawBytes(command: readonly string[], environment: Environment): readonly string[] {
+  const variables = Object.entries(environment).filter(([name, text = ""]) =>
+    /^[a-z_]\w*$/i.test(name) && hasRawBytes(text)
+  );
+  if (process.platform === "win32" || (variables.length === 0 && !command.some(hasRawBytes))) return command;
+  const quote = (text = "") =>
+    `'${text.replaceAll("'", "'\\''")}'`
+      .replace(/[\udc80-\udcff]/gu, (char) => `'"$(printf '\\${(char.charCodeAt(0) & 0xff).toString(8)}')"'`);
+  const exports = variables.map(([name, text]) => `export ${name}=${quote(text)}; `).join("");
+  return ["/bin/sh", "-c", `${exports}exec ${command.map((word) => quote(word)).join(" ")}`];
+}
+
+/** The command stays in our process group, so that it keeps the terminal. Its descendants are therefore looked up. */
+async function stopTree(root: number): Promise<void> {
+  if (process.platform === "win32") return void spawn("taskkill", ["/T", "/F", "/PID", String(root)]);
+  let tree = withDescendants([root]);
+  signalAll(tree, "SIGTERM");
+  for (const untilMs = performance.now() + STOP_GRACE_MS; tree.length > 0 && performance.now() < untilMs;) {
+    await delay(STOP_POLL_MS);
+    tree = withDescendants(tree);
+  }
+  signalAll(tree, "SIGKILL");
+}
+
+function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, signal);
+    } catch {
+      // It has exited, or belongs to another user.
+    }
+  }
+}
+
+/** Those of `pids` that still run, and their descendants, parents first. */
+function withDescendants(pids: readonly number[]): number[] {
+  let parents: Map<number, number>;
+  try {
+    parents = new Map(
+      processTable().filter(([, state]) => !state.startsWith("Z")).map(([pid, , parent]) => [+pid, +parent]),
+    );
+  } catch {
+    return [...pids];
+  }
+  const tree = new Set(pids.filter((pid) => parents.has(pid)));
+  for (const member of tree) for (const [pid, parent] of parents) if (parent === member) tree.add(pid);
+  return [...tree];
+}
+
+/** The ID, the state and the parent's ID of each process. */
+function processTable(): string[][] {
+  if (process.platform !== "linux") {
+    const lines = execFileSync("ps", ["-A", "-o", "pid=,state=,ppid="], { encoding: "utf8" }).trim().split("\n");
+    return lines.map((line) => line.trim().split(/\s+/));
+  }
+  return readdirSync("/proc").filter((name) => /^\d+$/.test(name)).flatMap((pid) => {
+    try {
+      return [[pid, ...readFileSync(`/proc/${pid}/stat`, "latin1").replace(/^.*\) /s, "").split(" ", 2)]];
+    } catch {
+      return [];
+    }
   });
 }

@@ -1,6 +1,6 @@
 /** `txn`: conditions and requests, line by line from standard input. */
 
-import { utf8 } from "../../base/bytes.ts";
+import { rawBytes } from "../../base/raw_text.ts";
 import { type Compare, type Init, KV, type RequestOp } from "../../client/messages/mod.ts";
 import {
   type Command,
@@ -101,7 +101,7 @@ export function parseCompare(line: string): Init<Compare> {
   const result = RESULTS[match[2]];
   if (result === undefined) throw invalidInput(`malformed comparison: ${line} (unknown operator ${match[2]})`);
   const number = () => parseDecimal(value, () => invalidInput(`invalid txn compare request: ${line}`));
-  const condition = { key: utf8(key), result };
+  const condition = { key: rawBytes(key), result };
   switch (target) {
     case "ver":
     case "version":
@@ -114,7 +114,7 @@ export function parseCompare(line: string): Init<Compare> {
       return { ...condition, target: 2, mod_revision: number() };
     case "val":
     case "value":
-      return { ...condition, target: 3, value: utf8(value) };
+      return { ...condition, target: 3, value: rawBytes(value) };
     case "lease":
       return { ...condition, target: 4, lease: parseLeaseId(value) };
     default:

@@ -1,6 +1,6 @@
 /** `watch`, with commands to run for each event, and several watches from one terminal. */
 
-import { utf8 } from "../../base/bytes.ts";
+import { rawBytes } from "../../base/raw_text.ts";
 import { prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Init, WatchCreateRequest, WatchResponse } from "../../client/messages/mod.ts";
 import {
@@ -53,8 +53,8 @@ function wantedBy(args: readonly string[], flags: FlagValues, console: Console):
   if (keys.length < 1 || keys.length > 2) throw badArguments("bad number of arguments");
   const isPrefix = flags.boolean("prefix");
   if (keys.length === 2 && isPrefix) throw badArguments("`range_end` and `--prefix` are mutually exclusive");
-  const key = utf8(keys[0]);
-  const range = isPrefix ? prefixRange(key) : { key, ...keys.length === 2 ? { range_end: utf8(keys[1]) } : {} };
+  const key = rawBytes(keys[0]);
+  const range = isPrefix ? prefixRange(key) : { key, ...keys.length === 2 ? { range_end: rawBytes(keys[1]) } : {} };
   const create = {
     ...range,
     start_revision: flags.integer("rev"),

@@ -1,6 +1,8 @@
 /** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
+import { namesNear } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
+import { isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
 import type { Note } from "./note.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -15,7 +17,7 @@ const OWN_PREFIX = "KEELSON_";
 export const HIDDEN = "(hidden)";
 
 /**
- * Own flags that are an error without another one. Those of --join stay an error as variables too: with ETCD_JOIN
+ * Own flags that are an error without another one. Those of --join stay an error as variables too: with KEELSON_JOIN
  * forgotten, the member would start a cluster of its own.
  */
 const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
@@ -27,7 +29,10 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
 /** Variables of Bitnami's image that are no flags; server/authentication reads them. */
 const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
 
-/** Own flags that were released with an `ETCD_` variable. Frozen. */
+/** Set by the image, and by Kubernetes for each Service whose name begins with "keelson". */
+const OF_THE_PLATFORM = /^KEELSON_(?:IMAGE_ARGS|IMAGE_VOLUME|(?:\w+_)?(?:SERVICE_(?:HOST|PORT\w*)|PORT(?:_\d+_\w+)?))$/;
+
+/** Own flags that also have an `ETCD_` variable, since they were released with it. Frozen. */
 const RELEASED_UNDER_ETCD: ReadonlySet<string> = new Set(
   `
   quota-alarm-auto-disarm front-threads max-connections max-calls max-requests-per-second max-buffered-bytes
@@ -40,79 +45,120 @@ const RELEASED_UNDER_ETCD: ReadonlySet<string> = new Set(
 `.trim().split(/\s+/),
 );
 
+function suffixOf(flagName: string): string {
+  return flagName.toUpperCase().replaceAll("-", "_");
+}
+
 export function variableName(flagName: string): string {
-  return (findFlag(flagName)?.isOwn && !RELEASED_UNDER_ETCD.has(flagName) ? OWN_PREFIX : PREFIX) +
-    flagName.toUpperCase().replaceAll("-", "_");
+  return (findFlag(flagName)?.isOwn ? OWN_PREFIX : PREFIX) + suffixOf(flagName);
+}
+
+/** All variables of a flag, in the order of precedence. */
+export function variableNames(flagName: string): string[] {
+  return [variableName(flagName), ...RELEASED_UNDER_ETCD.has(flagName) ? [PREFIX + suffixOf(flagName)] : []];
+}
+
+function allVariables(): { flag: Flag; variable: string }[] {
+  return [...FLAGS, ...RETIRED_FLAGS.map(({ flag }) => flag)]
+    .flatMap((flag) => variableNames(flag.name).map((variable) => ({ flag, variable })));
 }
 
 /**
  * Puts the variables' values into `settings`, where no flag did. Empty variables count as unset. Throws an Error with
  * etcd's text if a variable of etcd 3.7 has an invalid value or is also given as a flag.
  *
- * A variable that etcd 3.7 ignores never prevents a start: images and scripts set ETCD_VERSION or ETCD_BACKUP_INTERVAL for
- * their own use. If it cannot be used, it draws a warning.
+ * An `ETCD_` variable that etcd 3.7 ignores only draws a warning if it cannot be used: images and scripts set ETCD_VERSION
+ * or ETCD_BACKUP_INTERVAL for their own purposes. The exception is a near miss of a security setting.
  */
 export function readEnvironment(environment: Environment, settings: Settings): Note[] {
   const notes: Note[] = [];
-  const known = new Set<string>(ROOT_PASSWORD_VARIABLES);
-  const used: Flag[] = [];
+  const used = new Map<Flag, string>();
   let problem: Error | undefined;
-  const ignore = (flag: Flag, reason: string): void => {
-    const fields = { "environment-variable": variableName(flag.name), reason };
-    notes.push({ level: "warn", message: "ignored environment variable", fields });
-  };
+  const ignore = (variable: string, reason: string): void => void notes.push(ignoredNote(variable, reason));
 
-  for (const flag of [...FLAGS, ...RETIRED_FLAGS.map(({ flag }) => flag)]) {
-    const variable = variableName(flag.name);
+  for (const { flag, variable } of allVariables()) {
     const text = environment[variable];
     const isOfEtcd = !flag.isOwn && findFlag(flag.name) !== undefined;
     if (text === undefined || (text === "" && !settings.isSet(flag.name))) continue;
-    known.add(variable);
     if (flag.name === "version") {
       const fields = { key: variable, value: text };
       notes.push({ level: "warn", message: "cannot set special environment variable", fields });
     } else if (settings.isSet(flag.name)) {
       if (isOfEtcd) throw new ConflictError(variable);
-      ignore(flag, `--${flag.name} is given, too`);
+      ignore(variable, `${used.get(flag) ?? `--${flag.name}`} is given, too`);
     } else {
       try {
         settings.set(flag, text, "environment");
-        used.push(flag);
+        used.set(flag, variable);
       } catch (error) {
-        const reason = `invalid value ${JSON.stringify(text)} for ${variable}: ${(error as Error).message}`;
+        const value = flag.isSecret ? HIDDEN : JSON.stringify(text);
+        const reason = `invalid value ${value} for ${variable}: ${(error as Error).message}`;
         if (isOfEtcd || variable.startsWith(OWN_PREFIX)) problem = new Error(reason);
-        else ignore(flag, reason);
+        else ignore(variable, reason);
       }
     }
   }
   if (problem !== undefined) throw problem;
 
-  for (const flag of used) {
+  for (const [flag, variable] of used) {
     const needed = NEEDS.find(([pattern]) => pattern.test(flag.name))?.[1];
     if (needed !== undefined && needed !== flag.name && !settings.isSet(needed)) {
       settings.take(flag.name);
-      ignore(flag, `it has no effect without --${needed}`);
+      ignore(variable, `it has no effect without --${needed}`);
       continue;
     }
-    const variable = variableName(flag.name);
     notes.push({
       level: "info",
       message: "recognized and used environment variable",
       fields: { "variable-name": variable, "variable-value": flag.isSecret ? HIDDEN : environment[variable] },
     });
   }
-  for (const name of Object.keys(environment)) {
-    if (known.has(name) || !name.startsWith(PREFIX)) continue;
-    const ownName = OWN_PREFIX + name.slice(PREFIX.length);
-    const advice = FLAGS.some((flag) => variableName(flag.name) === ownName) ? { advice: `use ${ownName}` } : {};
-    // Its value is left out, unlike in etcd's log: it may well be a password.
-    notes.push({
-      level: "warn",
-      message: "unrecognized environment variable",
-      fields: { "environment-variable": name, ...advice },
-    });
+  notes.push(...replaceRetiredFlags(settings));
+  return [...notes, ...checkUnknown(environment, settings)];
+}
+
+/** For a member whose `settings` come from a file. Throws as `readEnvironment` does for a near miss. */
+export function reportIgnoredEnvironment(environment: Environment, settings: Settings): Note[] {
+  const ignored = allVariables().filter(({ variable }) => variable.startsWith(OWN_PREFIX) && environment[variable]);
+  const unknown = checkUnknown(environment, settings);
+  return [
+    ...ignored.map(({ variable }) => ignoredNote(variable, "--config-file overrides it")),
+    ...unknown.filter(({ fields }) => String(fields?.["environment-variable"]).startsWith(OWN_PREFIX)),
+  ];
+}
+
+function ignoredNote(variable: string, reason: string): Note {
+  return {
+    level: "warn",
+    message: "ignored environment variable",
+    fields: { "environment-variable": variable, reason },
+  };
+}
+
+function checkUnknown(environment: Environment, settings: Settings): Note[] {
+  const known = [...ROOT_PASSWORD_VARIABLES, ...allVariables().map(({ variable }) => variable)];
+  const unprotected = [
+    ...SECURITY_FLAGS.filter((name) => !settings.isSet(name)).map(variableName),
+    ...ROOT_PASSWORD_VARIABLES.some((name) => environment[name]) ? [] : ROOT_PASSWORD_VARIABLES,
+  ];
+  const notes: Note[] = [];
+  for (const [name, text] of Object.entries(environment)) {
+    if (!text || known.includes(name) || OF_THE_PLATFORM.test(name)) continue;
+    const spellings = [
+      name,
+      name.startsWith(PREFIX) ? name.replace(PREFIX, OWN_PREFIX) : name.replace(OWN_PREFIX, PREFIX),
+      name.replace(/^(KEELSON_SECRET)(?:_PATH)?$/, "$1_FILE"),
+    ];
+    const meant = unprotected.find((variable) => spellings.some((spelling) => isNearMiss(spelling, variable)));
+    if (meant !== undefined) throw nearMissError(name, meant);
+    if (!name.startsWith(PREFIX) && !name.startsWith(OWN_PREFIX)) continue;
+    const near = spellings.find((spelling) => known.includes(spelling)) ??
+      namesNear(name.toLowerCase(), known.map((variable) => variable.toLowerCase()))[0]?.toUpperCase();
+    // Unlike etcd, this omits the value: it may be a password.
+    const fields = { "environment-variable": name, ...near && { advice: `use ${near}` } };
+    notes.push({ level: "warn", message: "unrecognized environment variable", fields });
   }
-  return [...notes, ...replaceRetiredFlags(settings)];
+  return notes;
 }
 
 /** A flag and a variable set the same thing. */

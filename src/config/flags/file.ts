@@ -1,10 +1,12 @@
 /**
- * Settings from a configuration file, YAML or JSON. Its keys are the flags' names, and a few groups of them; durations
- * are integers of nanoseconds, lists of URLs are comma-separated texts.
+ * Settings from a configuration file, YAML or JSON. Its keys are the flags' names, and a few groups of them; a duration
+ * without a unit counts nanoseconds, and lists of URLs are comma-separated texts.
  */
 
 import { namesNear } from "../../terminal/command_line/mod.ts";
-import type { Flag } from "./flag.ts";
+import { HIDDEN } from "./environment.ts";
+import { type Flag, formOf } from "./flag.ts";
+import { isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
 import type { Note } from "./note.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -104,9 +106,11 @@ export function fileKey(flagName: string): readonly string[] | undefined {
 export function readFileSettings(text: string, settings: Settings): Note[] {
   const document = YamlValue.parse(text);
   if (document === undefined || document.isNull) return [];
-  const reading: Reading = { settings, unknown: [], notes: [] };
+  const reading: Reading = { settings, unknown: [], nearMisses: [], notes: [] };
   readMapping(document, "", reading);
-  const { unknown, notes } = reading;
+  const { unknown, nearMisses, notes } = reading;
+  const miss = nearMisses.find(({ flagNames }) => !flagNames.some((name) => settings.isSet(name)));
+  if (miss !== undefined) throw nearMissError(miss.written, miss.meant);
   // One line for all: of many equal lines the log keeps only some.
   if (unknown.length > 0) {
     notes.push({ level: "warn", message: "unrecognized keys in the configuration file", fields: { keys: unknown } });
@@ -117,6 +121,8 @@ export function readFileSettings(text: string, settings: Settings): Note[] {
 interface Reading {
   readonly settings: Settings;
   readonly unknown: string[];
+  /** Unknown keys that resemble a security setting, with the flags that this would set. */
+  readonly nearMisses: { written: string; meant: string; flagNames: readonly string[] }[];
   readonly notes: Note[];
 }
 
@@ -137,6 +143,14 @@ function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
     }
     const flagName = group === undefined ? key : Object.hasOwn(group, key) ? group[key] : "";
     if (readKey(prefix + key, flagName, value, reading)) continue;
+    for (const meant of group === undefined ? [...SECURITY_FLAGS, ...Object.keys(GROUPS)] : Object.keys(group)) {
+      const flagNames = Object.values(GROUPS[meant] ?? [group?.[meant] ?? meant]).filter((name) =>
+        SECURITY_FLAGS.includes(name)
+      );
+      if (flagNames.length > 0 && isNearMiss(key, meant)) {
+        reading.nearMisses.push({ written: prefix + written, meant, flagNames });
+      }
+    }
     reading.unknown.push(prefix + withNamesNear(written, group === undefined ? topLevelKeys() : Object.keys(group)));
   }
 }
@@ -161,6 +175,9 @@ function readKey(key: string, flagName: string, value: YamlValue, { settings, no
   if (flag === undefined || flag.kind === "ignored" || NOT_IN_FILES.has(flagName)) return false;
   try {
     setFromFile(flag, key, value, settings);
+    if (flag.kind === "duration" && Number(value.integer) > 0 && Number(value.integer) < 1e6) {
+      notes.push({ level: "warn", message: "a duration without a unit counts nanoseconds", fields: { key } });
+    }
   } catch (error) {
     if (retired === undefined && !IGNORED_BY_ETCD.test(key)) throw error;
     notes.push({ level: "warn", message: "ignored a key in the configuration file", fields: { error } });
@@ -174,25 +191,30 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   const text = elements?.join(",") ?? textOf(flag, key, value);
   // A comma is part of an element here, as in the common name "Example, Inc.".
   if (flag.kind === "list" && elements !== undefined) return settings.setValue(flag, elements, text, "file");
-  if (flag.kind === "duration") return settings.setValue(flag, Number(text) / 1e6, text, "file");
+  if (flag.kind === "duration" && value.integer !== undefined) {
+    return settings.setValue(flag, Number(text) / 1e6, text, "file");
+  }
   if (text === "" && (flag.kind === "urls" || flag.kind === "set" || flag.kind === "origins")) return;
   if (text === AS_DEFAULT[flag.name]) return;
   try {
     settings.set(flag, text, "file");
   } catch (error) {
-    throw new Error(`${key}: invalid value ${JSON.stringify(text)}: ${(error as Error).message}`);
+    throw new Error(
+      `${key}: invalid value ${flag.isSecret ? HIDDEN : JSON.stringify(text)}: ${(error as Error).message}`,
+    );
   }
 }
 
-/** The value as a flag would have it, except that a duration is a number of nanoseconds. */
-function textOf({ kind }: Flag, key: string, value: YamlValue): string {
-  const [read, expected] = kind === "duration"
-    ? [value.integer, "an integer of nanoseconds in a file (600000000000 for 10m)"]
-    : kind === "bool"
-    ? [value.boolean, "true or false"]
-    : kind === "uint" || kind === "uint32" || kind === "int"
-    ? [value.integer, "an integer"]
-    : [value.text, "a string"];
-  if (read === undefined) throw new Error(`${key} must be ${expected}, not ${value}`);
-  return String(read);
+/** The value as a flag would have it, except that an integer as a duration counts nanoseconds. */
+function textOf(flag: Flag, key: string, value: YamlValue): string {
+  const { kind, unit } = flag;
+  const withUnit = (kind === "duration" || unit !== undefined) && /\d.*[a-z]$/i.test(value.text ?? "")
+    ? value.text
+    : undefined;
+  const isInteger = kind === "duration" || kind === "uint" || kind === "uint32" || kind === "int";
+  const read = isInteger ? value.integer ?? withUnit : kind === "bool" ? value.boolean : value.text;
+  if (read !== undefined) return String(read);
+  throw new Error(
+    `${key} must be ${isInteger || kind === "bool" ? formOf(flag) ?? "an integer" : "a string"}, not ${value}`,
+  );
 }

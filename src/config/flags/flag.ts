@@ -2,6 +2,7 @@
 
 import type * as v from "valibot";
 import { parseSize } from "../../base/size.ts";
+import { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
 import {
   readBool,
   readDuration,
@@ -51,8 +52,8 @@ export interface Flag {
   readonly group: string;
   readonly help: string;
   readonly choices?: readonly string[];
-  /** What an integer of etcd counts. */
-  readonly unit?: "ms";
+  /** What an integer counts. It may then also be written with a unit, such as 2s or 8GB. */
+  readonly unit?: Unit;
   /** etcd has no such flag. */
   readonly isOwn?: boolean;
   /** Its value is kept out of the log and of `keelson config`. */
@@ -94,8 +95,31 @@ export function defaultValue(flag: Flag): FlagValue {
   return isEmptyList ? [] : readValue(flag, flag.defaultText);
 }
 
-/** Reads a value. Throws an Error with Go's text if it is not one. */
+/** Throws an Error with Go's text, and a valid form, if the text is not a value of the flag. */
 export function readValue(flag: Flag, text: string): FlagValue {
+  try {
+    return readKind(flag, text);
+  } catch (error) {
+    const amount = flag.unit && parseWithUnit(text, flag.unit);
+    if (amount !== undefined) return amount;
+    const form = formOf(flag);
+    throw form === undefined ? error : new ValueError(`${(error as Error).message}; use ${form}`);
+  }
+}
+
+const FORMS: Partial<Record<FlagKind, string>> = {
+  bool: "true or false",
+  uint: "an integer of at least 0",
+  int: "an integer",
+  duration: DURATION_FORM,
+  size: UNIT_FORMS.bytes,
+};
+
+export function formOf({ kind, unit, choices }: Flag): string | undefined {
+  return unit === undefined ? FORMS[kind] ?? choices?.join(" or ") : UNIT_FORMS[unit];
+}
+
+function readKind(flag: Flag, text: string): FlagValue {
   switch (flag.kind) {
     case "string":
       return text;
@@ -149,7 +173,7 @@ function readUint32(text: string): number {
 
 function readSize(text: string): number {
   const size = parseSize(text);
-  if (size === undefined) throw new ValueError("must be a size such as 268435456, 256MiB or 2GB");
+  if (size === undefined) throw new ValueError("parse error");
   return size;
 }
 

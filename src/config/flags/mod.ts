@@ -10,7 +10,14 @@
  * Read in this order: values, flag, table, flag_config, settings, retired, parse, environment, yaml, file, help.
  */
 
-export { ConflictError, type Environment, readEnvironment, variableName } from "./environment.ts";
+export {
+  ConflictError,
+  type Environment,
+  readEnvironment,
+  reportIgnoredEnvironment,
+  variableName,
+  variableNames,
+} from "./environment.ts";
 export { fileKey, readFileSettings } from "./file.ts";
 export { defaultValue, type Flag, type FlagValue } from "./flag.ts";
 export { type FlagConfig, readFlagConfig } from "./flag_config.ts";

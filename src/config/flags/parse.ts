@@ -59,7 +59,7 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
     try {
       settings.set(flag, text, "flag");
     } catch (error) {
-      const value = JSON.stringify(text);
+      const value = flag.isSecret ? HIDDEN : JSON.stringify(text);
       const what = isBoolean
         ? `invalid boolean value ${value} for -${name}`
         : `invalid value ${value} for flag -${name}`;

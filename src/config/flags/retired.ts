@@ -63,7 +63,7 @@ function flagOf(name: string, kind: Flag["kind"]): Flag {
 
 function renamed(name: string, successorName: string): RetiredFlag {
   const successor = findFlag(successorName)!;
-  return { flag: flagOf(name, successor.kind), successor };
+  return { flag: { ...flagOf(name, successor.kind), unit: successor.unit }, successor };
 }
 
 export const RETIRED_FLAGS: readonly RetiredFlag[] = [

@@ -1,5 +1,7 @@
 /** The operator's settings from flags, environment variables or a file, over the defaults of the table. */
 
+import { hasRawBytes } from "../../base/raw_text.ts";
+import { NOT_UTF8 } from "../../terminal/command_line/mod.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import { findFlag } from "./table.ts";
 import { effectiveGates } from "./values.ts";
@@ -24,6 +26,7 @@ export class Settings {
 
   /** For a value that a configuration file holds in another form than a flag does. */
   setValue(flag: Flag, value: FlagValue, text: string, source: Source): void {
+    if (hasRawBytes(text)) throw new Error(NOT_UTF8);
     this.#settings.set(flag.name, { flag, value, text, source });
   }
 

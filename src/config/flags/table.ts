@@ -92,6 +92,7 @@ const MEMBER = group("Member", [
     "Memory for cached values, such as 512MiB (0: a quarter of the memory limit; unlimited with --memory-mlock).",
   ),
   etcd("quota-backend-bytes", "int", "0", "Space quota for keys, history and leases (0: 2 GiB; negative: unlimited).", {
+    unit: "bytes",
     schema: v.number(),
   }),
   own("quota-alarm-auto-disarm", "bool", "false", "Clear this member's NOSPACE alarm once space is free again."),
@@ -99,7 +100,7 @@ const MEMBER = group("Member", [
   etcd("backend-batch-interval", "duration", "0s", CHECKPOINTS, { schema: v.number() }),
   etcd("backend-batch-limit", "int", "0", CHECKPOINTS, { schema: v.number() }),
   etcd("max-txn-ops", "uint", "128", "Maximum operations per transaction."),
-  etcd("max-request-bytes", "uint", "1572864", "Maximum size of a client request in bytes."),
+  etcd("max-request-bytes", "uint", "1572864", "Maximum size of a client request in bytes.", { unit: "bytes" }),
   etcd("max-concurrent-streams", "uint32", "4294967295", "Maximum concurrent streams per client connection."),
   etcd("grpc-keepalive-min-time", "duration", "5s", "Minimum interval between a client's keepalive pings (0: 5m).", {
     schema: zeroAs(300_000),
@@ -147,11 +148,15 @@ const LIMITS = group("Limits", [
     "0",
     "Rate limit for all clients; a large request counts as several (0: unlimited).",
   ),
-  own("max-buffered-bytes", "uint", "0", "Maximum memory for requests, responses and open RPCs (0: 256 MiB)."),
+  own("max-buffered-bytes", "uint", "0", "Maximum memory for requests, responses and open RPCs (0: 256 MiB).", {
+    unit: "bytes",
+  }),
   own("max-client-connections", "uint", "0", "Maximum connections per user, or per IP address if unauthenticated."),
   own("max-client-calls", "uint", "0", "Maximum concurrent RPCs per client."),
   own("max-client-requests-per-second", "uint", "0", "Rate limit per client."),
-  own("max-client-buffered-bytes", "uint", "0", "Maximum memory per client, in addition to 16 KiB per connection."),
+  own("max-client-buffered-bytes", "uint", "0", "Maximum memory per client, in addition to 16 KiB per connection.", {
+    unit: "bytes",
+  }),
 ]);
 
 const CLUSTERING = group("Clustering", [
@@ -310,7 +315,7 @@ const SECURITY = group("Security", [
 
 const AUTHENTICATION = group("Authentication", [
   etcd("auth-token", "string", "simple", "Token type: simple, or jwt with its options."),
-  etcd("auth-token-ttl", "uint", "300", "TTL of simple tokens in seconds."),
+  etcd("auth-token-ttl", "uint", "300", "TTL of simple tokens in seconds.", { unit: "s" }),
   etcd("bcrypt-cost", "uint", "10", "bcrypt cost of password hashes."),
   own("auth-cert-username", "choice", "cn", "Field of a client certificate that holds the user name: cn, uri or dns.", {
     choices: ["cn", "uri", "dns"],
@@ -348,7 +353,9 @@ const BACKUP = group("Backup", [
   own("backup-interval", "duration", "10s", "Interval at which new entries are uploaded.", { schema: POSITIVE }),
   own("backup-base-interval", "duration", "24h", "Interval between full snapshots.", { schema: POSITIVE }),
   own("backup-retention", "duration", "168h", "How far back point-in-time restore reaches.", { schema: POSITIVE }),
-  own("backup-hold-bytes", "uint", "8589934592", "Maximum WAL kept on disk while the object store is unreachable."),
+  own("backup-hold-bytes", "uint", "8589934592", "Maximum WAL kept on disk while the object store is unreachable.", {
+    unit: "bytes",
+  }),
   own("backup-key-file", "string", "", "File with the key that encrypts the backup."),
 ]);
 
@@ -451,6 +458,7 @@ const FEATURES = group("Features", [
     "uint",
     "0",
     "Defragment at startup if that frees at least this much (0: never).",
+    { unit: "MiB" },
   ),
   etcd("downgrade-check-time", "duration", "5s", "Interval of downgrade status checks (0: never)."),
 ]);

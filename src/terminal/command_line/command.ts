@@ -66,6 +66,8 @@ export interface Command {
   readonly argumentsUsage?: string;
   /** What its arguments are, one after the other; the last stands for all that follow. */
   readonly completes?: readonly Completed[];
+  /** From this index on, its arguments are keys or values, and need not be UTF-8. It reads them with `rawBytes`. */
+  readonly bytesFrom?: number;
   readonly summary: string;
   /** Command lines without the program's name: the first thing that its help shows. */
   readonly examples?: readonly string[];

@@ -1,4 +1,6 @@
+import { hasRawBytes } from "../../base/raw_text.ts";
 import { type Command, CommandError, type Console, ExitCode } from "./command.ts";
+import { NOT_UTF8 } from "./flag.ts";
 import { findCommand, firstPlain, flagsOf, type Found, parseFlags, UnknownFlagError, UsageError } from "./parse.ts";
 import { synonymsOf } from "./synonyms.ts";
 
@@ -53,6 +55,12 @@ async function run({ path, args }: Found, console: Console): Promise<number> {
   if (wrong !== undefined) {
     const name = path.map((part) => part.name).join(" ");
     throw new UsageError(`invalid argument ${JSON.stringify(wrong)} for ${JSON.stringify(name)}`);
+  }
+  const raw = plain.slice(0, command.bytesFrom).findIndex(hasRawBytes);
+  if (raw >= 0) throw new UsageError(`cannot use argument ${raw + 1}: ${NOT_UTF8}`);
+  for (const [name, text = ""] of Object.entries(console.environment)) {
+    if (!/^(?:KEELSON_|ETCDCTL_(?!WATCH_))/.test(name) || !hasRawBytes(text)) continue;
+    throw new UsageError(`cannot use ${name}: ${NOT_UTF8}`);
   }
   const unset = (command.requiredFlags ?? []).filter((name) => !flags.isSet(name)).sort();
   if (unset.length > 0) {

@@ -1,6 +1,8 @@
 /** Flags of the tools: what they are called, and their values as Go's pflag package reads them. */
 
-import { parseDuration } from "../../base/duration.ts";
+import { durationProblem, parseDuration } from "../../base/duration.ts";
+import { hasRawBytes } from "../../base/raw_text.ts";
+import { DURATION_FORM, parseWithUnit, UNIT_FORMS } from "./units.ts";
 
 export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "string" | "strings";
 
@@ -18,6 +20,8 @@ export interface Flag {
   readonly defaultValue: FlagValue;
   readonly usage: string;
   readonly completes?: Completed;
+  /** Its value is a key, so it need not be UTF-8. The command reads it with `rawBytes`. */
+  readonly takesBytes?: boolean;
   /** Not shown in the usage of a command. */
   readonly isHidden?: boolean;
 }
@@ -30,11 +34,14 @@ export class FlagError extends Error {
   }
 }
 
+export const NOT_UTF8 = "it is not valid UTF-8; only keys and values may hold other bytes";
+
 const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
 
 /** Throws FlagError with the text of the Go function that refuses it. */
-export function readFlagValue(kind: FlagKind, text: string): FlagValue {
+export function readFlagValue({ name, kind, takesBytes }: Flag, text: string): FlagValue {
+  if (!takesBytes && hasRawBytes(text)) throw new FlagError(NOT_UTF8);
   switch (kind) {
     case "string":
       return text;
@@ -46,36 +53,36 @@ export function readFlagValue(kind: FlagKind, text: string): FlagValue {
       throw new FlagError(`strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`);
     case "duration": {
       const milliseconds = parseDuration(text);
-      if (milliseconds === undefined) throw new FlagError(durationError(text));
+      if (milliseconds === undefined) throw new FlagError(`${durationProblem(text)}\nUse ${DURATION_FORM}.`);
       return milliseconds;
     }
     case "int":
     case "int64":
-      return readInteger("ParseInt", text, -(1n << 63n), (1n << 63n) - 1n);
+      return readInteger(name, "ParseInt", text, -(1n << 63n), (1n << 63n) - 1n);
     case "uint64":
-      return readInteger("ParseUint", text, 0n, (1n << 64n) - 1n);
+      return readInteger(name, "ParseUint", text, 0n, (1n << 64n) - 1n);
   }
 }
 
-/** Go's strconv with base 0: decimal, or 0x, 0o, 0b or 0 in front. */
-function readInteger(parser: "ParseInt" | "ParseUint", text: string, least: bigint, most: bigint): bigint {
+/** Go's strconv with base 0: decimal, or 0x, 0o, 0b or 0 in front. A flag whose name says size or TTL also takes a unit. */
+function readInteger(
+  name: string,
+  parser: "ParseInt" | "ParseUint",
+  text: string,
+  least: bigint,
+  most: bigint,
+): bigint {
+  const unit = /-(?:bytes|size)$/.test(name) ? "bytes" : /(?:^|-)ttl$/.test(name) ? "s" : undefined;
   const fail = (reason: string): never => {
-    throw new FlagError(`strconv.${parser}: parsing ${JSON.stringify(text)}: ${reason}`);
+    throw new FlagError(
+      `strconv.${parser}: parsing ${JSON.stringify(text)}: ${reason}${unit ? `\nUse ${UNIT_FORMS[unit]}.` : ""}`,
+    );
   };
   const match = /^([+-]?)(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|0[0-7]+|0|[1-9][0-9]*)$/.exec(text);
+  const amount = match === null && unit !== undefined ? parseWithUnit(text, unit) : undefined;
+  if (amount !== undefined) return BigInt(amount);
   if (match === null || (match[1] !== "" && parser === "ParseUint")) return fail("invalid syntax");
   const digits = /^0[0-7]+$/.test(match[2]) ? `0o${match[2].slice(1)}` : match[2];
   const value = match[1] === "-" ? -BigInt(digits) : BigInt(digits);
   return value < least || value > most ? fail("value out of range") : value;
-}
-
-/** Go names the unit where that is what is wrong. */
-function durationError(text: string): string {
-  const quoted = JSON.stringify(text);
-  const rest = text.replace(/^[+-]/, "").replace(/^((\d+\.?\d*|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h))*/, "");
-  const unit = /^(?:\d+\.?\d*|\.\d+)([^\d.]*)/.exec(rest);
-  if (unit === null) return `time: invalid duration ${quoted}`;
-  return unit[1] === ""
-    ? `time: missing unit in duration ${quoted}`
-    : `time: unknown unit ${JSON.stringify(unit[1])} in duration ${quoted}`;
 }

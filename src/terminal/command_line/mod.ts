@@ -17,3 +17,5 @@ export { type Completed, type Flag, FlagError, readFlagValue } from "./flag.ts";
 export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";
 export { flagHead, flagsText, flagUsage, rowsText } from "./usage.ts";
+export { NOT_UTF8 } from "./flag.ts";
+export { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "./units.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Command } from "./command.ts";
-import { type Flag, FlagError, readFlagValue } from "./flag.ts";
+import { type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
 import { FlagValues } from "./flag_values.ts";
 
 /** A command line that is refused; the text is Go's. */
@@ -144,10 +144,12 @@ function parseShort(args: readonly string[], index: number, flags: FlagValues): 
 
 function setFlag(flags: FlagValues, flag: Flag, text: string): void {
   try {
-    flags.set(flag, readFlagValue(flag.kind, text));
+    flags.set(flag, readFlagValue(flag, text));
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     const name = flag.shorthand === undefined ? `--${flag.name}` : `-${flag.shorthand}, --${flag.name}`;
+    // The value may be a password.
+    if (error.message === NOT_UTF8) throw new UsageError(`invalid argument for "${name}" flag: ${NOT_UTF8}`);
     throw new UsageError(`invalid argument ${JSON.stringify(text)} for "${name}" flag: ${error.message}`);
   }
 }

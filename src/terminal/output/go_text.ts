@@ -1,5 +1,7 @@
 /** Texts as Go's `fmt` and `encoding/json` write them. */
 
+import { rawBytes } from "../../base/raw_text.ts";
+
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const ESCAPES = new Map(Object.entries({
   "\x07": "\\a",
@@ -31,7 +33,7 @@ export function quoted(bytes: Uint8Array): string {
 }
 
 export function quotedText(text: string): string {
-  return quoted(new TextEncoder().encode(text));
+  return quoted(rawBytes(text));
 }
 
 /** Undefined: the byte begins no character of UTF-8. */

@@ -229,7 +229,7 @@ test("variables stand for flags; beside them, unknown or unreadable they are tol
   expect(await save([], { environment: { ...variables, ETCDCTL_DIAL_TIMEOUT: "soon" } })).toMatchObject({
     code: 128,
     error: 'Error: invalid value "soon" for ETCDCTL_DIAL_TIMEOUT: time: invalid duration "soon"\n' +
-      "See 'etcdctl snapshot save --help'.\n",
+      "Use a duration such as 500ms, 2s, 1h30m or 7d.\n",
   });
 });
 

@@ -54,7 +54,7 @@ async function start(...args: string[]): Promise<RunningGrpcProxy> {
   for (const arg of [...defaults, ...args]) {
     const [, name, value = "true"] = /^--([^=]+)(?:=(.*))?$/.exec(arg)!;
     const flag = flags.find(name)!;
-    flags.set(flag, readFlagValue(flag.kind, value));
+    flags.set(flag, readFlagValue(flag, value));
   }
   const log = new RecordingLog();
   logs.push(log);

@@ -1,5 +1,12 @@
 import { expect, test } from "bun:test";
-import { findFlag, readEnvironment, Settings } from "../../../src/config/flags/mod.ts";
+import {
+  findFlag,
+  FLAGS,
+  readEnvironment,
+  readFileSettings,
+  reportIgnoredEnvironment,
+  Settings,
+} from "../../../src/config/flags/mod.ts";
 
 test("a variable sets what no flag has set", () => {
   const settings = new Settings();
@@ -40,4 +47,70 @@ test("the warning about ETCD_VALUE_CACHE_BYTES names the right variable", () => 
 test("a value that cannot be read is refused in etcd's words", () => {
   expect(() => readEnvironment({ ETCD_HEARTBEAT_INTERVAL: "x" }, new Settings()))
     .toThrow('invalid value "x" for ETCD_HEARTBEAT_INTERVAL: parse error');
+});
+
+test("each own flag has a KEELSON_ variable, which takes precedence over a released ETCD_ one", () => {
+  for (const { name, defaultText } of FLAGS.filter(({ isOwn }) => isOwn)) {
+    const settings = new Settings();
+    const needed = { KEELSON_BACKUP_TO: "/b", KEELSON_AUDIT_LOG: "a", KEELSON_AUTH_OIDC_ISSUER: "https://i" };
+    readEnvironment(
+      { ...needed, [`KEELSON_${name.toUpperCase().replaceAll("-", "_")}`]: defaultText || "x" },
+      settings,
+    );
+    expect([name, settings.isSet(name)]).toEqual([name, true]);
+  }
+  const settings = new Settings();
+  const notes = readEnvironment({ ETCD_MAX_CALLS: "1", KEELSON_MAX_CALLS: "2", ETCD_FRONT_THREADS: "1" }, settings);
+  expect([settings.number("max-calls"), settings.number("front-threads")]).toEqual([2, 1]);
+  expect(notes[0].fields).toEqual({
+    "environment-variable": "ETCD_MAX_CALLS",
+    reason: "KEELSON_MAX_CALLS is given, too",
+  });
+  expect(() => readEnvironment({ KEELSON_MAX_CALLS: "many" }, new Settings())).toThrow("KEELSON_MAX_CALLS");
+});
+
+test("an unknown KEELSON_ variable is reported, except those that Kubernetes sets for a Service", () => {
+  const ofService = { KEELSON_PORT: "tcp://a:1", KEELSON_PEERS_SERVICE_HOST: "a", KEELSON_PORT_2379_TCP_ADDR: "a" };
+  const notes = readEnvironment({ ...ofService, KEELSON_DATA_DIR: "/d", KEELSON_BACKUP_TOO: "/b" }, new Settings());
+  expect(notes.map(({ fields }) => fields?.advice)).toEqual(["use ETCD_DATA_DIR", "use KEELSON_BACKUP_TO"]);
+});
+
+test.each([
+  ["ETCD_SECRET_FILE", "KEELSON_SECRET_FILE"],
+  ["KEELSON_SECRET", "KEELSON_SECRET_FILE"],
+  ["KELSON_SECRET_FILE", "KEELSON_SECRET_FILE"],
+  ["KEELSON_SECERT_FILE", "KEELSON_SECRET_FILE"],
+  ["ETCD_AUTH_USERS_FILE", "KEELSON_AUTH_USERS_FILE"],
+  ["KEELSON_CLIENT_CERT_AUTH", "ETCD_CLIENT_CERT_AUTH"],
+  ["ETCD_TRUSTED_CAFILE", "ETCD_TRUSTED_CA_FILE"],
+  ["KEELSON_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"],
+])("%s prevents the start, unless %s is set too", (written, meant) => {
+  for (const read of [readEnvironment, reportIgnoredEnvironment]) {
+    expect(() => read({ [written]: "true" }, new Settings())).toThrow(`looks like the security setting ${meant}`);
+  }
+  readEnvironment({ [written]: "true", [meant]: "true" }, new Settings());
+});
+
+test("variables of other programs do not prevent the start", () => {
+  const names = ["ETCD_CORES", "ETCD_CA_FILE", "ETCD_ENV_FILE", "ETCDCTL_CERT_FILE", "SECRET_FILE", "ETCD_CACERT"];
+  const notes = readEnvironment(Object.fromEntries(names.map((name) => [name, "1"])), new Settings());
+  expect(notes).toHaveLength(4);
+});
+
+test("a near miss of a security key in a file prevents the start", () => {
+  const files = [
+    "secret_file: s",
+    "client-transport-securty: {cert-file: c}",
+    "peer-transport-security: {certfile: c}",
+  ];
+  for (const text of files) {
+    expect(() => readFileSettings(text, new Settings())).toThrow("looks like the security setting");
+  }
+  expect(readFileSettings("data_dir: d", new Settings())).toHaveLength(1);
+});
+
+test("a KEELSON_ variable that a configuration file overrides is reported", () => {
+  expect(reportIgnoredEnvironment({ KEELSON_BACKUP_TO: "/b", ETCD_NAME: "a" }, new Settings())).toMatchObject([
+    { level: "warn", fields: { "environment-variable": "KEELSON_BACKUP_TO" } },
+  ]);
 });

@@ -19,11 +19,13 @@ test("YAML and JSON files hold settings under the flags' names", () => {
   }
 });
 
-test("a duration is a number of nanoseconds, and a text is refused with an example", () => {
+test("a duration is a number of nanoseconds, or has a unit", () => {
   expect(read("watch-progress-notify-interval: 5000000000").settings.number("watch-progress-notify-interval")).toBe(
     5000,
   );
-  expect(() => read("watch-progress-notify-interval: 5s")).toThrow("600000000000 for 10m");
+  expect(read("watch-progress-notify-interval: 5s").settings.number("watch-progress-notify-interval")).toBe(5000);
+  expect(() => read("watch-progress-notify-interval: 5 s")).toThrow("a duration such as");
+  expect(read("backup-interval: 10").notes).toMatchObject([{ level: "warn", fields: { key: "backup-interval" } }]);
 });
 
 test("groups of keys stand for the flags they mean", () => {
@@ -59,14 +61,14 @@ test("keys nobody knows are named, with what they may stand for", () => {
 });
 
 test("of a file with a typing error in every key none is passed over", () => {
-  const keys = FLAGS.map(({ name }) => `${name}x`);
+  const keys = FLAGS.map(({ name }) => `${name}xx`);
   const [note, ...others] = read(keys.map((key) => `${key}: 1\n`).join("")).notes;
   expect(others).toEqual([]);
   expect((note!.fields!["keys"] as string[]).map((text) => text.split(" ")[0]!)).toEqual(keys);
 });
 
 test("a value of the wrong kind is refused with its key", () => {
-  expect(() => read("heartbeat-interval: soon")).toThrow('heartbeat-interval must be an integer, not "soon"');
+  expect(() => read("heartbeat-interval: soon")).toThrow('or a duration such as 500ms or 2s, not "soon"');
   expect(() => read("pre-vote: 3")).toThrow("pre-vote must be true or false, not 3");
   expect(() => read("listen-client-urls: foo")).toThrow("URL scheme must be http, https, unix, or unixs: foo");
   expect(() => read("socket-options: 3")).toThrow("socket-options must be a mapping");
@@ -101,5 +103,5 @@ test.each([
 test("a mapping that merges itself, an unknown anchor and a fraction are errors", () => {
   expect(() => read("&all {<<: *all}")).toThrow("merges itself");
   expect(() => read("name: *missing")).toThrow("missing");
-  expect(() => read("max-txn-ops: 1.5")).toThrow("max-txn-ops must be an integer, not 1.5");
+  expect(() => read("max-txn-ops: 1.5")).toThrow("max-txn-ops must be an integer of at least 0, not 1.5");
 });

@@ -46,19 +46,31 @@ test("what Go refuses is refused in its words", () => {
     [["---x"], "bad flag syntax: ---x"],
     [["-=x"], "bad flag syntax: -=x"],
     [["--name"], "flag needs an argument: -name"],
-    [["--heartbeat-interval=x"], 'invalid value "x" for flag -heartbeat-interval: parse error'],
-    [["--heartbeat-interval=-1"], 'invalid value "-1" for flag -heartbeat-interval: parse error'],
+    [
+      ["--heartbeat-interval=x"],
+      'invalid value "x" for flag -heartbeat-interval: parse error; use a number of milliseconds, or a duration such as 500ms or 2s',
+    ],
+    [
+      ["--heartbeat-interval=-1"],
+      'invalid value "-1" for flag -heartbeat-interval: parse error; use a number of milliseconds, or a duration such as 500ms or 2s',
+    ],
     [
       ["--heartbeat-interval=99999999999999999999"],
-      'invalid value "99999999999999999999" for flag -heartbeat-interval: value out of range',
+      'invalid value "99999999999999999999" for flag -heartbeat-interval: value out of range; use a number of milliseconds, or a duration such as 500ms or 2s',
     ],
-    [["--pre-vote=maybe"], 'invalid boolean value "maybe" for -pre-vote: parse error'],
-    [["--grpc-keepalive-interval=5"], 'invalid value "5" for flag -grpc-keepalive-interval: parse error'],
+    [["--pre-vote=maybe"], 'invalid boolean value "maybe" for -pre-vote: parse error; use true or false'],
+    [
+      ["--grpc-keepalive-interval=5"],
+      'invalid value "5" for flag -grpc-keepalive-interval: parse error; use a duration such as 500ms, 2s, 1h30m or 7d',
+    ],
     [
       ["--max-concurrent-streams=4294967296"],
       'invalid value "4294967296" for flag -max-concurrent-streams: strconv.ParseUint: parsing "4294967296": value out of range',
     ],
-    [["--initial-cluster-state=foo"], 'invalid value "foo" for flag -initial-cluster-state: invalid value'],
+    [
+      ["--initial-cluster-state=foo"],
+      'invalid value "foo" for flag -initial-cluster-state: invalid value; use new or existing',
+    ],
     [["--feature-gates=Foo=true"], 'invalid value "Foo=true" for flag -feature-gates: unrecognized feature gate: Foo'],
     [["--feature-gates=AllBeta"], 'invalid value "AllBeta" for flag -feature-gates: missing bool value for AllBeta'],
     [

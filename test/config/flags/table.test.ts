@@ -21,7 +21,7 @@ test("the flags that etcd ignores are known", () => {
 test("help names every flag once, under its group, and fits a terminal", () => {
   const text = helpText();
   for (const flag of FLAGS) {
-    const mentions = text.split("\n").filter((line) => new RegExp(`^ [ ~] --${flag.name}( |$)`).test(line));
+    const mentions = text.split("\n").filter((line) => new RegExp(`^ [ ~+] --${flag.name}( |$)`).test(line));
     expect(mentions).toHaveLength(flag.kind === "ignored" ? 0 : 1);
   }
   for (const line of text.split("\n")) expect(line.length).toBeLessThanOrEqual(80);

@@ -206,7 +206,7 @@ async function fill(server: Server): Promise<string> {
 /** Settings that neither server starts with, and the words that both refuse them in. */
 const REFUSALS: [flag: string, text: string][] = [
   ["--auto-compaction-mode=often", 'unknown auto-compaction-mode "often"'],
-  ["--auto-compaction-retention=1d", 'error parsing CompactionRetention: time: unknown unit "d" in duration "1d"'],
+  ["--auto-compaction-retention=1y", 'error parsing CompactionRetention: time: unknown unit "y" in duration "1y"'],
   ["--auto-compaction-retention=-5", 'error parsing CompactionRetention: time: missing unit in duration "-5"'],
   ["--auto-compaction-retention=x", 'error parsing CompactionRetention: time: invalid duration "x"'],
   ["--quota-backend-bytes=much", 'invalid value "much" for flag -quota-backend-bytes: parse error'],

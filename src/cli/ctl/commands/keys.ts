@@ -10,6 +10,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
   name: "get",
   group: KEY_VALUE,
   argumentsUsage: "[options] <key> [range_end]",
+  bytesFrom: 0,
   completes: ["key"],
   summary: "Reads a key, or a range of keys",
   examples: ["get greeting", "get app/ --prefix --keys-only"],
@@ -19,17 +20,24 @@ export const KEY_COMMANDS: readonly Command[] = [{
   name: "put",
   group: KEY_VALUE,
   argumentsUsage: "[options] <key> [value]",
+  bytesFrom: 0,
   completes: ["key", "file"],
   summary: "Stores a value under a key",
-  examples: ["put greeting hello", "put config < config.json", "put -- balance -5"],
+  examples: ["put greeting hello", "put config < config.json", "put session alive --ttl 5m", "put -- balance -5"],
   description: "Stores a value under a key; without one it is read from standard input.\n" +
     "Arguments after -- are never read as flags.",
-  flags: PUT_FLAGS,
+  flags: [...PUT_FLAGS, {
+    name: "ttl",
+    kind: "int",
+    defaultValue: 0n,
+    usage: "delete the key after this time: seconds, or a duration such as 5m",
+  }],
   run: async (invocation) => (await import("../keys.ts")).put(invocation),
 }, {
   name: "del",
   group: KEY_VALUE,
   argumentsUsage: "[options] <key> [range_end]",
+  bytesFrom: 0,
   completes: ["key"],
   summary: "Deletes a key, or a range of keys",
   examples: ["del greeting", "del app/ --prefix"],
@@ -52,6 +60,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
   name: "watch",
   group: KEY_VALUE,
   argumentsUsage: "[options] <key> [range_end] [-- command args...]",
+  bytesFrom: 0,
   completes: ["key"],
   summary: "Streams changes to keys, or runs a command for each",
   examples: ["watch app/ --prefix", "watch greeting -- sh -c 'echo $ETCD_WATCH_VALUE'"],
@@ -118,8 +127,11 @@ export const KEY_COMMANDS: readonly Command[] = [{
   name: "lock",
   group: CONCURRENCY,
   argumentsUsage: "<lockname> [command args...]",
+  bytesFrom: 0,
   summary: "Acquires a lock, optionally to run a command",
   examples: ["lock nightly -- ./backup.sh"],
+  description: "Acquires a lock, and holds it until it is interrupted or the command ends. If the lock is lost,\n" +
+    "the command and its child processes get SIGTERM, then SIGKILL, and `lock` fails.",
   flags: [{
     name: "ttl",
     kind: "int",
@@ -131,8 +143,35 @@ export const KEY_COMMANDS: readonly Command[] = [{
   name: "elect",
   group: CONCURRENCY,
   argumentsUsage: "<election-name> [proposal]",
+  bytesFrom: 0,
   summary: "Campaigns in a leader election, or observes one",
   examples: ["elect api host-1", "elect api --listen"],
   flags: [{ name: "listen", shorthand: "l", kind: "bool", defaultValue: false, usage: "only observe the leader" }],
   run: async (invocation) => (await import("../locks.ts")).elect(invocation),
+}];
+
+/** These use `keelson.v1.Inspect`, which etcd does not have. */
+export const BROWSE_COMMANDS: readonly Command[] = [{
+  name: "ls",
+  group: KEY_VALUE,
+  argumentsUsage: "[options] [prefix]",
+  bytesFrom: 0,
+  completes: ["key"],
+  summary: "Lists one level of keys, with counts and sizes",
+  description:
+    "Lists the keys and folders directly below a prefix; a folder ends in /. The size of a key is that of\n" +
+    "its value; the size of a folder is what it takes of the quota, without history.",
+  examples: ["ls", "ls app/"],
+  run: async (invocation) => (await import("../browse.ts")).ls(invocation),
+}, {
+  name: "history",
+  group: KEY_VALUE,
+  argumentsUsage: "[options] <key>",
+  bytesFrom: 0,
+  argumentCount: 1,
+  completes: ["key"],
+  summary: "Shows the changes of a key, the newest first",
+  examples: ["history greeting"],
+  flags: [{ name: "limit", kind: "uint64", defaultValue: 20n, usage: "maximum number of changes (0: all)" }],
+  run: async (invocation) => (await import("../browse.ts")).history(invocation),
 }];

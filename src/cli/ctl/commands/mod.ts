@@ -5,5 +5,5 @@
 
 export { ACCESS_COMMANDS } from "./access.ts";
 export { CLUSTER_COMMANDS, DEFRAG, SNAPSHOT_SAVE } from "./cluster.ts";
-export { KEY_COMMANDS } from "./keys.ts";
+export { BROWSE_COMMANDS, KEY_COMMANDS } from "./keys.ts";
 export { BENCH, UTILITY_COMMANDS } from "./utility.ts";

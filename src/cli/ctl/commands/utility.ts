@@ -60,8 +60,14 @@ export const UTILITY_COMMANDS: readonly Command[] = [{
   description: "Copies keys to another cluster, and then every change as it happens, until Ctrl-C. It then\n" +
     "prints the --rev from which to resume.",
   flags: [
-    { name: "prefix", kind: "string", defaultValue: "", usage: "only keys with this prefix" },
-    { name: "dest-prefix", kind: "string", defaultValue: "", usage: "replace --prefix with this at the destination" },
+    { name: "prefix", kind: "string", defaultValue: "", usage: "only keys with this prefix", takesBytes: true },
+    {
+      name: "dest-prefix",
+      kind: "string",
+      defaultValue: "",
+      usage: "replace --prefix with this at the destination",
+      takesBytes: true,
+    },
     { name: "no-dest-prefix", kind: "bool", defaultValue: false, usage: "strip --prefix at the destination" },
     { name: "rev", kind: "int64", defaultValue: 0n, usage: "copy only changes, from this revision on" },
     {

@@ -1,0 +1,135 @@
+/** `ls` and `history`. */
+
+import { concatBytes, latin1 } from "../../base/bytes.ts";
+import { keyText } from "../../base/key_text.ts";
+import { rawBytes } from "../../base/raw_text.ts";
+import { formatSize } from "../../base/size.ts";
+import { type Change, Inspect, type Item, KV } from "../../client/messages/mod.ts";
+import { Entry, EtcdError } from "../../client/mod.ts";
+import { openSession, type Session } from "../../connection/mod.ts";
+import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { quotedBytes, tableText } from "../../terminal/output/mod.ts";
+import { badArguments } from "./numbers.ts";
+
+/** The largest page that a member returns. */
+const PAGE_MAX = 1000n;
+/** Bytes of a value that a line of `history` shows. */
+const EXCERPT_SIZE = 200;
+
+export async function ls(invocation: Invocation): Promise<number> {
+  const { arguments: args, console } = invocation;
+  if (args.length > 1) throw badArguments("ls takes one prefix");
+  const prefix = rawBytes(args[0] ?? "");
+  const session = await openInspection(invocation, prefix);
+  const items: Item[] = [];
+  for (let more = true, revision = 0n; more;) {
+    const page = await session.call(Inspect.listFolder, {
+      prefix,
+      after: items.at(-1)?.name,
+      limit: PAGE_MAX,
+      revision,
+    });
+    items.push(...page.items);
+    ({ more, revision } = page);
+  }
+  const sizes = items.some(({ key_count }) => key_count > 0n) ? await folderSizes(session, prefix, console) : undefined;
+  const listed = items.map(({ name, key_count, value_size }) => ({
+    name: keyText(concatBytes([prefix, name])),
+    isFolder: key_count > 0n,
+    keys: Number(key_count) || 1,
+    size: key_count > 0n ? sizes?.get(latin1(name)) ?? null : Number(value_size),
+  }));
+  const rows = listed.map(({ name, isFolder, keys, size }) => [
+    isFolder ? `${keys} ${keys === 1 ? "key" : "keys"}` : "",
+    size === null ? "?" : formatSize(size),
+    name,
+  ]);
+  show(session, console, listed, ["keys", "size", "name"], rows);
+  if (items.length === 0 && console.isOutputTerminal) console.error(`No key begins with ${quotedBytes(prefix)}.\n`);
+  return ExitCode.SUCCESS;
+}
+
+/** By name, for the largest folders. Measuring walks the whole history, so a listing does without if it takes too long. */
+async function folderSizes(
+  session: Session,
+  prefix: Uint8Array,
+  console: Console,
+): Promise<Map<string, number> | undefined> {
+  try {
+    const responses = session.caller.stream(Inspect.space, { prefix, limit: PAGE_MAX }, session.deadline());
+    for await (const { uses, is_done } of responses) {
+      if (is_done) return new Map(uses.map(({ name, live_size }) => [latin1(name), Number(live_size)]));
+    }
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    const reason = error.status === "DEADLINE_EXCEEDED"
+      ? "measuring them needs a longer --command-timeout"
+      : error.message;
+    console.error(`The sizes of folders are unknown: ${reason}\n`);
+  }
+  return undefined;
+}
+
+export async function history(invocation: Invocation): Promise<number> {
+  const { arguments: [text], flags, console } = invocation;
+  const key = rawBytes(text), limit = Number(flags.integer("limit")) || Infinity;
+  const session = await openInspection(invocation, key);
+  const changes: Change[] = [];
+  let more = true, compact_revision = 0n;
+  while (more && changes.length < limit) {
+    const page = await session.call(Inspect.history, {
+      key,
+      before_revision: changes.at(-1)?.kv?.mod_revision,
+      limit: BigInt(Math.min(Number(PAGE_MAX), limit - changes.length)),
+    });
+    changes.push(...page.changes);
+    ({ more, compact_revision } = page);
+  }
+  const listed = changes.map(({ kv, is_delete, time_ms }) => ({
+    type: is_delete ? "DELETE" : "PUT",
+    revision: Number(kv!.mod_revision),
+    time: time_ms === 0n ? null : new Date(Number(time_ms)).toISOString().replace(/\.\d+Z$/, "Z"),
+    ...!is_delete && new Entry(kv!).toJSON(),
+  }));
+  const rows = listed.map(({ type, revision, time }, i) => [
+    String(revision),
+    time ?? "-",
+    type,
+    excerpt(changes[i].kv!.value),
+  ]);
+  show(session, console, listed, ["revision", "time", "type", "value"], rows);
+  if (more) console.error("There are older changes; --limit 0 shows all.\n");
+  else if (compact_revision > 0n) console.error(`Changes before revision ${compact_revision} have been compacted.\n`);
+  else if (changes.length === 0 && console.isOutputTerminal) console.error(`${quotedBytes(key)} has never existed.\n`);
+  return ExitCode.SUCCESS;
+}
+
+function excerpt(value: Uint8Array): string {
+  const text = keyText(value.subarray(0, EXCERPT_SIZE));
+  return value.length > EXCERPT_SIZE ? `${text}... (${formatSize(value.length)})` : text;
+}
+
+/** Inspection reads a member's local state. A linearizable read first makes that include every earlier write. */
+async function openInspection(invocation: Invocation, key: Uint8Array): Promise<Session> {
+  const session = await openSession(invocation);
+  const { format } = session.display;
+  if (!["simple", "table", "json"].includes(format)) {
+    throw new CommandError(ExitCode.BAD_FEATURE, `${format} not supported as output format`);
+  }
+  const request = { key: key.length > 0 ? key : Uint8Array.of(0), count_only: true };
+  await session.checked(
+    session.caller.call(KV.range, request, session.deadline()).catch((error: EtcdError) => {
+      // The user may still read some of the keys below it.
+      if (error.status !== "PERMISSION_DENIED") throw error;
+    }),
+  );
+  return session;
+}
+
+/** In the simple format, every column but the last is aligned to the right. */
+function show({ display }: Session, console: Console, json: object, header: string[], rows: string[][]): void {
+  if (display.format === "json") return console.out(`${JSON.stringify(json)}\n`);
+  if (display.format === "table") return console.out(tableText(header, rows));
+  const widths = header.slice(0, -1).map((_, i) => rows.reduce((width, row) => Math.max(width, row[i].length), 0));
+  console.out(rows.map((row) => `${row.map((cell, i) => cell.padStart(widths[i] ?? 0)).join("  ")}\n`).join(""));
+}

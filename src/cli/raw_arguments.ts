@@ -1,0 +1,49 @@
+/**
+ * The runtime decodes arguments and variables as UTF-8, and replaces other bytes with U+FFFD. Linux still has the originals
+ * in /proc; they are returned as in `base/raw_text`.
+ */
+
+import { rawText } from "../base/raw_text.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const isSuspect = (text: string | undefined): boolean => text?.includes("\ufffd") === true;
+
+/** `argv` is the name of the program, then its arguments. Throws an Error if bytes may have been lost. */
+export function recoverBytes(
+  argv: readonly string[],
+  environment: Environment,
+  read: (file: "cmdline" | "environ") => string[] | undefined = readOriginals,
+): [argv: readonly string[], environment: Environment] {
+  // There they are UTF-16 from the start.
+  if (process.platform === "win32") return [argv, environment];
+  const originals = argv.slice(1).some(isSuspect) ? read("cmdline") : undefined;
+  // The runtime's own arguments come first, so count from the end.
+  const args = argv.map((text, i) =>
+    i === 0 || !isSuspect(text) ? text : originals?.at(i - argv.length) ?? refuse(`argument ${i}`)
+  );
+  const names = Object.keys(environment).filter((name) => isSuspect(environment[name]));
+  if (names.length === 0) return [args, environment];
+  const pairs = read("environ");
+  const recovered = names.map((name) => [
+    name,
+    pairs?.find((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1) ??
+      (/^(?:ETCD|KEELSON)/.test(name) ? refuse(name) : environment[name]),
+  ]);
+  return [args, { ...environment, ...Object.fromEntries(recovered) }];
+}
+
+function refuse(what: string): never {
+  throw new Error(
+    `${what} is not valid UTF-8, and this system does not provide its bytes\n` +
+      'Pass a value on standard input, or write keys and values as "\\xff" in a txn.',
+  );
+}
+
+function readOriginals(file: string): string[] | undefined {
+  try {
+    return rawText(process.getBuiltinModule("node:fs").readFileSync(`/proc/self/${file}`)).split("\0").slice(0, -1);
+  } catch {
+    return undefined;
+  }
+}

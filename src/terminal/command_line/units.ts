@@ -1,0 +1,24 @@
+/** Units in the values of flags. They are the same for members and for the tools. */
+
+import { parseDuration } from "../../base/duration.ts";
+import { parseSize } from "../../base/size.ts";
+
+/** What a plain integer counts. */
+export type Unit = "ms" | "s" | "bytes" | "MiB";
+
+export const DURATION_FORM = "a duration such as 500ms, 2s, 1h30m or 7d";
+
+export const UNIT_FORMS: Readonly<Record<Unit, string>> = {
+  ms: "a number of milliseconds, or a duration such as 500ms or 2s",
+  s: "a number of seconds, or a duration such as 90s, 5m or 7d",
+  bytes: "a size such as 268435456, 16MiB or 8GB",
+  MiB: "a number of MiB, or a size such as 512MiB or 8GB",
+};
+
+/** Reads text that ends in a unit of its own, as a count of `unit`, rounded up. Undefined for any other text. */
+export function parseWithUnit(text: string, unit: Unit): number | undefined {
+  if (!/[a-z]$/i.test(text)) return undefined;
+  const amount = unit === "ms" || unit === "s" ? parseDuration(text) : parseSize(text);
+  if (amount === undefined || amount < 0) return undefined;
+  return Math.ceil(amount / { ms: 1, s: 1000, bytes: 1, MiB: 2 ** 20 }[unit]);
+}

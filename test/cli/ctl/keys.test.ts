@@ -1,0 +1,117 @@
+/** Bytes that are not UTF-8, lost locks, and the commands that etcdctl does not have. */
+
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { hex } from "../../../src/base/bytes.ts";
+import { recoverBytes } from "../../../src/cli/raw_arguments.ts";
+import { Lease } from "../../../src/client/messages/mod.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { until } from "../../harness/until.ts";
+import { startServer } from "../../http/support.ts";
+import { runTool, type ToolOptions } from "../tool.ts";
+
+const server = await startServer();
+const etcd = connect(server.url);
+const directory = mkdtempSync(join(tmpdir(), "keelson-ctl-"));
+const environment = { ETCDCTL_ENDPOINTS: server.url, ETCDCTL_COMMAND_TIMEOUT: "2m", PATH: process.env.PATH! };
+afterAll(async () => {
+  etcd.close();
+  await server.stop();
+  rmSync(directory, { recursive: true });
+});
+
+const ctl = (args: string[], options: ToolOptions = {}) =>
+  runTool(args, { program: "keelson", environment, ...options });
+
+/** Only a shell can pass bytes that are not UTF-8. */
+async function bash(script: string): Promise<string> {
+  const source = join(import.meta.dirname, "../../../src");
+  const head =
+    `k() { "${process.execPath}" "${source}/main.ts" "$@"; }; launcher="${source}/package/keelson.js"; exec 2>&1`;
+  const child = Bun.spawn(["bash", "-c", `${head}\n${script}`], { cwd: directory, env: environment });
+  return await new Response(child.stdout).text();
+}
+
+test("keys, values and commands keep bytes that are not UTF-8", async () => {
+  const output = await bash(String.raw`
+    k put $'\x01\xe4' $'\xd6\xd0\xef\xbf\xbd'
+    printf '\nput \x01\xf6 "\\xff\xe9"\nput \x01\x7f a\xe3\x80\x80b\ndel --range \x01 \x01\x7f\n\n\n' | k txn > /dev/null
+    V=$'\xfc' k lock $'\xe4' -- bash -c 'printf %q "$1$V$(cut -c1 <<< $ETCD_LOCK_KEY)"' - $'it\'s\xe9'`);
+  expect(output).toBe(String.raw`OK${"\n"}$'it\'s\351\374\344'`);
+  expect((await etcd.list("\x01")).map(({ keyBytes, bytes }) => `${hex(keyBytes)}=${hex(bytes)}`))
+    .toEqual(["017f=61e3808062", "01e4=d6d0efbfbd", "01f6=ffe9"]);
+});
+
+test("passwords and paths that are not UTF-8 are refused, and so is everything that passes through Node.js", async () => {
+  const output = await bash(String.raw`
+    k user add u --new-user-password $'secret\xe4'; echo "exit $?"
+    printf 'secret\xe4\n' | k get a --user u; echo "exit $?"
+    ETCDCTL_PASSWORD=$'secret\xe4' k get a --user u; echo "exit $?"
+    k snapshot save $'\xe4.db'; echo "exit $?"
+    k --data-dir $'\xe4'; echo "exit $?"
+    node "$launcher" put a $'\xe4'; echo "exit $?"`);
+  expect(output.match(/not valid UTF-8[^]*?exit [1-9]/g)).toHaveLength(6);
+  expect(output).not.toContain("secret");
+});
+
+test("without /proc, an argument that may have lost bytes is refused", () => {
+  expect(() => recoverBytes(["keelson", "put", "\ufffd"], {}, () => undefined)).toThrow(
+    "argument 2 is not valid UTF-8",
+  );
+  expect(recoverBytes(["keelson"], { LESS: "\ufffd" }, () => undefined)[1]).toEqual({ LESS: "\ufffd" });
+});
+
+test.each(["lease", "key"])("a command whose lock loses its %s is stopped with its children", async (what) => {
+  const file = join(directory, what);
+  const stubborn = what === "key" ? "trap '' TERM;" : "";
+  const run = ctl(["lock", "--ttl=10m", what, "--", "sh", "-c", `${stubborn} sleep 600 & echo $! > ${file}; wait`]);
+  await until(() => existsSync(file) && readFileSync(file, "utf8").endsWith("\n"));
+  const [held] = await etcd.list(`${what}/`);
+  await (what === "key" ? etcd.delete(held.key) : etcd.call(Lease.revoke, { ID: held.lease }));
+  expect(await run).toMatchObject({ code: 1, error: expect.stringContaining("the lock was lost") });
+  const pid = readFileSync(file, "utf8").trim();
+  await until(async () => !/\) [^Z]/.test(await Bun.file(`/proc/${pid}/stat`).text().catch(() => "")));
+});
+
+test("put --ttl grants a lease", async () => {
+  expect(await ctl(["put", "session", "alive", "--ttl", "5m"])).toMatchObject({ code: 0, out: "OK\n" });
+  const { lease } = (await etcd.get("session"))!;
+  expect((await etcd.call(Lease.timeToLive, { ID: lease })).grantedTTL).toBe(300n);
+  for (const flags of [["--ttl=0"], ["--ttl=5", "--lease=1"]]) {
+    expect((await ctl(["put", "a", "b", ...flags])).code).toBe(128);
+  }
+  expect((await ctl(["put", "a", "b", "--ttl=soon"])).error).toContain("a duration such as 90s");
+});
+
+test("ls lists one level, over several pages", async () => {
+  for (const key of ["app/db/host", "app/db/port", "app/name"]) await etcd.put(key, "value");
+  expect((await ctl(["ls", "app/"])).out).toMatch(/^2 keys +\d+ B {2}app\/db\/\n +5 B {2}app\/name\n$/);
+  for (let i = 0; i < 1100; i += 100) {
+    await etcd.txn().do((t) => Array.from({ length: 100 }, (_, j) => t.put(`many/${i + j}`, ""))).commit();
+  }
+  const listed: { name: string }[] = JSON.parse((await ctl(["ls", "many/", "-w", "json"])).out);
+  expect([listed.length, new Set(listed.map(({ name }) => name)).size]).toEqual([1100, 1100]);
+});
+
+test("history shows the newest change first", async () => {
+  const revision = await etcd.put("story", "one\x1b");
+  await etcd.delete("story");
+  await etcd.put("story", "two");
+  const lines = (await ctl(["history", "story"])).out.split("\n").map((line) =>
+    line.trim().split(/ +/).toSpliced(1, 1).join(" ")
+  );
+  expect(lines).toEqual([`${revision + 2} PUT two`, `${revision + 1} DELETE`, `${revision} PUT one\\x1b`, ""]);
+  const { out, error } = await ctl(["history", "story", "--limit=1", "-w", "json"]);
+  expect([JSON.parse(out), error]).toMatchObject([[{ type: "PUT", value: "two" }], expect.stringContaining("older")]);
+});
+
+test("only on a terminal, a get that finds nothing says that the key is a prefix", async () => {
+  await etcd.put("folder/a", "1");
+  expect(await ctl(["get", "folder"], { isOutputTerminal: true }))
+    .toMatchObject({ code: 0, out: "", error: expect.stringContaining("a prefix of 1 other key") });
+  expect((await ctl(["get", "folder"])).error + (await ctl(["get", "nothing"], { isOutputTerminal: true })).error).toBe(
+    "",
+  );
+});
