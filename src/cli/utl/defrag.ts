@@ -1,4 +1,4 @@
-/** `defrag --data-dir`: the database of a member that does not run, written anew without what is dead in it. */
+/** `defrag --data-dir`: rewrites the database of a stopped member without its unused pages and compacted rows. */
 
 import { formatDuration } from "../../base/duration.ts";
 import { formatSize } from "../../base/size.ts";
@@ -21,7 +21,7 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
         "current-db-size-bytes": database.size,
         "current-db-size": formatSize(database.size),
       });
-      const { size } = await replaceDatabase(database, await Buckets.ofDatabase(database), progress);
+      const { size } = await replaceDatabase(database, await Buckets.ofDatabase(database, progress), progress);
       (await console.log()).info("finished defragmenting directory", {
         path,
         "current-db-size-bytes-diff": size - database.size,

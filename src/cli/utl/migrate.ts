@@ -86,7 +86,7 @@ async function migrate(
     (await console.log()).info("normal migrate failed, trying with force", { error: problem });
   }
   const isNamed = compareVersions(target, FIRST_NAMED) >= 0;
-  const buckets = await Buckets.ofDatabase(database);
+  const buckets = await Buckets.ofDatabase(database, progress);
   buckets.change(Bucket.META, [[MetaKey.STORAGE_VERSION, isNamed ? utf8(longText(target)) : undefined]]);
   await replaceDatabase(database, buckets, progress);
   if (problem === undefined) {

@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { Bucket } from "../../member/mod.ts";
+import { Bucket, MetaKey } from "../../member/mod.ts";
 import {
   ArrayCursor,
   type BoltDatabase,
@@ -15,6 +15,8 @@ import {
 } from "../../storage/bolt/mod.ts";
 import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
 import type { FileProgress } from "../file_progress.ts";
+import { compactedRows, pendingCompaction } from "./compaction.ts";
+import { revisionKey } from "./schema.ts";
 
 /** The buckets of a database, to be changed before they are written. Their source must stay open until then. */
 export class Buckets {
@@ -30,10 +32,16 @@ export class Buckets {
     this.lastRevisionKey = last;
   }
 
-  /** Throws BoltError. */
-  static async ofDatabase(database: BoltDatabase): Promise<Buckets> {
+  /** Without the rows that the database's compaction removes. Throws BoltError. */
+  static async ofDatabase(database: BoltDatabase, progress: FileProgress): Promise<Buckets> {
     const last = async () => await (await database.bucket(utf8(Bucket.KEY)))?.lastKey();
-    return new Buckets(await database.sources(), database.size, last);
+    const buckets = new Buckets(await database.sources(), database.size, last);
+    const revision = await pendingCompaction(database);
+    if (revision === undefined) return buckets;
+    const compact = () => compactedRows(database, buckets.#source(Bucket.KEY), revision);
+    buckets.#sources.set(Bucket.KEY, await progress.reading("compacting", database.size, compact));
+    buckets.change(Bucket.META, [[MetaKey.FINISHED_COMPACT_REVISION, revisionKey(revision)]]);
+    return buckets;
   }
 
   static ofState(sources: readonly BucketSource[]): Buckets {

@@ -97,7 +97,9 @@ async function restoreFrom(
   const state =
     await (flags.boolean("drop-damaged") ? salvageState(database, options) : verifiedState(database, options));
   try {
-    const buckets = state === undefined ? await Buckets.ofDatabase(database) : Buckets.ofState(state.buckets());
+    const buckets = state === undefined
+      ? await Buckets.ofDatabase(database, interruption.progress)
+      : Buckets.ofState(state.buckets());
     await writeMember(plan, buckets, console, interruption);
   } finally {
     await state?.close();

@@ -1,0 +1,70 @@
+/**
+ * Applies a database's scheduled compaction to a copy of its rows. A member leaves compacted rows in its file until the next
+ * rewrite, and a copy must not keep what the operator has deleted and compacted.
+ */
+
+import { latin1, utf8 } from "../../base/bytes.ts";
+import { Bucket, MetaKey } from "../../member/mod.ts";
+import type { BoltDatabase, BucketSource, RowCursor, RowVisitor } from "../../storage/bolt/mod.ts";
+import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
+
+/** The revision of a compaction that the file's rows do not reflect yet. Rejects with BoltError. */
+export async function pendingCompaction(database: BoltDatabase): Promise<bigint | undefined> {
+  const read = async (name: string): Promise<bigint> => {
+    const key = await database.get(utf8(Bucket.META), utf8(name));
+    return (key && mainRevision(key, 0, key.length)) ?? -1n;
+  };
+  const scheduled = await read(MetaKey.SCHEDULED_COMPACT_REVISION);
+  return scheduled > await read(MetaKey.FINISHED_COMPACT_REVISION) ? scheduled : undefined;
+}
+
+/**
+ * `rows`, the database's bucket `key`, as a compaction at `revision` leaves it: of each key the newest row up to that
+ * revision, unless it is an older tombstone, and all later rows. It holds the keys in memory, and no value.
+ */
+export async function compactedRows(
+  database: BoltDatabase,
+  rows: BucketSource,
+  revision: bigint,
+): Promise<BucketSource> {
+  const newest = new Map<string, number>();
+  /** The positions of the rows that stay, among the first `count`. */
+  const kept: number[] = [];
+  const place = { start: 0, end: 0 };
+  let count = 0;
+  let isPast = false;
+  const visit: RowVisitor = (bytes, keyStart, keySize, valueStart, valueSize) => {
+    const main = mainRevision(bytes, keyStart, keySize);
+    isPast ||= main !== undefined && main > revision;
+    if (isPast) return;
+    const position = count++;
+    // What is not understood is copied.
+    if (main === undefined || !findKey(bytes, valueStart, valueSize, place)) return void kept.push(position);
+    const key = latin1(bytes.subarray(place.start, place.end));
+    if (main < revision && isTombstoneKey(bytes, keyStart, keySize)) newest.delete(key);
+    else newest.set(key, position);
+  };
+  const scan = (await database.bucket(rows.name))?.scan();
+  while (scan !== undefined && !isPast && await scan.step(visit));
+  const isDropped = new Uint8Array(count).fill(1);
+  for (const positions of [kept, newest.values()]) for (const position of positions) isDropped[position] = 0;
+  return { name: rows.name, open: () => without(rows.open(), isDropped) };
+}
+
+function without(rows: RowCursor, isDropped: Uint8Array): RowCursor {
+  let position = 0;
+  return {
+    next() {
+      while (rows.next()) if (position >= isDropped.length || isDropped[position++] === 0) return true;
+      return false;
+    },
+    get keySize() {
+      return rows.keySize;
+    },
+    get valueSize() {
+      return rows.valueSize;
+    },
+    copyKey: (target, offset) => rows.copyKey(target, offset),
+    copyValue: (target, offset, start, end) => rows.copyValue(target, offset, start, end),
+  };
+}
