@@ -1,11 +1,13 @@
 /** Reads, and where asked for makes, the certificates of both ports before any socket is opened. */
 
 import { X509Certificate } from "node:crypto";
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isWildcardHost } from "../base/addresses.ts";
+import { utf8 } from "../base/bytes.ts";
+import { writeAtomically } from "../io/atomic_file.ts";
 import { isSecureScheme } from "../io/net.ts";
-import { systemClock } from "../io/system/mod.ts";
+import { systemClock, systemDisk } from "../io/system/mod.ts";
 import type { MemberUrl } from "../cluster/membership/mod.ts";
 import {
   exposureOf,
@@ -157,8 +159,8 @@ export async function ownCertificate(
     const named = [...new Set(hosts)].filter((host) => host !== "");
     const made = await makeCertificate(named, years, systemClock.wallMs());
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    writeDurable(keyFile, made.key);
-    writeDurable(certificateFile, made.certificate);
+    await writeAtomically(systemDisk, keyFile, `${keyFile}.new`, utf8(made.key));
+    await writeAtomically(systemDisk, certificateFile, `${certificateFile}.new`, utf8(made.certificate));
   }
   return { certificateFile, keyFile };
 }
@@ -180,16 +182,4 @@ function withoutDemands(options: PortSecurity, log: ProcessLogger): PortSecurity
     commonNames: [],
     hostNames: [],
   };
-}
-
-/** Complete or not there: half a key would keep the member from starting. Only its owner may read it. */
-function writeDurable(path: string, text: string): void {
-  const file = openSync(`${path}.new`, "w", 0o600);
-  try {
-    writeSync(file, text);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(`${path}.new`, path);
 }

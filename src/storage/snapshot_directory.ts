@@ -1,5 +1,6 @@
 /** The other files in `member/snap`: snapshot files, databases received from other members, leftovers. */
 
+import { writeAtomically } from "../io/atomic_file.ts";
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
 import { TEMPORARY_PREFIX } from "./database.ts";
@@ -54,20 +55,7 @@ export class SnapshotDirectory {
   async save(snapshot: RaftSnapshot): Promise<void> {
     const name = snapshotFileName(snapshot.term, snapshot.index);
     const temporary = `${this.path}/${TEMPORARY_PREFIX}-${name}`;
-    try {
-      await this.#disk.remove(temporary);
-      const file = await this.#disk.open(temporary, { write: true, create: true });
-      try {
-        await file.writeDurable(encodeSnapshotFile(snapshot), 0);
-      } finally {
-        await file.close();
-      }
-      await this.#disk.rename(temporary, `${this.path}/${name}`);
-      await this.#disk.syncDirectory(this.path);
-    } catch (error) {
-      await this.#disk.remove(temporary).catch(() => {});
-      throw error;
-    }
+    await writeAtomically(this.#disk, `${this.path}/${name}`, temporary, encodeSnapshotFile(snapshot));
   }
 
   /**
@@ -83,24 +71,13 @@ export class SnapshotDirectory {
   ): Promise<number> {
     const name = receivedName(index);
     const temporary = `${this.path}/${TEMPORARY_PREFIX}-${++this.#receivedCount}-${name}`;
-    try {
-      await this.#disk.remove(temporary);
-      const file = await this.#disk.open(temporary, { write: true, create: true });
-      let size: number;
-      try {
-        size = await writeReceived(this.#disk, file, pieces, onProgress);
-        await file.syncData();
-        await check(file);
-      } finally {
-        await file.close();
-      }
-      await this.#disk.rename(temporary, `${this.path}/${name}`);
-      await this.#disk.syncDirectory(this.path);
-      return size;
-    } catch (error) {
-      await this.#disk.remove(temporary).catch(() => {});
-      throw error;
-    }
+    let size = 0;
+    await writeAtomically(this.#disk, `${this.path}/${name}`, temporary, async (file) => {
+      size = await writeReceived(this.#disk, file, pieces, onProgress);
+      await file.syncData();
+      await check(file);
+    });
+    return size;
   }
 
   /** The name of the database that was received for the snapshot at `index`; undefined if there is none. */

@@ -3,6 +3,7 @@
  * that a crash leaves no half object; what it leaves instead (`.part-*`) is never listed.
  */
 
+import { writeAtomically } from "../atomic_file.ts";
 import { type Disk, DiskError } from "../disk.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../objects.ts";
 
@@ -31,19 +32,8 @@ export class DirectoryObjects implements Objects {
       const directory = path.slice(0, path.lastIndexOf("/"));
       await this.#makeDirectories(directory);
       const part = `${directory}/${PART_PREFIX}${this.#writer}-${this.#partCount++}`;
-      const file = await disk.open(part, { write: true, create: true });
-      try {
-        await file.truncate(0);
-        await file.writeDurable(data, 0);
-      } catch (error) {
-        await file.close();
-        await disk.remove(part).catch(() => {});
-        throw error;
-      }
-      await file.close();
       // Not every mounted file system can refuse a name that is taken. Two writers that both get here hold the same.
-      await disk.rename(part, path);
-      await disk.syncDirectory(directory);
+      await writeAtomically(disk, path, part, data);
       return true;
     });
   }

@@ -1,5 +1,6 @@
 /** Small JSON files that are replaced atomically. */
 import { utf8, utf8Text } from "../../base/bytes.ts";
+import { writeAtomically } from "../../io/atomic_file.ts";
 import type { Disk } from "../../io/disk.ts";
 import { TEMPORARY_PREFIX } from "../../storage/database.ts";
 
@@ -27,15 +28,7 @@ export async function readJsonFile(disk: Disk, path: string): Promise<Record<str
 }
 
 /** Durable once it resolves. Rejects with DiskError; the file then has either its old or its new content. */
-export async function writeJsonFile(disk: Disk, directory: string, name: string, value: object): Promise<void> {
-  const temporary = `${directory}/${TEMPORARY_PREFIX}-${name}`;
-  await disk.remove(temporary);
-  const file = await disk.open(temporary, { write: true, create: true });
-  try {
-    await file.writeDurable(utf8(`${JSON.stringify(value)}\n`), 0);
-  } finally {
-    await file.close();
-  }
-  await disk.rename(temporary, `${directory}/${name}`);
-  await disk.syncDirectory(directory);
+export function writeJsonFile(disk: Disk, directory: string, name: string, value: object): Promise<void> {
+  const content = utf8(`${JSON.stringify(value)}\n`);
+  return writeAtomically(disk, `${directory}/${name}`, `${directory}/${TEMPORARY_PREFIX}-${name}`, content);
 }

@@ -1,0 +1,27 @@
+import type { Disk, File } from "./disk.ts";
+
+/**
+ * Creates or replaces a file so that a crash leaves the old content or the new one, and perhaps `temporaryPath`, which must
+ * name the same directory. Durable once it resolves. `content` is the bytes, or a function that writes and syncs them.
+ */
+export async function writeAtomically(
+  disk: Disk,
+  path: string,
+  temporaryPath: string,
+  content: Uint8Array | ((file: File) => Promise<void>),
+): Promise<void> {
+  try {
+    await disk.remove(temporaryPath);
+    const file = await disk.open(temporaryPath, { write: true, create: true });
+    try {
+      await (typeof content === "function" ? content(file) : file.writeDurable(content, 0));
+    } finally {
+      await file.close();
+    }
+    await disk.rename(temporaryPath, path);
+    await disk.syncDirectory(path.slice(0, path.lastIndexOf("/")) || "/");
+  } catch (error) {
+    await disk.remove(temporaryPath).catch(() => {});
+    throw error;
+  }
+}
