@@ -39,6 +39,8 @@ export interface DiskSpace {
 
 export interface File {
   readonly path: string;
+  /** The open file has been renamed: `path` and errors name it so from here on. */
+  onRenamed?(path: string): void;
   /** Reads up to `target.length` bytes at `position`; returns the count, 0 at the end. */
   read(target: Uint8Array, position: number): Promise<number>;
   /** The same at once, for bytes that are durable. The thread waits for the disk unless the system has them in its cache. */

@@ -19,6 +19,10 @@ export function forwardedDisk(disk: Disk): Disk {
 export function forwardedFile(file: File): File {
   return {
     path: file.path,
+    onRenamed(this: { path: string }, path) {
+      this.path = path;
+      file.onRenamed?.(path);
+    },
     read: (target, position) => file.read(target, position),
     readNow: (target, position) => file.readNow(target, position),
     readCached: (target, position) => file.readCached(target, position),

@@ -268,6 +268,7 @@ export class Database {
    */
   async #takePlace(path: string, file: File, state: BoltDatabase | undefined, size: number): Promise<void> {
     await this.#disk.rename(path, this.path);
+    file.onRenamed?.(this.path);
     const previous = this.#file;
     this.#file = new SharedFile(file);
     this.#state = state;

@@ -487,7 +487,7 @@ export class SimulatedDisk implements Disk {
 }
 
 class SimulatedFile implements File {
-  readonly path: string;
+  path: string;
   readonly #disk: SimulatedDisk;
   readonly #inode: Inode;
   readonly #isWritable: boolean;
@@ -499,6 +499,10 @@ class SimulatedFile implements File {
     this.#inode = inode;
     this.path = path;
     this.#isWritable = isWritable;
+  }
+
+  onRenamed(path: string): void {
+    this.path = path;
   }
 
   /** What the file is called now: it may have been renamed since it was opened. */

@@ -1,9 +1,11 @@
 import { expect, test } from "bun:test";
+import { measuredDisk, Statistics } from "../../src/member/core/mod.ts";
 import { BoltDatabase } from "../../src/storage/bolt/mod.ts";
 import { encodeMeta } from "../../src/storage/bolt/format.ts";
 import { Database, type WritePace } from "../../src/storage/database.ts";
 import { NoSpace, WRITE_BACK_SIZE } from "../../src/storage/free_space.ts";
 import { writeReceived } from "../../src/storage/received_file.ts";
+import { SimulatedClock } from "../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions, SimulatedRandom } from "../harness/simulated_disk.ts";
 import {
   appended,
@@ -158,4 +160,14 @@ test("a received database can be appended to, and one that does not fit is refus
   const database = await open(disk);
   await database.append(appendix.growing, appendix.others, PACE);
   await expectState((await database.read())!, second);
+});
+
+test("errors name a rewritten file by its final name", async () => {
+  const disk = diskWith(await fileOf(first));
+  const database = await Database.open(measuredDisk(disk, new SimulatedClock(), new Statistics()), "snap");
+  await database.rewrite(sourcesOf(second), PACE);
+  const { file } = database.state!;
+  await database.close();
+  expect(file.path).toBe("snap/db");
+  expect(() => file.readNow(new Uint8Array(1), 0)).toThrow("snap/db:");
 });

@@ -79,7 +79,7 @@ function closeDescriptor(fd: number, path: string): Promise<void> {
 }
 
 class SystemFile implements File {
-  readonly path: string;
+  path: string;
   readonly #fd: number;
   /** The same file opened with O_DSYNC; undefined where it was opened for reading or the flag does not do. */
   readonly #durableFd: number | undefined;
@@ -99,6 +99,10 @@ class SystemFile implements File {
     this.#fd = fd;
     this.#durableFd = durableFd;
     this.#libc = libc;
+  }
+
+  onRenamed(path: string): void {
+    this.path = path;
   }
 
   /** Operations on one file take effect in the order issued, so a second one waits for the first. */

@@ -199,6 +199,7 @@ export class Wal {
         await disk.rename(temporary, directory);
         await disk.syncDirectory(parentOf(directory));
       }
+      file.onRenamed?.(`${directory}/${name}`);
     } catch (error) {
       await file?.close();
       if (!(error instanceof DiskError)) throw error;
@@ -461,6 +462,7 @@ export class Wal {
     const firstIndex = this.#lastIndex + 1;
     const path = `${directory}/${segmentName(sequence, firstIndex)}`;
     await this.#disk.rename(next.path, path);
+    next.onRenamed?.(path);
     await this.#timed(this.#disk.syncDirectory(directory));
 
     this.#segments.push({ name: { name: segmentName(sequence, firstIndex), sequence, firstIndex }, file: next });
