@@ -83,7 +83,7 @@ function flagsIn(help: string): string[] {
 /** Variables that belong to no flag, which Keelson reads or sets for the commands that it runs. */
 function variableLines(checkout: string): string[] {
   const pattern = /\b(?:AWS_\w+|ETCD(?:CTL)?_(?:JOIN|LOCK|WATCH)_\w+|ETCD_CONFIG_FILE|NO_COLOR|NOTIFY_SOCKET)\b/g;
-  return globSync("src/**/*.ts", { cwd: checkout })
+  return globSync(["src/**/*.ts", "docs/reference/flags.md"], { cwd: checkout })
     .flatMap((path) => readFileSync(join(checkout, path), "utf8").match(pattern) ?? [])
     .map((name) => `variable ${name}`);
 }
@@ -148,7 +148,13 @@ async function clientLines(checkout: string): Promise<string[]> {
   for (const [entry, module] of Object.entries(CLIENT_ENTRIES)) {
     const path = join(checkout, "src/client", `${module}.ts`);
     for (const [name, value] of Object.entries<{ prototype?: object }>(await import(path))) {
-      const members = Object.getOwnPropertyNames(value.prototype ?? {}).filter((member) => member !== "constructor");
+      // An entry is plain data, so its fields are on the instance.
+      const fields = name === "Entry"
+        ? Object.keys(Reflect.construct(value as ObjectConstructor, [{ key: new Uint8Array() }]))
+        : [];
+      const members = [...Object.getOwnPropertyNames(value.prototype ?? {}), ...fields].filter((member) =>
+        member !== "constructor"
+      );
       lines.push(`export ${entry} ${name}`, ...members.map((member) => `export ${entry} ${name}.${member}`));
     }
     lines.push(...exportedNames(path).map((name) => `export ${entry} ${name}`));

@@ -86,7 +86,7 @@ const FILES = [
   "max-wals: 1.5",
   "max-wals: '5'",
   "pre-vote: 'true'",
-  "corrupt-check-time: 5m",
+  "corrupt-check-time: 5y",
   "data-dir: [a]",
   "data-dir: *missing",
   "initial-cluster-state: other",
