@@ -3,11 +3,12 @@
  * the cluster there, under a token; each member adds itself and waits until there are so many.
  */
 
+import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { type Client, prefixRange } from "../../client/mod.ts";
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { readInitialMembers } from "../mod.ts";
 
@@ -145,14 +146,14 @@ function listingOf({ size, members }: Registered): string {
 
 /** Until it succeeds: the registry may be restarting. */
 async function trying<Result>(parts: RegistryParts, reason: string, action: () => Promise<Result>): Promise<Result> {
-  for (let retries = 1;; retries++) {
+  for (const backoff = new Backoff(2000, 1000 * 2 ** DISCOVERY_RETRY_EXPONENT_MAX);;) {
     try {
       return await action();
     } catch (error) {
       if (error instanceof RegistryError) throw error;
-      const pauseMs = 1000 * 2 ** Math.min(retries, DISCOVERY_RETRY_EXPONENT_MAX);
+      const pauseMs = backoff.next();
       parts.log.warn("retry connecting to discovery service", { reason, backoff: formatDuration(pauseMs), error });
-      await new Promise<void>((resolve) => parts.clock.after(pauseMs, resolve));
+      await sleep(parts.clock, pauseMs);
     }
   }
 }

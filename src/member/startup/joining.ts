@@ -6,7 +6,7 @@ import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import { CLUSTER_VERSION } from "../../base/version.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { Network } from "../../io/net.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   bootstrapMemberId,
@@ -149,7 +149,7 @@ async function askForCluster(parts: JoiningParts, url: string, patience: Patienc
   for (let leftMs = patience.timeoutMs;; leftMs = endMs - clock.monotonicMs()) {
     const answer = await ask(url, question, leftMs);
     if (!patience.asksAgain(answer) || endMs - clock.monotonicMs() <= RETRY_MS) return clusterOf(answer);
-    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+    await sleep(clock, RETRY_MS);
   }
 }
 

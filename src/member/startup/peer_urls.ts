@@ -1,5 +1,5 @@
 /** Whether two lists of peer URLs name the same addresses: a name and what it stands for are the same, as in etcd. */
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Network } from "../../io/net.ts";
 
@@ -75,7 +75,7 @@ export class PeerUrlComparison {
       log.warn("failed to resolve URL Host; returning", fields);
       throw new Error(`failed to resolve ${JSON.stringify(url)} (${error.message})`);
     }
-    await new Promise<void>((resolve) => clock.after(RESOLVE_RETRY_MS, resolve));
+    await sleep(clock, RESOLVE_RETRY_MS);
   }
 }
 

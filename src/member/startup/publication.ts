@@ -1,5 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { formatDuration } from "../../base/duration.ts";
+import { Repeats } from "../../base/repeats.ts";
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
@@ -39,7 +40,7 @@ export class Publication {
       memberAttributes: { name, clientUrls: [...clientUrls] },
     });
     const body = toBinary(ClusterMemberAttrSetRequestSchema, request);
-    let loggedMs = -Infinity;
+    const warnings = new Repeats(timeoutMs);
     tasks.onStop(() => this.#again());
     for (;;) {
       const interrupted = new Promise<"interrupted">((resolve) => this.#again = () => resolve("interrupted"));
@@ -47,8 +48,7 @@ export class Publication {
       if (error === undefined) break;
       tasks.throwIfStopped();
       if (error === "interrupted") continue;
-      if (tasks.monotonicMs() - loggedMs >= timeoutMs) {
-        loggedMs = tasks.monotonicMs();
+      if (warnings.isDue("", tasks.monotonicMs())) {
         log.warn("failed to publish local member to cluster through raft", {
           "local-member-id": idText(memberId),
           error,

@@ -4,7 +4,7 @@ import { closeSync, constants, fstatSync, openSync, write, writeSync } from "nod
 import process from "node:process";
 import { promisify } from "node:util";
 import { AUDIT_PIPE_RETRY_MS } from "./limits.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, sleep } from "../../io/clock.ts";
 import type { AuditOutput } from "./trail.ts";
 
 const { O_NONBLOCK, O_WRONLY } = constants;
@@ -49,7 +49,7 @@ export class StreamOutput implements AuditOutput {
         this.#written += bytesWritten;
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
-        await new Promise<void>((resolve) => this.#clock.after(AUDIT_PIPE_RETRY_MS, resolve));
+        await sleep(this.#clock, AUDIT_PIPE_RETRY_MS);
       }
     }
     this.#written = 0;

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { AUDIT_RETRY_MS } from "./limits.ts";
 import type { AuditLog } from "../../io/audit.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { TimeText } from "./time.ts";
 
@@ -105,7 +105,7 @@ export class AuditTrail implements AuditLog {
   async stop(deadlineMs: number): Promise<void> {
     this.#isStopping = true;
     const { clock, log, output } = this.#options;
-    const late = new Promise<void>((resolve) => clock.after(deadlineMs, resolve));
+    const late = sleep(clock, deadlineMs);
     await Promise.race([this.#write(), late]);
     const lines = this.#blocks.reduce((sum, { lineCount }) => sum + lineCount, 0);
     if (lines > 0) log.error("the audit log has not taken its last lines", { lines });
@@ -187,7 +187,7 @@ export class AuditTrail implements AuditLog {
         if (!this.isFailing) log.error("cannot write the audit log", { error });
         this.isFailing = true;
         if (this.#isStopping) return false;
-        await new Promise<void>((resolve) => clock.after(AUDIT_RETRY_MS, resolve));
+        await sleep(clock, AUDIT_RETRY_MS);
       }
     }
   }

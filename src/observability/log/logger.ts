@@ -1,10 +1,14 @@
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
+import { Repeats } from "../../base/repeats.ts";
 import type { SendToJournal } from "../../io/system/mod.ts";
 import { formatConsole, formatJson, type LogFormat, type LogRecord, terminalFormat } from "./format.ts";
 import { JournalOutput, openOutput, type Output } from "./output.ts";
-import { Repeats } from "./repeats.ts";
 import type { Rotation } from "./rotation.ts";
 import { Sampler } from "./sampler.ts";
+
+/** Warnings and errors of one message that are written at once, and the interval of further ones. */
+export const REPEATS_BURST = 30;
+export const REPEATS_INTERVAL_MS = 5000;
 
 export interface LogOptions {
   /** Least level that is written. */
@@ -52,7 +56,13 @@ export function openLog(options: LogOptions): ProcessLogger {
     return { output, format: chooseFormat(options, output.isTerminal) };
   });
   return new ChannelLogger(
-    { rank: RANKS[options.level], sampler: new Sampler(), repeats: new Repeats(), clock: new WallClock(), channels },
+    {
+      rank: RANKS[options.level],
+      sampler: new Sampler(),
+      repeats: new Repeats(REPEATS_INTERVAL_MS, REPEATS_BURST),
+      clock: new WallClock(),
+      channels,
+    },
     "",
   );
 }

@@ -1,7 +1,7 @@
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { JOIN_PATIENCE_MS, JOIN_RETRY_MS } from "./limits.ts";
 import { EtcdError } from "../../client/mod.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, sleep } from "../../io/clock.ts";
 import { askForVersion, type AskingParts, type ClusterOrigin, JoiningError } from "../../member/mod.ts";
 import { type ClusterMember, idText, type MemberUrl } from "../../cluster/membership/mod.ts";
 import type { RunningCluster } from "./cluster.ts";
@@ -69,7 +69,7 @@ export async function joinCluster(parts: JoinParts): Promise<ClusterOrigin> {
     }
     if (obstacle !== said) log.warn("waiting to join the cluster", { "reason": obstacle });
     said = obstacle;
-    await new Promise<void>((resolve) => clock.after(JOIN_RETRY_MS, resolve));
+    await sleep(clock, JOIN_RETRY_MS);
   }
 }
 

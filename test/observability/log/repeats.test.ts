@@ -3,10 +3,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openLog } from "../../../src/observability/log/mod.ts";
-import { Repeats, REPEATS_BURST, REPEATS_INTERVAL_MS } from "../../../src/observability/log/repeats.ts";
+import { Repeats } from "../../../src/base/repeats.ts";
+import { REPEATS_BURST, REPEATS_INTERVAL_MS } from "../../../src/observability/log/logger.ts";
 
 test("after a burst a message is written once per interval, with the number of lines that were suppressed", () => {
-  const repeats = new Repeats();
+  const repeats = new Repeats(REPEATS_INTERVAL_MS, REPEATS_BURST);
   const admitted = Array.from({ length: 1000 }, () => repeats.admit("m", 0)).filter((count) => count !== undefined);
   expect(admitted).toEqual(Array(REPEATS_BURST).fill(0));
   expect(repeats.admit("other", 0)).toBe(0);

@@ -6,7 +6,7 @@
 import { PROXY_REGISTRATION_RETRY_MS } from "./limits.ts";
 import type { Client, Entry, Lease, WatchEvent } from "../../../client/mod.ts";
 import { Cluster } from "../../../client/messages/mod.ts";
-import type { Clock } from "../../../io/clock.ts";
+import { type Clock, sleep } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/log.ts";
 import type { Method } from "../../../transport/rpc/call/mod.ts";
 
@@ -73,7 +73,7 @@ export class ProxyList {
       } catch (error) {
         if (!this.#stopped.signal.aborted) log.warn(failure, { prefix, error });
       }
-      await new Promise<void>((resolve) => clock.after(PROXY_REGISTRATION_RETRY_MS, resolve));
+      await sleep(clock, PROXY_REGISTRATION_RETRY_MS);
     }
   }
 

@@ -37,7 +37,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../../client/messages/mod.ts";
-import type { Clock } from "../../../io/clock.ts";
+import { type Clock, sleep } from "../../../io/clock.ts";
 import { Code, type RpcError, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
 import { answerBy, type Ask, forwardCall, type ForwardOptions, type Translation } from "./forward.ts";
 import { passedHeaders } from "./passed_on.ts";
@@ -392,13 +392,9 @@ export class Leasing {
         await client.call(KV.txn, request, { signal });
         return;
       } catch {
-        await this.#pause(CLIENT_RETRY_MS);
+        await sleep(this.#options.clock, CLIENT_RETRY_MS);
       }
     }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.after(ms, resolve));
   }
 
   /** Keeps a lease, and hears of those who want our keys. */
@@ -426,7 +422,7 @@ export class Leasing {
       this.#owned.clear();
       this.#size = 0;
       await lease?.revoke({ signal: AbortSignal.timeout(PROXY_SYNC_TIMEOUT_MS) }).catch(() => {});
-      if (!this.#stopped.signal.aborted) await this.#pause(PROXY_REGISTRATION_RETRY_MS);
+      if (!this.#stopped.signal.aborted) await sleep(this.#options.clock, PROXY_REGISTRATION_RETRY_MS);
     }
   }
 

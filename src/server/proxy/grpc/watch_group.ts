@@ -4,6 +4,7 @@
  * it has been sent as much as an equal one, the two become one. A watcher of old revisions thus never holds up the others.
  */
 
+import { Backoff } from "../../../base/backoff.ts";
 import { latin1 } from "../../../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { WireError } from "../../../base/varint.ts";
@@ -92,7 +93,7 @@ export class WatchGroup implements CallListener {
   /** A member answers creations in their order. */
   #unanswered: Feed[] = [];
   #retry: Timer | undefined;
-  #failures = 0;
+  readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
   /** The newest header that the cluster has sent. */
   header: Uint8Array = new Uint8Array(0);
@@ -176,8 +177,7 @@ export class WatchGroup implements CallListener {
       feed.isCreated = feed.isSynced = false;
     }
     if (this.#feeds.size === 0) return;
-    const pauseMs = CLIENT_RETRY_MS * Math.min(40, 2 ** this.#failures++);
-    this.#retry = upstream.clock.after(pauseMs, () => this.#open());
+    this.#retry = upstream.clock.after(this.#backoff.next(), () => this.#open());
   }
 
   #mayGoOn({ code, status }: EtcdError): boolean {
@@ -223,7 +223,7 @@ export class WatchGroup implements CallListener {
       this.#call?.cancel();
       return this.onEnd(new EtcdError("INTERNAL", `the member has sent a malformed response: ${error.message}`));
     }
-    this.#failures = 0;
+    this.#backoff.reset();
     this.header = message.header;
     if (message.isCreated) return this.#created(message);
     if (message.watchId === NO_WATCHER) return this.#progressed(message);
