@@ -86,15 +86,15 @@ export function sizeWithValue(view: RecordView, value: Uint8Array): number {
   return view.headEnd - view.start + framedSize(value.length) + view.end - view.leaseStart;
 }
 
-/** Writes that record. All other fields keep their bytes. */
+/** Writes that record. All other fields keep their bytes. They are few, so loops are faster than views. */
 export function writeWithValue(target: Uint8Array, offset: number, view: RecordView, value: Uint8Array): void {
+  const { bytes, headEnd, end } = view;
   let at = writeFrame(target, offset, sizeWithValue(view, value));
-  target.set(view.bytes.subarray(view.start, view.headEnd), at);
-  at += view.headEnd - view.start;
+  for (let i = view.start; i < headEnd; i++) target[at++] = bytes[i];
   target[at] = TAG_VALUE;
   at = writeVarint(target, at + 1, value.length);
-  target.set(value, at);
-  target.set(view.bytes.subarray(view.leaseStart, view.end), at + value.length);
+  for (let i = 0; i < value.length; i++) target[at++] = value[i];
+  for (let i = view.leaseStart; i < end; i++) target[at++] = bytes[i];
 }
 
 /** Writes what stands before a KeyValue of `size` bytes, and returns the offset after it. */
