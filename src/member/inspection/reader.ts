@@ -1,7 +1,7 @@
 import type { Steps } from "../../base/steps.ts";
 import type { ApplyError } from "../../state/apply/mod.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { newRangeRequest } from "../../base/range_request.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { Caller, Replica } from "../core/mod.ts";
@@ -103,9 +103,8 @@ export class Reader {
   /** `limit` 0: the keys are only counted. */
   *#range({ start, end }: KeySpan, revision: number, limit: number): Steps<RangeJob> {
     const job = this.store.openRange({
-      ...EVERYTHING,
-      key: start,
-      rangeEnd: end ?? FROM_KEY,
+      ...newRangeRequest(start, end ?? FROM_KEY),
+      keysOnly: true,
       revision: revision || this.store.revision,
       limit,
       countOnly: limit === 0,
@@ -132,14 +131,3 @@ export function keyHead(record: RecordView): KeyHead {
 }
 
 const FROM_KEY = new Uint8Array(1);
-
-const EVERYTHING = {
-  key: EMPTY_BYTES,
-  sortOrder: 0,
-  sortTarget: 0,
-  keysOnly: true,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-} as const;

@@ -8,7 +8,7 @@ import { updateCrc32c } from "../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
-import { RevisionCursor, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../../state/mvcc/mod.ts";
+import { RevisionCursor } from "../../state/mvcc/mod.ts";
 import type { ConfState } from "../../cluster/raft/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
 import { jobOf, type Steps } from "../../base/steps.ts";
@@ -30,12 +30,10 @@ export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, se
     const { keyspace, membership } = replica;
     const { revision } = keyspace.store;
     if (keyspace.store.damagedCount > 0) return settle(undefined, revision);
-    const window = new ValueWindow(keyspace.store, "scan");
-    const steps = hashState({ keyspace, membership, confState: raft.confState }, window);
+    let isValid = true;
+    const steps = hashState({ keyspace, membership, confState: raft.confState }, () => isValid = false);
     runJob(jobOf(steps, (hash) => {
       statistics.hashSeconds.observe((nowMs() - startMs) / 1000);
-      const isValid = window.error === undefined;
-      window.close();
       settle(isValid ? hash : undefined, revision);
     }));
   });
@@ -46,34 +44,33 @@ const PIECE_SIZE = 64 * 1024;
 const KEY_SIZE_MAX = 32768;
 
 /**
- * Returns the checksum as an unsigned 32-bit number. Values on disk are read through `window`, and the result is void if that
- * has an error afterwards. Without a window the reads block.
+ * Returns the checksum as an unsigned 32-bit number. If a value on disk cannot be read, it calls `onUnreadable`, and the
+ * result is void. Without that callback the reads block.
  */
-export function* hashState(parts: HashedState, window?: ValueWindow): Steps<number> {
+export function* hashState(parts: HashedState, onUnreadable?: () => void): Steps<number> {
   const { store } = parts.keyspace;
   // Index and term are left out of the hash.
   const state = { ...captureState({ ...parts, index: 0, term: 0 }), storageVersion: "" };
   const pin = store.pin(Math.max(state.compactRevision, 1));
   const leases = new LeaseRows(state.leases);
   while (!leases.prepare(JOB_STEP_BUDGET)) yield;
+  const keys = KeyBucket.whole(store, state);
   const sources = new Map(
-    [KeyBucket.whole(store, state), ...otherBuckets(state, leases, state.compactRevision)]
+    [keys, ...otherBuckets(state, leases, state.compactRevision)]
       .map((source) => [utf8Text(source.name), source]),
   );
   const scratch = new Uint8Array(Math.max(PIECE_SIZE, KEY_SIZE_MAX));
   let crc = 0;
-  let lastLoadedRow = 0;
   let left = JOB_STEP_BUDGET;
   for (const name of BUCKETS) {
     const source = sources.get(name)!;
     crc = updateCrc32c(crc, source.name);
     for (const cursor = source.open(); cursor.next();) {
-      if (window !== undefined && cursor instanceof RevisionCursor && store.hasStubs && cursor.row > lastLoadedRow) {
-        const rows = cursor.rowsAhead(VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE);
-        lastLoadedRow = rows.at(-1)!;
-        window.load(rows);
-        if (window.wait !== undefined) yield window.wait;
-        if (window.error !== undefined) {
+      if (onUnreadable !== undefined && cursor instanceof RevisionCursor) {
+        for (let wait = cursor.prepare(0); wait !== undefined; wait = cursor.prepare(0)) yield wait;
+        if (cursor.error !== undefined) {
+          onUnreadable();
+          keys.release();
           pin.release();
           return crc;
         }
@@ -91,6 +88,7 @@ export function* hashState(parts: HashedState, window?: ValueWindow): Steps<numb
       }
     }
   }
+  keys.release();
   pin.release();
   return crc;
 }

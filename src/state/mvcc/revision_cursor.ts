@@ -120,15 +120,6 @@ export class RevisionCursor {
     return true;
   }
 
-  /** This row and the following ones, until they are `countMax` or have `sizeMax` bytes. The cursor stays where it is. */
-  rowsAhead(countMax: number, sizeMax: number): number[] {
-    const ahead = new RevisionCursor(this.#state, 0, this.#endRow, this.#compactRevision);
-    ahead.#row = this.#row - 1;
-    const rows: number[] = [];
-    while (rows.length < countMax && ahead.passedSize < sizeMax && ahead.next()) rows.push(ahead.#row);
-    return rows;
-  }
-
   /** Copies the row's key in the bucket. */
   copyKey(target: Uint8Array, offset: number): void {
     const { history } = this.#state;

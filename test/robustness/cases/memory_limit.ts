@@ -17,8 +17,8 @@ export const memoryLimit: Case = {
   nightly: "needs a memory cgroup, and writes 400 MB",
   needs: [MEMORY_CGROUP],
   async run(context) {
-    const cgroup = new MemoryCgroup(LIMIT);
-    const server = context.server({ wrapper: cgroup.wrap("", context.directory).trim().split(" ") });
+    const cgroup = new MemoryCgroup(LIMIT, "keelson-memory-limit");
+    const server = context.server({ wrapper: cgroup.entering });
     context.onEnd(async () => {
       await server.stop("SIGKILL");
       cgroup[Symbol.dispose]();
