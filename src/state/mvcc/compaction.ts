@@ -77,11 +77,11 @@ export class CompactionJob {
   }
 
   /**
-   * To be called now and then while `step` says "waiting": lets go of answers in the way whose clients have read nothing
+   * To be called now and then while `step` says "waiting": ends blocking responses whose clients have read nothing
    * since the last call, or are still reading after many of them.
    */
   breakIdlePins(): void {
-    // Those behind it wait for the same answers, and must not look a second time.
+    // Those behind it wait for the same responses, and must not look a second time.
     if (this.#queue[0] === this) this.#state.pins.breakIdle(this.revision);
   }
 

@@ -31,7 +31,7 @@ export class HashJob {
   #isSurveyed: boolean;
 
   /**
-   * `result`: the hash, where a compaction has left it. The job then has nothing to do. `isWhole`: all that anybody can read
+   * `result`: the hash, where a compaction has left it. The job then has nothing to do. `isWhole`: all that a client can read
    * counts, and not only what etcd's HashKV covers.
    */
   constructor(state: StoreState, revision: number, result: KeyValueHash | undefined, isWhole = false) {
@@ -46,7 +46,7 @@ export class HashJob {
     this.#isSurveyed = isWhole;
   }
 
-  /** The answer, once `step` has returned "done". */
+  /** The result, once `step` has returned "done". */
   get result(): KeyValueHash {
     assert(this.#result !== undefined, "a hash is read when it is done");
     return this.#result;

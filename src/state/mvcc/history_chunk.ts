@@ -98,12 +98,12 @@ export class HistoryChunk {
   }
 
   /** Where the record is. */
-  setPlace(position: number, slab: number, offset: number): void {
+  setAddress(position: number, slab: number, offset: number): void {
     this.#words[position * 4] = slab;
     this.#words[position * 4 + 1] = offset;
   }
 
-  setCopyPlace(position: number, slab: number, offset: number): void {
+  setCopyAddress(position: number, slab: number, offset: number): void {
     const copies = this.#copies ??= new Uint32Array(this.#words.length / 2);
     copies[position * 2] = slab;
     copies[position * 2 + 1] = offset;
@@ -174,7 +174,9 @@ export class HistoryChunk {
       offsets[to] = this.offsets === undefined ? from : this.offsets[from];
       for (let i = 0; i < 3; i++) copy.#numbers[to * 3 + i] = this.#numbers[from * 3 + i];
       for (let i = 0; i < 4; i++) copy.#words[to * 4 + i] = this.#words[from * 4 + i];
-      if ((this.flagsAt(from) & COPIED) !== 0) copy.setCopyPlace(to, this.valueSlabAt(from), this.valueOffsetAt(from));
+      if ((this.flagsAt(from) & COPIED) !== 0) {
+        copy.setCopyAddress(to, this.valueSlabAt(from), this.valueOffsetAt(from));
+      }
       to++;
     }
     copy.offsets = offsets;

@@ -3,7 +3,7 @@
  * served. Keys and the smallest values are in memory. All other rows are *evictable*: once a *value file* (the database, which the
  * caller reads) has a *place* for one, its value may leave the cache, and a *stub* stays. A *load* brings it back.
  *
- * It knows nothing of leases (an id in a record is just a number), watchers, users, the log, formats of files or time. It is
+ * It knows nothing of leases (an id in a record is just a number), watchers, users, the WAL, formats of files or time. It is
  * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
  * the store between two steps.
  *

@@ -3,8 +3,8 @@
 import { assert } from "../../base/assert.ts";
 
 /**
- * A compaction waits for clients that still read what it removes. So often it looks at them, in milliseconds: an answer of
- * which nothing was read since the last look is given up, and so is one that is in the way at so many looks.
+ * A compaction waits for clients that still read what it removes. It checks them at this interval, and ends a response of
+ * which nothing was read since the last check, or that has blocked it for PIN_LOOKS_MAX checks.
  */
 export const PIN_LOOK_INTERVAL_MS = 15_000;
 export const PIN_LOOKS_MAX = 20;
@@ -12,9 +12,9 @@ export const PIN_LOOKS_MAX = 20;
 export class Pin {
   readonly revision: number;
   readonly #pins: Pins;
-  /** Its place in the list, -1 once released or passed over. */
+  /** Its position in the list, -1 once released or passed over. */
   position: number;
-  /** Whoever uses it may never be done: see `Pins.breakIdle`. */
+  /** Its client may never finish: see `Pins.breakIdle`. */
   mayLapse = false;
   /** How often it was used, and how often when a compaction that waits last looked. */
   useCount = 0;
@@ -45,7 +45,7 @@ export class Pin {
   }
 }
 
-/** The pins of a store. Those who open jobs bound how many there are and how long they last. */
+/** The pins of a store. The callers that open jobs limit how many there are and how long they last. */
 export class Pins {
   readonly #pins: Pin[] = [];
 

@@ -63,7 +63,7 @@ export class Slabs {
    * reserved.
    */
   readonly buffers: Uint8Array[] = [];
-  /** Where the last `reserve` made room. */
+  /** Where the bytes of the last `reserve` are. */
   slab = 0;
   offset = 0;
   /** Called when a slab is freed, before its number is used again. */
@@ -100,7 +100,7 @@ export class Slabs {
     return this.#deadTotal;
   }
 
-  /** Makes room for `size` bytes and leaves their place in `slab` and `offset`. */
+  /** Reserves `size` bytes and leaves their address in `slab` and `offset`. */
   reserve(size: number, stream: Stream): void {
     let number = this.#current[stream];
     if (number === NO_SLAB || this.#used[number] + size > this.#slabSize) {

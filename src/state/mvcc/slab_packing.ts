@@ -54,7 +54,7 @@ export class SlabPacking {
     const size = recordSizeAt(bytes, start);
     slabs.reserve(size, MOVED);
     slabs.buffers[slabs.slab].set(bytes.subarray(start, start + size), slabs.offset);
-    chunk.setPlace(position, slabs.slab, slabs.offset);
+    chunk.setAddress(position, slabs.slab, slabs.offset);
     slabs.markDead(from, size);
     return cost + 1 + size / 256;
   }

@@ -39,7 +39,7 @@ import { WriteTransaction } from "./write_transaction.ts";
 export interface CompactOptions {
   /** Does not wait for pins: jobs below the revision end with "compacted". For `physical=true`. Default false. */
   readonly force?: boolean;
-  /** Whether to compute and remember the hash for HashKV. False while the log is replayed: etcd forgets them. Default true. */
+  /** Whether to compute and remember the hash for HashKV. False while the WAL is replayed: etcd forgets them. Default true. */
   readonly cacheHash?: boolean;
 }
 
@@ -360,7 +360,7 @@ export class Store {
 
   /**
    * The hash of every revision up to `revision` (0: the head). A revision that is remembered from a compaction is
-   * answered without checks, as in etcd.
+   * served without checks, as in etcd.
    */
   hashKv(revision: number): HashJob | RevisionError {
     const state = this.#state;
@@ -532,14 +532,14 @@ export class Store {
   }
 
   /**
-   * For a store that another one has replaced. Call the result now and then until it returns true: it ends answers that
-   * nobody reads, and closes the files once no read is left.
+   * For a store that another one has replaced. Call the result now and then until it returns true: it ends responses that
+   * no client reads, and closes the files once no read is left.
    */
   retire(): () => boolean {
     return this.#state.history.files.retire(this.#state.pins);
   }
 
-  /** To read an evicted value throws CompactedError from now on. */
+  /** Reading an evicted value throws CompactedError from now on. */
   closeFiles(): void {
     this.#state.history.files.close();
   }

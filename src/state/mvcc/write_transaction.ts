@@ -129,7 +129,7 @@ export class WriteTransaction {
     this.#operationCount++;
     this.#state.operations.ranges++;
     const read = query.revision <= 0 ? revision : query.revision;
-    // What this transaction goes on to delete or overwrite is not live at its own revision, and a compaction there would
+    // What this transaction later deletes or overwrites is not live at its own revision, and a compaction there would
     // remove it: the revision before keeps it.
     return new RangeJob(this.#state, query, read, revision, true, Math.min(read, this.#main - 1));
   }

@@ -1,6 +1,9 @@
 /**
  * Loads bring values that have left memory back before they are copied, so that the thread does not wait for the disk.
  *
+ * Most consumers use one of two forms. A ValueWindow holds the next rows of a long read, and its consumer waits for it. A
+ * DeferredCopy fills the holes of a short message later, and its producer does not wait.
+ *
  * A load holds all its rows until it is released, whatever the cache evicts meanwhile; its consumer limits how many bytes
  * that is. Loads of one row share its read and its bytes. A read knows the position and checksum of its rows and retains
  * its file, so it completes even if the rows are compacted, the file is rewritten or the store is replaced meanwhile.

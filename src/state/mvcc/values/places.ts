@@ -58,7 +58,7 @@ export class Places {
   seek(row: number): number {
     const { lastRow } = this;
     if (this.#count === 0 || row > lastRow) return this.#count;
-    // Rows are distinct integers, so their distance from both ends limits the index. Where all rows are large, that finds it.
+    // Rows are distinct integers, so their distance from both ends limits the index. Where all rows are evictable, that finds it.
     let low = Math.max(0, this.#count - 1 - (lastRow - row));
     for (let high = Math.min(this.#count - 1, row - this.rowAt(0)); low < high;) {
       const middle = (low + high) >>> 1;

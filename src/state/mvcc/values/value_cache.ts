@@ -140,7 +140,7 @@ export class ValueCache {
     }
     const { slabs } = this.#history;
     this.#keep(chunk, position, bytes.subarray(start, start + size));
-    chunk.setCopyPlace(position, slabs.slab, slabs.offset);
+    chunk.setCopyAddress(position, slabs.slab, slabs.offset);
     chunk.setFlags(position, chunk.flagsAt(position) & ~HOT | COPIED);
     this.copiedSize += size;
   }
@@ -151,8 +151,8 @@ export class ValueCache {
     const from = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
     const size = recordSizeAt(slabs.buffers[from], start);
     this.#keep(chunk, position, slabs.buffers[from].subarray(start, start + size));
-    if (chunk.isStub(position)) chunk.setCopyPlace(position, slabs.slab, slabs.offset);
-    else chunk.setPlace(position, slabs.slab, slabs.offset);
+    if (chunk.isStub(position)) chunk.setCopyAddress(position, slabs.slab, slabs.offset);
+    else chunk.setAddress(position, slabs.slab, slabs.offset);
     this.#drop(chunk, position, from, size);
     return size;
   }
@@ -228,13 +228,13 @@ export class ValueCache {
     const keptSize = framedSize(stubSize(view));
     slabs.reserve(keptSize, MOVED);
     writeStub(slabs.buffers[slabs.slab], slabs.offset, view, places.checksumAt(index));
-    chunk.setPlace(position, slabs.slab, slabs.offset);
+    chunk.setAddress(position, slabs.slab, slabs.offset);
     files.stubCount++;
     files.size += size - keptSize;
     return true;
   }
 
-  /** Appends a record to KEPT_VALUES, and leaves its place in `Slabs`. */
+  /** Appends a record to KEPT_VALUES, and leaves its address in `Slabs`. */
   #keep(chunk: HistoryChunk, position: number, record: Uint8Array): void {
     const { slabs } = this.#history;
     slabs.reserve(record.length, KEPT_VALUES);

@@ -1,6 +1,6 @@
 /**
- * A *value file* is a database file, with the places of the evictable rows in it. Their values may leave memory (value_cache.ts) and
- * are then read from it (loads.ts).
+ * A *value file* is a database file with the *places* of the evictable rows in it: where each begins, and its checksum. Once a
+ * row is placed its value may leave memory (value_cache.ts), and is then read from the file (loads.ts).
  *
  * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
  * verified against it: whatever is wrong with a file or a place, no other bytes are ever served.
