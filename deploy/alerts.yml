@@ -1,5 +1,5 @@
-# Prometheus alerting rules (`rule_files:`), for members of Keelson and of etcd. Names and severities follow etcd's own
-# alerts where one exists. docs/monitoring.md describes the metrics.
+# Prometheus alerting rules (`rule_files:`), for members of Keelson and of etcd. They include every alert of etcd's mixin,
+# with its name and severity. docs/monitoring.md describes the metrics.
 #
 # - Members are selected by job name. If yours contains neither "etcd" nor "keelson", change every `job=~` below.
 # - Targets with equal `cluster`, `namespace`, `service` and `job` labels (any may be absent) count as one cluster; other
@@ -17,30 +17,62 @@ groups:
           summary: "{{ $labels.instance }} has no leader"
           description: "This member cannot serve writes. Its /readyz?verbose endpoint lists the members that it cannot reach."
 
+      # A pod that is Pending is no scrape target, so `up` does not count it. The members that remain still know of it.
       - alert: etcdInsufficientMembers
         expr: |
           sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
             < (count by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"}) + 1) / 2
+          or
+          sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
+            < (min by (cluster, namespace, service, job) (sum without (Remote) (etcd_network_known_peers{job=~".*(etcd|keelson).*"})) + 1) / 2
+            and on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
         for: 3m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: quorum is lost, members up: {{ $value }}"
           description: "Start the missing members. If their data is permanently lost, `keelson recover` builds a new cluster from a surviving member."
 
+      # A member lists itself as a known peer, but not as an active one. etcd 3.5 reports only failures to send.
       - alert: etcdMembersDown
-        expr: sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"} == bool 0) > 0
+        expr: |
+          sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"} == bool 0) > 0
+          or
+          max by (cluster, namespace, service, job) (count without (Remote) (
+            etcd_network_known_peers{job=~".*(etcd|keelson).*"} > 0 unless etcd_network_active_peers{job=~".*(etcd|keelson).*"} > 0
+          )) - 1 > 0
+          or
+          count by (cluster, namespace, service, job) (
+            sum by (cluster, namespace, service, job, To) (rate(etcd_network_peer_sent_failures_total{job=~".*(etcd|keelson).*"}[2m])) > 0.01
+          )
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }}: members down: {{ $value }}"
+          summary: "{{ $labels.job }}: members down or unreachable: {{ $value }}"
           description: "The cluster stays available while it has a quorum. Start the members, or replace them: `keelson member remove`, then start a new member with --join."
 
+      # For a cluster that you have removed, this resolves after an hour.
+      - alert: KeelsonNoTargets
+        expr: |
+          group by (cluster, namespace, service, job) (last_over_time(up{job=~".*(etcd|keelson).*"}[1h]))
+            unless on (cluster, namespace, service, job) up{job=~".*(etcd|keelson).*"}
+          or
+          absent(up{job=~".*(etcd|keelson).*"}) unless on () last_over_time(up{job=~".*(etcd|keelson).*"}[1h])
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: no member is a scrape target"
+          description: "On Kubernetes, all pods are Pending or deleted. Otherwise check the service discovery of Prometheus."
+
+      # Per cluster, because a replaced pod starts a new series.
       - alert: etcdHighNumberOfLeaderChanges
-        expr: increase(etcd_server_leader_changes_seen_total{job=~".*(etcd|keelson).*"}[15m]) >= 4
+        expr: |
+          max by (cluster, namespace, service, job) (increase(etcd_server_leader_changes_seen_total{job=~".*(etcd|keelson).*"}[15m])) >= 4
+          or
+          increase(max by (cluster, namespace, service, job) (etcd_server_leader_changes_seen_total{job=~".*(etcd|keelson).*"})[15m:1m]) >= 4
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has seen {{ $value | humanize }} leader changes in 15 minutes"
+          summary: "{{ $labels.job }}: {{ $value | humanize }} leader changes in 15 minutes"
           description: "Likely causes are slow disks, CPU starvation and packet loss. Check WAL fsync latency and peer round-trip time."
 
       - alert: etcdFollowerBehind
@@ -108,12 +140,14 @@ groups:
           summary: "{{ $labels.instance }}: p99 database commit latency is {{ $value | humanizeDuration }}"
           description: "Check the disk. Slow database commits compete with WAL writes on the same device."
 
-      # --- Space
+      # --- Space. etcd's quota counts the file's size, and Keelson's the bytes in use.
 
       - alert: etcdDatabaseQuotaFilling
         expr: |
-          etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
-            / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.8
+          (
+            etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) keelson_build_info
+            or etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
+          ) / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -122,8 +156,10 @@ groups:
 
       - alert: etcdDatabaseQuotaLowSpace
         expr: |
-          etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
-            / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.95
+          (
+            etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) keelson_build_info
+            or etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
+          ) / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.95
         for: 10m
         labels: { severity: critical }
         annotations:
@@ -132,8 +168,11 @@ groups:
 
       - alert: etcdExcessiveDatabaseGrowth
         expr: |
-          predict_linear(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}[4h], 4 * 3600)
-            > etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"}
+          (
+            predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"}[4h], 4 * 3600)
+              unless on (cluster, namespace, service, job, instance) keelson_build_info
+            or predict_linear(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}[4h], 4 * 3600)
+          ) > etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"}
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -147,6 +186,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its memory for keys and history"
           description: "Puts are rejected at 100%. Compact the history (--auto-compaction-retention), delete keys, or raise the memory limit."
+
+      # Only for members of etcd. Keelson rewrites its file by itself.
+      - alert: etcdDatabaseHighFragmentationRatio
+        expr: |
+          etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"} / etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"} < 0.5
+            and etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"} > 100 * 1024 * 1024
+            unless on (cluster, namespace, service, job, instance) keelson_build_info
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses only {{ $value | humanizePercentage }} of its database file"
+          description: "etcd's quota counts the free pages too. Run `keelson defrag` against this member."
 
       - alert: KeelsonNamespaceQuotaFilling
         expr: keelson_namespace_quota_ratio > 0.9
@@ -165,6 +216,16 @@ groups:
           description: "Their limits are not enforced. `keelson namespace list` gives the reason. Delete them and create them again."
 
       # --- Requests
+
+      - alert: etcdHighNumberOfFailedGRPCRequests
+        expr: |
+          sum without (grpc_type, grpc_code) (rate(grpc_server_handled_total{job=~".*(etcd|keelson).*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+            / sum without (grpc_type, grpc_code) (rate(grpc_server_handled_total{job=~".*(etcd|keelson).*"}[5m])) > 0.01
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of {{ $labels.grpc_method }} requests fail"
+          description: "grpc_server_handled_total shows the status codes, and the server log the causes."
 
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |

@@ -1,11 +1,16 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fromDebian, PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { deepStrictEqual } from "node:assert/strict";
+import { fromDebian, onPath, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { executeOrThrow } from "../process.ts";
+import { INTEROP_DIRECTORY } from "../tools.ts";
 
 const PROMTOOL = fromDebian("prometheus", "promtool");
+const JSONNET = fromDebian("jsonnet");
 const RULES = join(PROJECT_DIRECTORY, "deploy/alerts.yml");
+/** Longer than any rule waits. */
+const MINUTES = 26;
 
 /** The labels of member `n` of a cluster, as each way of discovering targets sets them. */
 const DISCOVERIES: readonly ((cluster: string, n: number) => string)[] = [
@@ -14,56 +19,215 @@ const DISCOVERIES: readonly ((cluster: string, n: number) => string)[] = [
   (cluster, n) => `job="kube-etcd",cluster="${cluster}",instance="${cluster}${n}",pod="p${n}",zone="z${n}"`,
 ];
 
-const COMMITTED = "etcd_server_proposals_committed_total";
-const APPLIED = "etcd_server_proposals_applied_total";
-/** The values of three members. A healthy cluster with other values stands beside each situation. */
-const HEALTHY = { up: [1, 1, 1], [COMMITTED]: [90_000, 90_000, 90_000], [APPLIED]: [90_000, 90_000, 90_000] };
-const SITUATIONS: readonly { values: Record<string, number[]>; firing: string[] }[] = [
-  { values: { up: [1, 1, 1], [COMMITTED]: [5, 5, 5], [APPLIED]: [5, 5, 5] }, firing: [] },
-  { values: { up: [1, 1, 0] }, firing: ["etcdMembersDown"] },
-  { values: { up: [1, 0, 0] }, firing: ["etcdMembersDown", "etcdInsufficientMembers"] },
-  { values: { [COMMITTED]: [5000, 5000, 5], [APPLIED]: [5000, 5000, 5] }, firing: ["etcdFollowerBehind"] },
-  { values: { keelson_backup_restorable_timestamp_seconds: [0, 890, 0] }, firing: [] },
-  { values: { keelson_backup_restorable_timestamp_seconds: [0, 0, 0] }, firing: ["KeelsonBackupNotRestorable"] },
-  { values: { keelson_namespace_quota_ratio: [0.95, 0.5, 0] }, firing: ["KeelsonNamespaceQuotaFilling"] },
+/**
+ * The series of three members, by metric and labels. A number is constant, and a string is in promtool's notation, one
+ * value a minute. Undefined: the member has no such series.
+ */
+type Values = Readonly<Record<string, readonly (number | string | undefined)[]>>;
+
+interface Situation {
+  readonly values: Values;
+  /** The alerts that fire, as "name severity". */
+  readonly firing: readonly string[];
+  /** Those of etcd's mixin, where they are not the same. */
+  readonly mixin?: readonly string[];
+}
+
+const perSecond = (rate: number): string => `0+${rate * 60}x${MINUTES}`;
+
+/** Every observation of the first member is between the two bounds. */
+function histogram(name: string, lower: number, upper: number, labels = ""): Values {
+  const bucket = (bound: number | string): string => `${name}_bucket{le="${bound}",${labels}}`;
+  return { [bucket(lower)]: [0], [bucket(upper)]: [perSecond(1)], [bucket("+Inf")]: [perSecond(1)] };
+}
+
+/** What the first `upCount` members know of their peers. The others are no scrape targets. */
+function peers(upCount: number): Values {
+  const values: Record<string, (number | undefined)[]> = { up: Array(upCount).fill(1) };
+  for (let local = 0; local < upCount; local++) {
+    for (const remote of [0, 1, 2]) {
+      const labels = `{Local="${local}",Remote="${remote}",}`;
+      values[`etcd_network_known_peers${labels}`] = [...Array(local), 1];
+      if (remote !== local) values[`etcd_network_active_peers${labels}`] = [...Array(local), Number(remote < upCount)];
+    }
+  }
+  return values;
+}
+
+const failing = (percent: number): Values => ({
+  'grpc_server_handled_total{grpc_code="OK",}': [perSecond(100 - percent)],
+  'grpc_server_handled_total{grpc_code="Unavailable",}': [perSecond(percent)],
+});
+
+const [COMMITTED, APPLIED] = ["etcd_server_proposals_committed_total", "etcd_server_proposals_applied_total"];
+const [SIZE, IN_USE] = ["etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"];
+const QUOTA = { etcd_server_quota_backend_bytes: [1e9] };
+const KEELSON = { keelson_build_info: [1] };
+const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
+const DOWN = "etcdMembersDown warning", NO_QUORUM = "etcdInsufficientMembers critical";
+const FILLING = "etcdDatabaseQuotaFilling warning", FULL = "etcdDatabaseQuotaLowSpace critical";
+const FRAGMENTED = "etcdDatabaseHighFragmentationRatio warning";
+
+/** A healthy cluster with other values stands beside each situation. */
+const HEALTHY: Values = { ...peers(3), [COMMITTED]: [90_000, 90_000, 90_000], [APPLIED]: [90_000, 90_000, 90_000] };
+const SITUATIONS: readonly Situation[] = [
+  { values: { ...peers(3), [COMMITTED]: [5, 5, 5], [APPLIED]: [5, 5, 5] }, firing: [] },
+  // A removed peer keeps its series.
+  { values: { ...peers(3), 'etcd_network_active_peers{Local="0",Remote="9",}': [0] }, firing: [] },
+  // Prometheus scrapes only one member of a healthy cluster.
+  { values: { ...Object.fromEntries(Object.entries(peers(3)).map(([name, [first]]) => [name, [first]])) }, firing: [] },
+  { values: { up: [1, 1, 0] }, firing: [DOWN] },
+  { values: { up: [1, 0, 0] }, firing: [DOWN, NO_QUORUM] },
+  // In the mixin's rule, the sum of 0 for `up` hides the failures.
+  {
+    values: { up: [1, 1], 'etcd_network_peer_sent_failures_total{To="2",}': [perSecond(1)] },
+    firing: [DOWN],
+    mixin: [],
+  },
+  { values: peers(2), firing: [DOWN], mixin: [] },
+  {
+    values: { ...peers(1), etcd_server_has_leader: [0] },
+    firing: [DOWN, NO_QUORUM, "etcdNoLeader critical"],
+    mixin: ["etcdNoLeader critical"],
+  },
+  { values: { up: ["1 1 stale"] }, firing: ["KeelsonNoTargets critical"], mixin: [] },
+  { values: { etcd_server_has_leader: [1, 1, 0] }, firing: ["etcdNoLeader critical"] },
+  {
+    values: { etcd_server_leader_changes_seen_total: [perSecond(1 / 60), perSecond(1 / 60)] },
+    firing: ["etcdHighNumberOfLeaderChanges warning"],
+  },
+  {
+    values: { [COMMITTED]: [5000, 5000, 5], [APPLIED]: [5000, 5000, 5] },
+    firing: ["etcdFollowerBehind warning"],
+    mixin: [],
+  },
+  { values: failing(2), firing: ["etcdHighNumberOfFailedGRPCRequests warning"] },
+  {
+    values: failing(6),
+    firing: ["etcdHighNumberOfFailedGRPCRequests warning", "etcdHighNumberOfFailedGRPCRequests critical"],
+  },
+  {
+    values: histogram("grpc_server_handling_seconds", 0.15, 0.16, 'grpc_type="unary",'),
+    firing: ["etcdGRPCRequestsSlow critical"],
+  },
+  {
+    values: histogram("etcd_network_peer_round_trip_time_seconds", 0.15, 0.16),
+    firing: ["etcdMemberCommunicationSlow warning"],
+  },
+  {
+    values: { etcd_server_proposals_failed_total: [perSecond(10)] },
+    firing: ["etcdHighNumberOfFailedProposals warning"],
+  },
+  {
+    values: histogram(FSYNC, 0.5, 0.6),
+    firing: ["etcdSlowFsync info", "etcdHighFsyncDurations warning"],
+    mixin: ["etcdHighFsyncDurations warning"],
+  },
+  {
+    values: histogram(FSYNC, 1, 1.1),
+    firing: ["etcdSlowFsync info", "etcdHighFsyncDurations warning", "etcdHighFsyncDurations critical"],
+    mixin: ["etcdHighFsyncDurations warning", "etcdHighFsyncDurations critical"],
+  },
+  {
+    values: histogram("etcd_disk_backend_commit_duration_seconds", 0.25, 0.26),
+    firing: ["etcdHighCommitDurations warning"],
+  },
+  {
+    values: { ...QUOTA, [SIZE]: [96e7], [IN_USE]: [2e8] },
+    firing: [FILLING, FULL, FRAGMENTED],
+    mixin: [FULL, FRAGMENTED],
+  },
+  { values: { ...QUOTA, [SIZE]: [perSecond(1e5)], [IN_USE]: [1] }, firing: ["etcdExcessiveDatabaseGrowth warning"] },
+  // The only difference: dead space in Keelson's file does not count against the quota.
+  { values: { ...QUOTA, ...KEELSON, [SIZE]: [96e7], [IN_USE]: [2e8] }, firing: [], mixin: [FULL, FRAGMENTED] },
+  { values: { ...QUOTA, ...KEELSON, [SIZE]: [96e7], [IN_USE]: [96e7] }, firing: [FILLING, FULL], mixin: [FULL] },
+  { values: { keelson_backup_restorable_timestamp_seconds: [0, 60 * MINUTES - 70, 0] }, firing: [] },
+  {
+    values: { keelson_backup_restorable_timestamp_seconds: [0, 0, 0] },
+    firing: ["KeelsonBackupNotRestorable critical"],
+    mixin: [],
+  },
+  {
+    values: { keelson_namespace_quota_ratio: [0.95, 0.5, 0] },
+    firing: ["KeelsonNamespaceQuotaFilling warning"],
+    mixin: [],
+  },
   {
     values: { keelson_unevictable_bytes: [80, 70, 70], keelson_unevictable_limit_bytes: [100, 100, 100] },
-    firing: ["KeelsonMemoryFilling"],
+    firing: ["KeelsonMemoryFilling warning"],
+    mixin: [],
   },
-  { values: { keelson_namespaces_ignored: [1, 0, 0] }, firing: ["KeelsonNamespaceIgnored"] },
-  { values: { etcd_server_has_leader: [1, 1, 0] }, firing: ["etcdNoLeader"] },
-  {
-    values: { etcd_mvcc_db_total_size_in_use_in_bytes: [90, 10, 10], etcd_server_quota_backend_bytes: [100, 100, 100] },
-    firing: ["etcdDatabaseQuotaFilling"],
-  },
+  { values: { keelson_namespaces_ignored: [1, 0, 0] }, firing: ["KeelsonNamespaceIgnored warning"], mixin: [] },
 ];
+
+interface Rule {
+  readonly alert: string;
+  readonly labels: Record<string, string>;
+}
 
 export const alerts: Case = {
   name: "alerts",
-  about: "promtool accepts deploy/alerts.yml, and the right alerts fire with static and Kubernetes labels",
+  about: "promtool fires the right alerts of deploy/alerts.yml and of etcd's mixin, with static and Kubernetes labels",
   nightly: "installs promtool",
-  needs: [PROMTOOL],
+  needs: [PROMTOOL, JSONNET, onPath("go")],
   async run(context) {
     await executeOrThrow(PROMTOOL.path, ["check", "rules", RULES]);
-    const tests = DISCOVERIES.flatMap((labels) => {
-      const series = (cluster: string, values: Record<string, number[]>) =>
-        Object.entries(values).flatMap(([metric, numbers]) =>
-          numbers.map((value, n) => ({ series: `${metric}{${labels(cluster, n)}}`, values: `${value}+0x16` }))
-        );
-      return SITUATIONS.map(({ values, firing }) => ({
+    const mixinRules = await readMixinRules();
+    const shared = new Set(
+      SITUATIONS.flatMap(({ firing, mixin = firing }) => mixin.filter((it) => firing.includes(it))),
+    );
+    const unmatched = mixinRules.map(({ alert, labels }) => `${alert} ${labels.severity}`).filter((it) =>
+      !shared.has(it)
+    );
+    deepStrictEqual(unmatched, [], "rules of the mixin that no situation fires together with ours");
+
+    const write = (name: string, content: object): string => {
+      writeFileSync(join(context.directory, name), JSON.stringify(content));
+      return join(context.directory, name);
+    };
+    const rules = mixinRules.map((rule) => ({ ...rule, labels: { ...rule.labels, source: "mixin" } }));
+    const files = [RULES, write("mixin.json", { groups: [{ name: "mixin", rules }] })];
+    const tests = DISCOVERIES.flatMap((labels) =>
+      SITUATIONS.map(({ values, firing, mixin = firing }) => ({
         name: `${JSON.stringify(values)} with ${labels("a", 0)}`,
         interval: "1m",
-        input_series: [...series("a", values), ...series("b", HEALTHY)],
-        promql_expr_test: [{
-          expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
-          eval_time: "16m",
-          exp_samples: firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
-        }],
-      }));
-    });
-    const path = join(context.directory, "tests.json");
-    writeFileSync(path, JSON.stringify({ rule_files: [RULES], tests }));
-    await executeOrThrow(PROMTOOL.path, ["test", "rules", path]);
-    return `${readFileSync(RULES, "utf8").match(/- alert:/g)!.length} rules, ${tests.length} situations`;
+        input_series: [...seriesOf(values, (n) => labels("a", n)), ...seriesOf(HEALTHY, (n) => labels("b", n))],
+        promql_expr_test: [expectFiring("", firing), expectFiring("mixin", mixin)],
+      }))
+    );
+    const nothing = { name: "no target at all", promql_expr_test: [expectFiring("", ["KeelsonNoTargets critical"])] };
+    const path = write("tests.json", { rule_files: files, tests: [...tests, { ...nothing, interval: "1m" }] });
+    await executeOrThrow(PROMTOOL.path, ["test", "rules", path], { timeoutMs: 600_000 });
+    const count = readFileSync(RULES, "utf8").match(/- alert:/g)!.length;
+    return `${count} rules, ${mixinRules.length} of the mixin, ${tests.length} situations`;
   },
 };
+
+async function readMixinRules(): Promise<Rule[]> {
+  const download = ["mod", "download", "-json", "go.etcd.io/etcd/v3"];
+  const { Dir } = JSON.parse((await executeOrThrow("go", download, { directory: INTEROP_DIRECTORY })).stdout);
+  const program = `((import 'config.libsonnet') + (import 'alerts/alerts.libsonnet') + { _config+:: {
+    etcd_selector: 'job=~".*(etcd|keelson).*"', etcd_instance_labels: 'instance, pod, node, zone',
+  } }).prometheusAlerts.groups[0].rules`;
+  return JSON.parse((await executeOrThrow(JSONNET.path, ["-J", join(Dir, "contrib/mixin"), "-e", program])).stdout);
+}
+
+function seriesOf(values: Values, labelsOf: (member: number) => string): object[] {
+  return Object.entries(values).flatMap(([metric, members]) =>
+    members.flatMap((value, n) => {
+      const series = `${metric.includes("{") ? metric.slice(0, -1) : `${metric}{`}${labelsOf(n)}}`;
+      return value === undefined ? [] : { series, values: typeof value === "number" ? `${value}+0x${MINUTES}` : value };
+    })
+  );
+}
+
+function expectFiring(source: string, firing: readonly string[]): object {
+  return {
+    expr: `group by (alertname, severity) (ALERTS{alertstate="firing",source="${source}"})`,
+    eval_time: `${MINUTES}m`,
+    exp_samples: firing.map((alert) => alert.split(" ")).map(([name, severity]) => ({
+      labels: `{alertname="${name}",severity="${severity}"}`,
+      value: 1,
+    })),
+  };
+}
