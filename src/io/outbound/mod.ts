@@ -8,5 +8,5 @@
  *
  * Read: proxy, client.
  */
-export { HttpClient, type HttpResponse } from "./client.ts";
+export { HttpClient, type HttpRequest, type HttpResponse } from "./client.ts";
 export { type Environment, proxyFor } from "./proxy.ts";

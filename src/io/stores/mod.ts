@@ -8,7 +8,8 @@
  *    have been retried by then.
  * 3. A listing is complete or an error. A missing bucket or root directory is an error, not an empty store.
  *
- * Read: compression, directory, sealed; then s3, s3_bucket, s3_xml, s3_settings, s3_credentials.
+ * Read: compression, directory, sealed; then s3, s3_bucket, s3_xml, s3_settings, s3_transport,
+ * s3_credential_cache, s3_credentials, s3_credential_agents.
  */
 export { systemCompression } from "./compression.ts";
 export { DirectoryObjects } from "./directory.ts";

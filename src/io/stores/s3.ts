@@ -20,12 +20,12 @@ export class S3Objects implements Objects {
   #listsInKeyOrder: boolean | undefined;
 
   /** `address` is `s3://bucket/folder`. docs/object-stores.md lists the variables of `environment`. */
-  constructor(address: string, environment: Environment, retries: RetryPolicy = DEFAULT_RETRIES) {
+  constructor(address: string, environment: Environment, retries: Partial<RetryPolicy> = {}) {
     const { hostname: bucket, pathname } = new URL(address);
     const folder = pathname.replace(/^\/+|\/+$/g, "");
     this.address = address;
     this.#prefix = folder === "" ? "" : `${percentDecoded(folder)}/`;
-    this.#open = () => S3Bucket.open(bucket, environment, retries);
+    this.#open = () => S3Bucket.open(bucket, environment, { ...DEFAULT_RETRIES, ...retries });
   }
 
   async create(name: string, data: Uint8Array): Promise<boolean> {

@@ -1,23 +1,27 @@
-/** Signed requests to one bucket, retried with exponential backoff. */
+/** Signed requests to one bucket. Each is retried with exponential backoff, together with the loading of its credentials. */
 
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
 import { ObjectsError } from "../objects.ts";
-import { type Environment, HttpClient, type HttpResponse } from "../outbound/mod.ts";
-import { CredentialCache, loadCredentials } from "./s3_credentials.ts";
+import type { Environment, HttpResponse } from "../outbound/mod.ts";
+import { CredentialCache } from "./s3_credential_cache.ts";
+import { loadCredentials } from "./s3_credentials.ts";
 import { bucketUrl, readS3Settings, REGION_PATTERN, type S3Settings } from "./s3_settings.ts";
+import { isTransientStatus, NeverReached, Transport } from "./s3_transport.ts";
 import { textIn } from "./s3_xml.ts";
 
 export interface RetryPolicy {
   readonly attemptsMax: number;
-  /** The limit while the store has never responded: a mistyped endpoint should be reported at once. */
+  /** The limit for a server that has never responded: a mistyped endpoint should be reported at once. */
   readonly firstContactAttemptsMax: number;
   /** Doubles with each attempt. The actual pause is between half of it and all of it. */
   readonly firstPauseMs: number;
   readonly pauseMsMax: number;
   /** No attempt starts later than this after the first failure. */
   readonly durationMsMax: number;
+  /** Gets the reason for the first retry of an outage, and then at most one per `durationMsMax`. */
+  readonly onRetry?: ((reason: string) => void) | undefined;
 }
 
 /** Rides out an outage of about a minute, such as the restart of a self-hosted store. */
@@ -36,7 +40,11 @@ const UPLOAD_BYTES_PER_MS_MIN = 32;
 const ERROR_SIZE_MAX = 4096;
 
 /** Codes that come with a 4xx status, although the same request may succeed later. */
-const TRANSIENT_CODES = ["RequestTimeout", "SlowDown", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch"];
+const TRANSIENT_CODES = [
+  ...["RequestTimeout", "SlowDown", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch"],
+  // A concurrent upload of the same key, whose outcome is not known yet.
+  ...["ConditionalRequestConflict", "OperationAborted"],
+];
 const STALE_CREDENTIAL_CODES = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId"];
 /** Of MinIO and Ceph. */
 const FULL_CODES = ["XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "QuotaExceeded"];
@@ -56,18 +64,18 @@ export class S3Bucket {
   readonly #name: string;
   readonly #settings: S3Settings;
   readonly #retries: RetryPolicy;
-  readonly #http: HttpClient;
+  readonly #transport: Transport;
   readonly #credentials: CredentialCache;
   #region: string;
-  #hasResponded = false;
+  #reportedMs = -Infinity;
 
   private constructor(name: string, settings: S3Settings, environment: Environment, retries: RetryPolicy) {
     this.#name = name;
     this.#settings = settings;
     this.#retries = retries;
     this.#region = settings.region ?? "us-east-1";
-    this.#http = new HttpClient(settings.ca, environment);
-    this.#credentials = new CredentialCache(() => loadCredentials(environment, settings, this.#http));
+    this.#transport = new Transport(settings.ca, environment);
+    this.#credentials = new CredentialCache(() => loadCredentials(environment, settings, this.#transport));
   }
 
   /** Sends no request. Rejects with ObjectsError. */
@@ -85,9 +93,14 @@ export class S3Bucket {
       } catch (error) {
         if (!(error instanceof ObjectsError) || error.kind !== "away") throw error;
         deadlineMs ??= performance.now() + durationMsMax;
-        const limit = this.#hasResponded ? attemptsMax : firstContactAttemptsMax;
+        const limit = error instanceof NeverReached ? firstContactAttemptsMax : attemptsMax;
         if (attempt >= limit || performance.now() >= deadlineMs) {
           throw new ObjectsError("away", `${error.message} (${attempt} attempts)`, { cause: error });
+        }
+        // The last of the few attempts at a first contact follows within a second, and reports the same.
+        if (!(error instanceof NeverReached) && performance.now() - this.#reportedMs >= durationMsMax) {
+          this.#reportedMs = performance.now();
+          this.#retries.onRetry?.(error.message);
         }
         await sleep(Math.min(pauseMsMax, firstPauseMs * 2 ** (attempt - 1)) * (1 + Math.random()) / 2);
       }
@@ -113,7 +126,12 @@ export class S3Bucket {
     if (request.expected?.includes(status) && !isForeignPage) return response;
     const action = request.key === "" ? "listing" : `${request.method} ${request.key}`;
     const reason = isForeignPage ? "404 from a server that is not an S3 endpoint" : `${status} ${code} ${message}`;
-    throw new ObjectsError(faultOf(status, code), `${action} failed: ${reason.trim()}`);
+    const mayNeedEncryption = code === "AccessDenied" && request.method === "PUT" &&
+      Object.keys(this.#settings.encryptionHeaders).length === 0;
+    const hint = mayNeedEncryption
+      ? "; if the bucket's policy demands encryption, set AWS_S3_SERVER_SIDE_ENCRYPTION"
+      : "";
+    throw new ObjectsError(faultOf(status, code), `${action} failed: ${reason.trim()}${hint}`);
   }
 
   /** Adopts the bucket's real region, or drops stale credentials. True if the request is worth sending again. */
@@ -135,6 +153,7 @@ export class S3Bucket {
     const url = new URL(this.#url(request));
     const headers = {
       ...request.headers,
+      ...(method === "PUT" && this.#settings.encryptionHeaders),
       "x-amz-content-sha256": createHash("sha256").update(body ?? "").digest("hex"),
       // Object Lock requires a checksum. Unlike x-amz-checksum-*, every store understands this one.
       ...(body && { "content-md5": createHash("md5").update(body).digest("base64") }),
@@ -150,24 +169,7 @@ export class S3Bucket {
       throw new ObjectsError("refused", "the credentials for S3 contain characters that are not allowed in HTTP");
     }
     const idleMsMax = IDLE_MS_MAX + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS_MIN;
-    try {
-      const response = await this.#http.send(url, {
-        method,
-        headers: signed,
-        body,
-        timeoutMs: REQUEST_MS_MAX,
-        idleMsMax,
-      });
-      this.#hasResponded = true;
-      return response;
-    } catch (cause) {
-      const { code, message } = cause as NodeJS.ErrnoException;
-      if (/CERT|UNABLE_TO_/.test(code ?? "")) {
-        const hint = /ISSUER|SELF_SIGNED|LEAF/.test(code!) ? "; if it uses a private CA, set AWS_CA_BUNDLE" : "";
-        throw new ObjectsError("refused", `cannot verify the certificate of ${url.host}: ${message}${hint}`, { cause });
-      }
-      throw new ObjectsError("away", `request to ${url.host} failed: ${message || code}`, { cause });
-    }
+    return await this.#transport.send(url, { method, headers: signed, body, timeoutMs: REQUEST_MS_MAX, idleMsMax });
   }
 
   #url({ key, query = {} }: S3Request): string {
@@ -185,9 +187,8 @@ function errorField({ body }: HttpResponse, name: string): string {
 
 function faultOf(status: number, code: string): ObjectsError["kind"] {
   if (status === 507 || FULL_CODES.includes(code)) return "full";
-  // 409: a concurrent conditional upload of the same key, whose outcome is not known yet.
-  const isTransient = (status >= 500 && status !== 501) || [408, 409, 429].includes(status);
-  return isTransient || TRANSIENT_CODES.includes(code) ? "away" : "refused";
+  const isConflict = status === 409 && code === "";
+  return isTransientStatus(status) || isConflict || TRANSIENT_CODES.includes(code) ? "away" : "refused";
 }
 
 /** Encoded as Signature Version 4 requires, so that what is sent equals what is signed. */

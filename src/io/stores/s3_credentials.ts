@@ -3,152 +3,27 @@
  * environment, a web identity token, a profile, the container's endpoint, the EC2 instance role. A source that fails is
  * an error: falling through to the next would act under another identity.
  *
- * AWS's library implements web identity, profiles and the instance role. It is loaded on demand, and reads the process's own environment.
+ * AWS's library implements STS, SSO and `credential_process`, and is loaded on demand. Its chain of profiles and its
+ * providers for containers and instances bypass a custom HTTP client, so those parts are ours. Every request thus goes
+ * through the store's Transport, once: S3Bucket does the retrying.
  */
 
-import { readFile } from "node:fs/promises";
 import { ObjectsError } from "../objects.ts";
-import { type Environment, HttpClient } from "../outbound/mod.ts";
-import { profileFiles, type S3Settings } from "./s3_settings.ts";
-
-export interface S3Credentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-  readonly expiration?: Date;
-}
-
-/** Credentials are renewed this long before they expire, and this often if they name no expiry (a file may change). */
-const RENEWAL_MS = 300_000;
-/** The pause between renewals while the old credentials are still valid. */
-const RENEWAL_PAUSE_MS = 15_000;
-const REQUEST_MS_MAX = 10_000;
-/** Short, because a machine outside EC2 learns only by this timeout that it has no instance role. */
-const METADATA_REQUEST_MS_MAX = 1000;
-
-/** ECS serves the credentials of a task here. */
-const CONTAINER_AGENT = "http://169.254.170.2";
+import type { Environment } from "../outbound/mod.ts";
+import { fromContainer, fromInstance, REQUEST_MS_MAX } from "./s3_credential_agents.ts";
+import type { S3Credentials } from "./s3_credential_cache.ts";
+import { profileFiles, readProfile, type S3Settings } from "./s3_settings.ts";
+import { isTransientStatus, NeverReached, type Transport } from "./s3_transport.ts";
 
 const NO_CREDENTIALS = "no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, " +
   "or give the pod, container or EC2 instance a role";
+const SESSION_NAME = "keelson-backup";
 /** The library would otherwise write plain text into the JSON log. Its errors reach the caller anyway. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
+/** Failures that STS reports with status 400, although they may pass. */
+const TRANSIENT_CODE = /<Code>(?:Throttling|RequestLimitExceeded|IDPCommunicationError)/;
 
-/** Keeps credentials and renews them. A renewal that fails leaves the old ones in use until they expire. */
-export class CredentialCache {
-  readonly #load: () => Promise<S3Credentials>;
-  readonly #nowMs: () => number;
-  #known: S3Credentials | undefined;
-  #renewAtMs = 0;
-  #renewal: Promise<S3Credentials> | undefined;
-
-  constructor(load: () => Promise<S3Credentials>, nowMs: () => number = Date.now) {
-    this.#load = load;
-    this.#nowMs = nowMs;
-  }
-
-  /** Rejects with what `load` rejects with. */
-  get(): Promise<S3Credentials> {
-    const valid = this.#valid();
-    if (valid !== undefined && this.#nowMs() < this.#renewAtMs) return Promise.resolve(valid);
-    return this.#renewal ??= this.#renew().finally(() => this.#renewal = undefined);
-  }
-
-  /** The store has rejected the credentials, so the next request loads them again. */
-  invalidate(): void {
-    this.#renewAtMs = 0;
-  }
-
-  #valid(): S3Credentials | undefined {
-    return this.#nowMs() < (this.#known?.expiration?.getTime() ?? Infinity) ? this.#known : undefined;
-  }
-
-  async #renew(): Promise<S3Credentials> {
-    try {
-      this.#known = await this.#load();
-    } catch (error) {
-      const valid = this.#valid();
-      if (valid === undefined) throw error;
-      this.#renewAtMs = this.#nowMs() + RENEWAL_PAUSE_MS;
-      return valid;
-    }
-    const [nowMs, expiresMs] = [this.#nowMs(), this.#known.expiration?.getTime()];
-    this.#renewAtMs = expiresMs === undefined
-      ? nowMs + RENEWAL_MS
-      : Math.max(expiresMs - RENEWAL_MS, nowMs + RENEWAL_PAUSE_MS);
-    return this.#known;
-  }
-}
-
-/** Rejects with ObjectsError. */
-export async function loadCredentials(
-  env: Environment,
-  settings: S3Settings,
-  http: HttpClient,
-): Promise<S3Credentials> {
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: token } = env;
-  if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(token && { sessionToken: token }) };
-  const library = () => import("@aws-sdk/credential-providers");
-  const common = { logger: SILENT, clientConfig: stsConfiguration(env, settings, http) };
-  if (env.AWS_WEB_IDENTITY_TOKEN_FILE && env.AWS_ROLE_ARN) {
-    const roleSessionName = env.AWS_ROLE_SESSION_NAME || "keelson-backup";
-    return await from("the web identity token", (await library()).fromTokenFile({ ...common, roleSessionName }));
-  }
-  const profile = settings.credentialProfile;
-  if (profile !== undefined) {
-    const options = { ...common, ...profileFiles(env), profile, ignoreCache: true };
-    return await from(`profile "${profile}"`, (await library()).fromIni(options));
-  }
-  if (env.AWS_CONTAINER_CREDENTIALS_FULL_URI || env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI) {
-    return await from(
-      "the container's endpoint",
-      () => fromContainer(env, http),
-    );
-  }
-  if ([env, process.env].some((each) => each.AWS_EC2_METADATA_DISABLED?.toLowerCase() === "true")) {
-    throw new ObjectsError("refused", NO_CREDENTIALS);
-  }
-  const { fromInstanceMetadata } = await library();
-  try {
-    return await fromInstanceMetadata({ logger: SILENT, timeout: METADATA_REQUEST_MS_MAX, maxRetries: 1 })();
-  } catch (cause) {
-    throw new ObjectsError("refused", `${NO_CREDENTIALS} (instance metadata: ${(cause as Error).message})`, { cause });
-  }
-}
-
-/** Not the library's provider: that one refuses plain HTTP to a sidecar's host name, and a token file that ends with a newline. */
-async function fromContainer(env: Environment, http: HttpClient): Promise<S3Credentials> {
-  const { AWS_CONTAINER_CREDENTIALS_FULL_URI: full, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file } = env;
-  const url = new URL(full || `${CONTAINER_AGENT}${env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI}`);
-  const token = (file ? await readFile(file, "utf8") : env.AWS_CONTAINER_AUTHORIZATION_TOKEN)?.trim();
-  const request = { method: "GET", headers: { ...(token && { authorization: token }) }, timeoutMs: REQUEST_MS_MAX };
-  // Credentials in plain HTTP must not pass through a proxy.
-  const direct = new HttpClient("", {});
-  const { status, body } = await (url.protocol === "https:" ? http : direct).send(url, request)
-    .finally(() => direct.close());
-  if (status !== 200) throw new Error(`status ${status}`);
-  const { AccessKeyId, SecretAccessKey, Token, Expiration } = await new Response(Uint8Array.from(body)).json().catch(
-    () => ({}),
-  );
-  if (!AccessKeyId || !SecretAccessKey) throw new Error("the response holds no credentials");
-  return {
-    accessKeyId: AccessKeyId,
-    secretAccessKey: SecretAccessKey,
-    ...(Token && { sessionToken: Token }),
-    ...(Expiration && { expiration: new Date(Expiration) }),
-  };
-}
-
-/** The library has already retried what may pass, so every failure counts as a refusal. */
-async function from(source: string, provider: () => Promise<S3Credentials>): Promise<S3Credentials> {
-  try {
-    return await provider();
-  } catch (cause) {
-    const { name, message } = cause as Error;
-    const reason = /^(?:CredentialsProvider)?Error$/.test(name) ? message : `${name}: ${message}`;
-    throw new ObjectsError("refused", `no credentials for S3 from ${source}: ${reason}`, { cause });
-  }
-}
+type Library = typeof import("@aws-sdk/credential-providers");
 
 /** A request as AWS's library passes it to a handler. */
 interface LibraryRequest {
@@ -162,20 +37,159 @@ interface LibraryRequest {
   readonly body?: string | Uint8Array;
 }
 
-/** Sends the library's requests through our client, so that the CA bundle and the proxy apply to them too. */
-function stsConfiguration(env: Environment, { region }: S3Settings, http: HttpClient) {
-  const handle = async ({ protocol, hostname, port, path, query, method, headers, body }: LibraryRequest) => {
-    const url = new URL(`${protocol}//${hostname}${port === undefined ? "" : `:${port}`}${path}`);
+/** Rejects with ObjectsError. */
+export function loadCredentials(env: Environment, settings: S3Settings, transport: Transport): Promise<S3Credentials> {
+  return new Sources(env, settings, transport).load();
+}
+
+class Sources {
+  readonly #env: Environment;
+  readonly #settings: S3Settings;
+  readonly #transport: Transport;
+  /** Why the library's last request failed, if that may pass. The library wraps such errors beyond recognition. */
+  #outage: ObjectsError | undefined;
+
+  constructor(env: Environment, settings: S3Settings, transport: Transport) {
+    this.#env = env;
+    this.#settings = settings;
+    this.#transport = transport;
+  }
+
+  async load(): Promise<S3Credentials> {
+    const env = this.#env, profile = this.#settings.credentialProfile;
+    const keys = this.#fromVariables();
+    if (keys !== undefined) return keys;
+    if (env.AWS_WEB_IDENTITY_TOKEN_FILE && env.AWS_ROLE_ARN) {
+      const loading = this.#fromToken(env.AWS_WEB_IDENTITY_TOKEN_FILE, env.AWS_ROLE_ARN, env.AWS_ROLE_SESSION_NAME);
+      return await this.#named("the web identity token", loading);
+    }
+    if (profile !== undefined) return await this.#named(`profile "${profile}"`, this.#fromProfile(profile, []));
+    if (env.AWS_CONTAINER_CREDENTIALS_FULL_URI || env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI) {
+      return await this.#named("the container's endpoint", fromContainer(env, this.#transport));
+    }
+    try {
+      return await fromInstance(env, this.#settings.profile, this.#transport);
+    } catch (cause) {
+      // Outside EC2 there is no service to wait for.
+      const isOutage = cause instanceof ObjectsError && cause.kind === "away" && !(cause instanceof NeverReached);
+      if (isOutage) return await this.#named("the instance role", Promise.reject(cause));
+      throw new ObjectsError("refused", `${NO_CREDENTIALS} (instance metadata: ${(cause as Error).message})`, {
+        cause,
+      });
+    }
+  }
+
+  async #named(source: string, loading: Promise<S3Credentials>): Promise<S3Credentials> {
+    try {
+      return await loading;
+    } catch (error) {
+      const cause = this.#outage ?? error as Error, { name, message } = cause;
+      const reason = /^(?:CredentialsProvider|Objects)?Error$/.test(name) ? message : `${name}: ${message}`;
+      const kind = cause instanceof ObjectsError ? cause.kind : "refused";
+      const text = `no credentials for S3 from ${source}: ${reason}`;
+      throw new (cause instanceof NeverReached ? NeverReached : ObjectsError)(kind, text, { cause });
+    }
+  }
+
+  #fromVariables(): S3Credentials | undefined {
+    const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token } = this.#env;
+    return id && secret
+      ? { accessKeyId: id, secretAccessKey: secret, ...(token && { sessionToken: token }) }
+      : undefined;
+  }
+
+  async #fromToken(file: string, roleArn: string, sessionName: string | undefined): Promise<S3Credentials> {
+    const options = { webIdentityTokenFile: file, roleArn, roleSessionName: sessionName || SESSION_NAME };
+    return await (await library()).fromTokenFile({ ...options, logger: SILENT, clientConfig: this.#sts })();
+  }
+
+  /** `dependents` are the profiles whose `source_profile` has led here. */
+  async #fromProfile(name: string, dependents: readonly string[]): Promise<S3Credentials> {
+    const profile = await readProfile(name, this.#env);
+    const { role_arn: role, source_profile: sourceProfile, credential_source: source } = profile;
+    const { aws_access_key_id: accessKeyId, aws_secret_access_key: secretAccessKey, aws_session_token: token } =
+      profile;
+    if (dependents.length > 0 && accessKeyId && secretAccessKey) {
+      return { accessKeyId, secretAccessKey, sessionToken: token };
+    }
+    if (dependents.includes(name)) throw new Error(`source_profile forms a cycle: ${[...dependents, name].join(", ")}`);
+    if (dependents.length > 0 && source && !role) return await this.#fromNamedSource(source);
+    if (role && profile.web_identity_token_file && !sourceProfile && !source) {
+      return await this.#fromToken(profile.web_identity_token_file, role, profile.role_session_name);
+    }
+    const { fromIni, fromTemporaryCredentials } = await library();
+    if (!role || !sourceProfile === !source) {
+      const options = { ...profileFiles(this.#env), profile: name, ignoreCache: true, logger: SILENT };
+      return await fromIni({ ...options, clientConfig: this.#client })();
+    }
+    if (profile.mfa_serial) throw new Error("mfa_serial needs a person to type a code");
+    return await fromTemporaryCredentials({
+      masterCredentials: sourceProfile
+        ? await this.#fromProfile(sourceProfile, [...dependents, name])
+        : await this.#fromNamedSource(source!),
+      params: {
+        RoleArn: role,
+        RoleSessionName: profile.role_session_name || SESSION_NAME,
+        ExternalId: profile.external_id,
+        DurationSeconds: Number(profile.duration_seconds || 3600),
+      },
+      logger: SILENT,
+      clientConfig: this.#sts,
+    })();
+  }
+
+  async #fromNamedSource(source: string): Promise<S3Credentials> {
+    if (source === "EcsContainer") return await fromContainer(this.#env, this.#transport);
+    if (source === "Ec2InstanceMetadata") return await fromInstance(this.#env, this.#settings.profile, this.#transport);
+    const keys = source === "Environment" ? this.#fromVariables() : undefined;
+    if (keys === undefined) throw new Error(`credential_source ${source} provides no credentials`);
+    return keys;
+  }
+
+  /** The configuration of the library's clients. */
+  get #client() {
+    return {
+      // AWS_ENDPOINT_URL names the object store, which must not receive a token unasked.
+      ignoreConfiguredEndpointUrls: true,
+      maxAttempts: 1,
+      requestHandler: { handle: (request: LibraryRequest) => this.#handle(request) },
+    };
+  }
+
+  get #sts() {
+    const endpoint = this.#endpointOf("sts");
+    return { ...this.#client, region: this.#settings.region ?? "us-east-1", ...(endpoint && { endpoint }) };
+  }
+
+  #endpointOf(service: string): string | undefined {
+    const { AWS_ENDPOINT_URL_STS, AWS_ENDPOINT_URL_SSO, AWS_ENDPOINT_URL_SSO_OIDC } = this.#env;
+    const variable =
+      { sts: AWS_ENDPOINT_URL_STS, sso: AWS_ENDPOINT_URL_SSO, sso_oidc: AWS_ENDPOINT_URL_SSO_OIDC }[service];
+    return variable || this.#settings.profile[`${service}.endpoint_url`];
+  }
+
+  async #handle({ protocol, hostname, port, path, query, method, headers, body }: LibraryRequest) {
+    // SSO's two clients share one configuration, so their endpoints are replaced here. They sign no request.
+    const service = hostname.startsWith("portal.sso.") ? "sso" : hostname.startsWith("oidc.") ? "sso_oidc" : "";
+    const origin = this.#endpointOf(service) ?? `${protocol}//${hostname}${port === undefined ? "" : `:${port}`}`;
+    const url = new URL(origin.replace(/\/$/, "") + path);
     url.search = String(new URLSearchParams(query));
     const data = typeof body === "string" ? Buffer.from(body) : body;
-    const response = await http.send(url, { method, headers, body: data, timeoutMs: REQUEST_MS_MAX });
-    return { response: { statusCode: response.status, headers: response.headers, body: response.body } };
-  };
-  return {
-    region: region ?? "us-east-1",
-    // AWS_ENDPOINT_URL names the object store, which must not receive a service account's token unasked.
-    ignoreConfiguredEndpointUrls: true,
-    ...(env.AWS_ENDPOINT_URL_STS && { endpoint: env.AWS_ENDPOINT_URL_STS }),
-    requestHandler: { handle },
-  };
+    this.#outage = undefined;
+    try {
+      const request = { method, headers: { ...headers, host: url.host }, body: data, timeoutMs: REQUEST_MS_MAX };
+      const { status, ...response } = await this.#transport.sendSecret(url, request);
+      const isTransient = isTransientStatus(status) ||
+        (status === 400 && TRANSIENT_CODE.test(new TextDecoder().decode(response.body)));
+      if (isTransient) throw new ObjectsError("away", `${url.host} is unavailable or throttling (status ${status})`);
+      return { response: { statusCode: status, ...response } };
+    } catch (error) {
+      if (error instanceof ObjectsError && error.kind === "away") this.#outage = error;
+      throw error;
+    }
+  }
+}
+
+function library(): Promise<Library> {
+  return import("@aws-sdk/credential-providers");
 }

@@ -17,13 +17,18 @@ export interface S3Settings {
   readonly ca: string;
   /** The active profile if it has credentials, or if the user named it and it is missing, which must be reported. */
   readonly credentialProfile: string | undefined;
+  /** The settings of the active profile; empty if there is none. */
+  readonly profile: Profile;
+  /** They ask for server-side encryption of an upload. */
+  readonly encryptionHeaders: Readonly<Record<string, string>>;
 }
 
-type Profile = Readonly<Record<string, string | undefined>>;
+export type Profile = Readonly<Record<string, string | undefined>>;
 
 export const REGION_PATTERN = /^[\w-]+$/;
 /** A profile with one of these says how to obtain credentials. */
 const CREDENTIAL_KEYS = ["aws_access_key_id", "role_arn", "credential_process", "sso_account_id", "login_session"];
+const ENCRYPTION_KINDS = ["AES256", "aws:kms", "aws:kms:dsse"];
 
 /** An empty variable counts as unset, because templates and manifests produce those. Rejects with ObjectsError. */
 export async function readS3Settings(env: Environment): Promise<S3Settings> {
@@ -45,6 +50,23 @@ export async function readS3Settings(env: Environment): Promise<S3Settings> {
     addressingStyle,
     ca: readCa(env.AWS_CA_BUNDLE || profile.ca_bundle),
     credentialProfile: hasCredentials ? profileName ?? "default" : isMissing ? profileName : undefined,
+    profile,
+    encryptionHeaders: readEncryption(env),
+  };
+}
+
+function readEncryption(env: Environment): Record<string, string> {
+  const keyId = env.AWS_S3_SSE_KMS_KEY_ID, kind = env.AWS_S3_SERVER_SIDE_ENCRYPTION || (keyId && "aws:kms");
+  if (!kind) return {};
+  if (!ENCRYPTION_KINDS.includes(kind)) {
+    throw invalid(`invalid AWS_S3_SERVER_SIDE_ENCRYPTION "${kind}": use ${ENCRYPTION_KINDS.join(", ")}`);
+  }
+  if (keyId && (kind === "AES256" || !/^[!-~]+$/.test(keyId))) {
+    throw invalid("AWS_S3_SSE_KMS_KEY_ID must be the ID, alias or ARN of a KMS key, and excludes AES256");
+  }
+  return {
+    "x-amz-server-side-encryption": kind,
+    ...(keyId && { "x-amz-server-side-encryption-aws-kms-key-id": keyId }),
   };
 }
 
@@ -86,7 +108,8 @@ function partitionDomain(region: string): string {
   return region.startsWith("eusc-") ? "amazonaws.eu" : "amazonaws.com";
 }
 
-async function readProfile(name: string, env: Environment): Promise<Profile> {
+/** Empty if there is no such profile. */
+export async function readProfile(name: string, env: Environment): Promise<Profile> {
   const files = profileFiles(env);
   // Most servers have no such files, and need not load the parser.
   if (!Object.values(files).some((path) => path.startsWith("~/") || existsSync(path))) return {};

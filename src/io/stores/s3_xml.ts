@@ -1,6 +1,6 @@
 /** The two XML documents of S3 that a backup reads: errors, and pages of ListObjectsV2. */
 
-import { ObjectsError, type StoredObject } from "../objects.ts";
+import { ObjectsError, type ObjectsFault, type StoredObject } from "../objects.ts";
 
 export interface ListingPage {
   /** With their full keys as names. */
@@ -27,7 +27,10 @@ export function textIn(xml: string, name: string): string {
  */
 export function parseListingPage(xml: string, prefix: string): ListingPage {
   if (!/<ListBucketResult[\s>]/.test(xml) || !/<\/ListBucketResult>\s*$/.test(xml)) {
-    throw incomplete("the response is not a whole ListBucketResult document");
+    // A connection without a content length may have been cut, and S3 reports some of its failures with status 200.
+    const mayPass = /<ListBucketResult[\s>]|<Error>|^\s*(?:<\?xml[^>]*>?\s*)?(?:<\w*)?$/.test(xml);
+    if (mayPass) throw incomplete("the response is not a whole ListBucketResult document", "away");
+    throw incomplete("the response is from a server that is not an S3 endpoint");
   }
   const truncated = textIn(xml, "IsTruncated").trim().toLowerCase();
   if (truncated !== "true" && truncated !== "false") throw incomplete("the response has no IsTruncated");
@@ -71,6 +74,7 @@ export function percentDecoded(text: string): string {
   }
 }
 
-export function incomplete(reason: string): ObjectsError {
-  return new ObjectsError("away", `incomplete listing: ${reason}`);
+/** A whole document that is wrong will be wrong again. */
+export function incomplete(reason: string, kind: ObjectsFault = "refused"): ObjectsError {
+  return new ObjectsError(kind, `incomplete listing: ${reason}`);
 }

@@ -5,14 +5,13 @@ import { join } from "node:path";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import type { ObjectsError } from "../../../src/io/objects.ts";
 import { S3Objects } from "../../../src/io/stores/mod.ts";
-import { DEFAULT_RETRIES } from "../../../src/io/stores/s3_bucket.ts";
 import { bucketUrl, readS3Settings } from "../../../src/io/stores/s3_settings.ts";
 import { Authority } from "../../harness/certificates.ts";
 import { startHttpProxy } from "../../harness/http_proxy.ts";
 import { expectContract } from "./contract.ts";
 import { type Answer, CREDENTIALS, error, escaped, S3Server } from "./s3_server.ts";
 
-const RETRIES = { ...DEFAULT_RETRIES, attemptsMax: 3, firstContactAttemptsMax: 2, firstPauseMs: 1 };
+const RETRIES = { attemptsMax: 3, firstContactAttemptsMax: 2, firstPauseMs: 1 };
 const HOME = mkdtempSync(join(tmpdir(), "keelson-s3-"));
 afterAll(() => rmSync(HOME, { recursive: true }));
 
@@ -84,6 +83,8 @@ test.each<[string, Answer]>([
 test.each<[Answer, ObjectsError["kind"], string]>([
   [{ status: 403, body: error("AccessDenied") }, "refused", "s3://bucket: GET a failed: 403 AccessDenied"],
   [{ status: 507 }, "full", "507"],
+  [{ status: 505 }, "refused", "505"],
+  [{ status: 409, body: error("InvalidBucketState") }, "refused", "409 InvalidBucketState"],
   [{ status: 404, body: "<html>Not Found</html>" }, "refused", "not an S3 endpoint"],
   [{ status: 302, headers: { location: "/bucket/b" } }, "refused", "302"],
 ])("%j is reported at once", async (fault, kind, text) => {
@@ -98,18 +99,70 @@ const LAST = "<IsTruncated>false</IsTruncated>";
 
 test.each([
   ["is empty", ""],
-  ["is a proxy's login page", "<html></html>"],
   ["is an error with status 200", error("InternalError")],
   ["is cut short", `<ListBucketResult>${LAST}<Contents><Key>a/1</Key><Size>1</Size></Contents>`],
+  ["is cut in its first tag", '<?xml version="1.0"?><ListBuck'],
+])("a listing is retried, and then fails, if a page %s", async (_, body) => {
+  using server = await S3Server.start();
+  for (let i = 0; i < 4; i++) server.faults.push({ status: 200, body });
+  await expect(open(server).list("a/")).rejects.toThrow(/incomplete listing.*3 attempts/);
+});
+
+test.each([
+  ["is a proxy's login page", "<html></html>"],
   ["does not say whether it is the last", page("")],
   ["is truncated without a token", page("<IsTruncated>true</IsTruncated>")],
   ["repeats its token", page("<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>")],
   ["lacks a size", page(`${LAST}<Contents><Key>a/1</Key></Contents>`)],
   ["has a key outside the prefix", page(`${LAST}<Contents><Key>b/1</Key><Size>1</Size></Contents>`)],
-])("a listing fails if a page %s", async (_, body) => {
+])("a listing fails at once if a page %s", async (_, body) => {
   using server = await S3Server.start();
   for (let i = 0; i < 4; i++) server.faults.push({ status: 200, body });
-  await expect(open(server).list("a/")).rejects.toThrow("incomplete listing");
+  await expect(open(server).list("a/")).rejects
+    .toMatchObject({ kind: "refused", message: expect.stringContaining("incomplete listing") });
+});
+
+test("the first retry of an outage is reported, once for all requests", async () => {
+  using server = await S3Server.start();
+  const reasons: string[] = [];
+  const environment = { ...CREDENTIALS, HOME, AWS_ENDPOINT_URL: server.url };
+  const objects = new S3Objects("s3://bucket", environment, { ...RETRIES, onRetry: (reason) => reasons.push(reason) });
+  for (const name of ["a", "b"]) {
+    server.faults.push({ status: 503, body: error("SlowDown") }, { status: 500 });
+    await objects.read(name);
+  }
+  expect(reasons).toEqual(["GET a failed: 503 SlowDown no"]);
+});
+
+test("a wrong scheme, a bad proxy variable and a proxy's refusal are not outages", async () => {
+  using server = await S3Server.start();
+  using proxy = Bun.listen({
+    hostname: "127.0.0.1",
+    port: 0,
+    socket: { data: (socket) => void socket.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n") },
+  });
+  const cases: [variables: Record<string, string>, text: string][] = [
+    [{ AWS_ENDPOINT_URL: server.url.replace("http:", "https:") }, "check that it serves https://"],
+    [{ AWS_ENDPOINT_URL: "https://store.test", HTTPS_PROXY: "socks5://127.0.0.1:1" }, "HTTPS_PROXY is not"],
+    [{ AWS_ENDPOINT_URL: "https://store.test", HTTPS_PROXY: `127.0.0.1:${proxy.port}` }, "407"],
+  ];
+  for (const [variables, text] of cases) {
+    await expect(open(server, "s3://bucket", variables).list("")).rejects
+      .toMatchObject({ kind: "refused", message: expect.stringContaining(text) });
+  }
+});
+
+test.each([
+  [{ AWS_S3_SERVER_SIDE_ENCRYPTION: "AES256" }, { "x-amz-server-side-encryption": "AES256" }],
+  [{ AWS_S3_SSE_KMS_KEY_ID: "alias/backup" }, {
+    "x-amz-server-side-encryption": "aws:kms",
+    "x-amz-server-side-encryption-aws-kms-key-id": "alias/backup",
+  }],
+])("%j satisfies a bucket policy that demands encryption", async (variables, headers) => {
+  using server = await S3Server.start();
+  server.demandedHeaders = headers;
+  await expect(open(server).create("a", utf8("1"))).rejects.toThrow("set AWS_S3_SERVER_SIDE_ENCRYPTION");
+  await expectContract(open(server, "s3://bucket", variables));
 });
 
 test("a listing stops paging at its count, and omits the markers of folders", async () => {
@@ -169,6 +222,8 @@ test.each([
   [{ AWS_REGION: "eu/west" }, "invalid AWS region"],
   [{ AWS_S3_ADDRESSING_STYLE: "host" }, "use auto, path or virtual"],
   [{ AWS_S3_ADDRESSING_STYLE: "virtual" }, "use path-style URLs"],
+  [{ AWS_S3_SERVER_SIDE_ENCRYPTION: "yes" }, "use AES256, aws:kms"],
+  [{ AWS_S3_SERVER_SIDE_ENCRYPTION: "AES256", AWS_S3_SSE_KMS_KEY_ID: "key" }, "excludes AES256"],
   [{ AWS_CA_BUNDLE: "/nonexistent" }, "cannot read AWS_CA_BUNDLE"],
   [{ AWS_CA_BUNDLE: "/dev/null" }, "has no PEM certificate"],
   [{ AWS_SECRET_ACCESS_KEY: "another" }, "403 SignatureDoesNotMatch"],

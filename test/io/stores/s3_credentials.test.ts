@@ -1,8 +1,11 @@
 import { expect, test } from "bun:test";
+import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { CredentialCache, type S3Credentials } from "../../../src/io/stores/s3_credentials.ts";
+import { dirname, join } from "node:path";
+import { CredentialCache, type S3Credentials } from "../../../src/io/stores/s3_credential_cache.ts";
+import { Authority } from "../../harness/certificates.ts";
+import { startHttpProxy } from "../../harness/http_proxy.ts";
 import { CREDENTIALS, S3Server } from "./s3_server.ts";
 
 const { AWS_ACCESS_KEY_ID: AccessKeyId, AWS_SECRET_ACCESS_KEY: SecretAccessKey } = CREDENTIALS;
@@ -11,7 +14,7 @@ const ISSUED = { AccessKeyId, SecretAccessKey, Token: "session", Expiration: "21
 const ROLES = "/latest/meta-data/iam/security-credentials/";
 const ROLE = "arn:aws:iam::123456789012:role/backup";
 
-/** Stands in for STS, a container's agent, and an instance metadata service that requires IMDSv2. */
+/** Stands in for STS, SSO, a container's agent, and an instance metadata service that requires IMDSv2. */
 async function issueCredentials(request: Request): Promise<Response> {
   const { pathname } = new URL(request.url);
   const form = new URLSearchParams(await request.text());
@@ -21,9 +24,12 @@ async function issueCredentials(request: Request): Promise<Response> {
   }
   const authorization = request.headers.get("authorization");
   if (pathname === "/container" && authorization === "token") return Response.json(ISSUED);
-  if (
-    form.get("RoleArn") === ROLE && (form.get("WebIdentityToken") === "token" || authorization?.includes("=source/"))
-  ) {
+  if (pathname === "/federation/credentials" && request.headers.get("x-amz-sso_bearer_token") === "token") {
+    const keys = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey };
+    return Response.json({ roleCredentials: { ...keys, sessionToken: "session", expiration: 4e12 } });
+  }
+  const isKnown = form.get("WebIdentityToken") === "token" || /=(?:source|reader)\//.test(authorization ?? "");
+  if (form.get("RoleArn") === ROLE && isKnown) {
     const { Token: SessionToken, ...rest } = ISSUED;
     const fields = Object.entries({ ...rest, SessionToken }).map(([name, text]) => `<${name}>${text}</${name}>`);
     const action = form.get("Action");
@@ -36,70 +42,164 @@ async function issueCredentials(request: Request): Promise<Response> {
 interface Scenario {
   /** In both, $STORE, $ISSUER and $HOME are substituted. */
   readonly variables?: Record<string, string>;
+  /** Below ~/.aws. */
   readonly files?: Record<string, string>;
-  /** Default: the bucket is listed. */
-  readonly error?: string;
 }
 
 const WEB_IDENTITY = { AWS_WEB_IDENTITY_TOKEN_FILE: "$HOME/.aws/token", AWS_ROLE_ARN: ROLE };
 const INSTANCE = { AWS_EC2_METADATA_DISABLED: "false" };
+const CONTAINER = {
+  AWS_CONTAINER_CREDENTIALS_FULL_URI: "$ISSUER/container",
+  AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: "$HOME/.aws/token",
+};
+const START_URL = "https://sso.test/start";
+const role = (settings: string): string => `[default]\nrole_arn = ${ROLE}\n${settings}`;
 
-test.each<[string, Scenario]>([
-  ["the default profile, with its endpoint", {
-    variables: { AWS_ENDPOINT_URL: "", AWS_PROFILE: "" },
-    files: { credentials: `[default]\n${KEYS}`, config: "[default]\nregion = eu-1\nendpoint_url = $STORE" },
-  }],
-  ["a profile that assumes a role", {
-    variables: { AWS_PROFILE: "backup" },
+/** Every source that makes a request. */
+const SOURCES: Record<string, Scenario> = {
+  "a web identity token": { variables: WEB_IDENTITY, files: { token: "token" } },
+  "the container's endpoint": { variables: CONTAINER, files: { token: "token\n" } },
+  "the instance role": { variables: INSTANCE },
+  "a role of a profile's keys": {
     files: {
       credentials: "[base]\naws_access_key_id = source\naws_secret_access_key = x",
-      config: `[profile backup]\nrole_arn = ${ROLE}\nsource_profile = base`,
+      config: role("source_profile = base"),
     },
-  }],
-  ["a web identity token", { variables: WEB_IDENTITY, files: { token: "token" } }],
-  ["the container's endpoint", {
-    variables: {
-      AWS_CONTAINER_CREDENTIALS_FULL_URI: "$ISSUER/container",
-      AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: "$HOME/.aws/token",
+  },
+  "a role of a profile's token": {
+    files: { token: "token", config: role("web_identity_token_file = $HOME/.aws/token") },
+  },
+  "a role of the container": {
+    variables: CONTAINER,
+    files: { token: "token", config: role("credential_source = EcsContainer") },
+  },
+  "a role of the instance": { variables: INSTANCE, files: { config: role("credential_source = Ec2InstanceMetadata") } },
+  "SSO": {
+    files: {
+      config: `[default]\nsso_start_url = ${START_URL}\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = r`,
+      [`sso/cache/${createHash("sha1").update(START_URL).digest("hex")}.json`]: JSON.stringify({
+        accessToken: "token",
+        expiresAt: ISSUED.Expiration,
+      }),
     },
-    files: { token: "token\n" },
-  }],
-  ["the instance role, never through a proxy", { variables: { ...INSTANCE, HTTP_PROXY: "$STORE" } }],
-  ["no instance role if it is disabled", { error: "no credentials for S3: set AWS_ACCESS_KEY_ID" }],
-  ["no other source if the profile is missing", {
-    variables: { ...INSTANCE, AWS_PROFILE: "typo" },
-    error: 'from profile "typo"',
-  }],
-  ["no other source if STS rejects the token", {
-    variables: { ...INSTANCE, ...WEB_IDENTITY },
-    files: { token: "wrong" },
-    error: "from the web identity token: AccessDenied",
-  }],
-])("credentials come from %s", async (_, { variables, files = {}, error }) => {
+  },
+};
+
+const LISTED = "listed";
+const everySource = (result: string) => Object.fromEntries(Object.keys(SOURCES).map((name) => [name, result]));
+
+/** What listing a bucket gives in each scenario. */
+async function listWith(
+  scenarios: Record<string, Scenario>,
+  issuerOf: (index: number) => string,
+  common: Record<string, string> = {},
+  caBundle = "",
+): Promise<Record<string, string>> {
   using store = await S3Server.start();
-  using issuer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: issueCredentials });
-  store.contents.set("listed/a", new Uint8Array());
-  const home = mkdtempSync(join(tmpdir(), "keelson-credentials-"));
-  const substitute = (text: string) =>
-    text.replace("$STORE", store.url).replace("$ISSUER", issuer.url.origin).replace("$HOME", home);
+  store.contents.set(`${LISTED}/a`, new Uint8Array());
+  const root = mkdtempSync(join(tmpdir(), "keelson-credentials-"));
   try {
-    mkdirSync(join(home, ".aws"));
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(home, ".aws", name), substitute(text));
-    const all = {
-      HOME: home,
-      AWS_ENDPOINT_URL: "$STORE",
-      AWS_EC2_METADATA_DISABLED: "true",
-      ...variables,
-      // No scenario may reach a real service.
-      AWS_ENDPOINT_URL_STS: "$ISSUER",
-      AWS_EC2_METADATA_SERVICE_ENDPOINT: "$ISSUER",
-    };
-    const env = Object.fromEntries(Object.entries(all).map(([name, text]) => [name, substitute(text)]));
-    const child = Bun.spawn([process.execPath, join(import.meta.dir, "list_bucket.ts")], { env, stderr: "pipe" });
-    expect(await new Response(child.stdout).text()).toContain(error ?? "listed\n");
+    writeFileSync(join(root, "ca.crt"), caBundle);
+    const environments = Object.values(scenarios).map(({ variables, files = {} }, index) => {
+      const home = join(root, String(index));
+      const substitute = (text: string) =>
+        text.replace("$STORE", store.url).replace("$ISSUER", issuerOf(index)).replace("$HOME", home);
+      for (const [name, text] of Object.entries(files)) {
+        mkdirSync(dirname(join(home, ".aws", name)), { recursive: true });
+        writeFileSync(join(home, ".aws", name), substitute(text));
+      }
+      const all = {
+        HOME: home,
+        AWS_ENDPOINT_URL: "$STORE",
+        AWS_EC2_METADATA_DISABLED: "true",
+        AWS_CA_BUNDLE: caBundle && join(root, "ca.crt"),
+        ...common,
+        ...variables,
+        // No scenario may reach a real service.
+        AWS_ENDPOINT_URL_STS: "$ISSUER",
+        AWS_ENDPOINT_URL_SSO: "$ISSUER",
+        AWS_ENDPOINT_URL_SSO_OIDC: "$ISSUER",
+        AWS_EC2_METADATA_SERVICE_ENDPOINT: "$ISSUER",
+      };
+      return Object.fromEntries(Object.entries(all).map(([name, text]) => [name, substitute(text)]));
+    });
+    const command = [process.execPath, join(import.meta.dir, "list_bucket.ts"), JSON.stringify(environments)];
+    const child = Bun.spawn(command, { env: {}, stderr: "pipe" });
     expect(await new Response(child.stderr).text()).toBe("");
+    const results: string[] = await new Response(child.stdout).json();
+    return Object.fromEntries(Object.keys(scenarios).map((name, index) => [name, results[index]]));
   } finally {
-    rmSync(home, { recursive: true });
+    rmSync(root, { recursive: true });
+  }
+}
+
+test("every source outlasts throttling and failures, and never uses a proxy for plain HTTP", async () => {
+  using proxy = await startHttpProxy();
+  const throttled = "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>";
+  const counts = new Map<string, number>();
+  // More failures than a server gets attempts if it has never responded.
+  const statuses = [429, 503, 500, 429, 502];
+  const fetch = (request: Request) => {
+    const count = counts.get(request.url) ?? 0;
+    counts.set(request.url, count + 1);
+    if (count === 0 && request.method === "POST") return new Response(throttled, { status: 400 });
+    const isFirstRequest = !request.url.includes(ROLES);
+    return isFirstRequest && count < statuses.length
+      ? new Response("", { status: statuses[count] })
+      : issueCredentials(request);
+  };
+  const issuers = Object.keys(SOURCES).map(() => Bun.serve({ hostname: "127.0.0.1", port: 0, fetch }));
+  try {
+    // This address leads to loopback too, but is not exempt from the proxy.
+    const results = await listWith(SOURCES, (index) => `http://0.0.0.0:${issuers[index].port}`, {
+      HTTP_PROXY: proxy.url,
+    });
+    expect(results).toEqual(everySource(LISTED));
+    expect(proxy.heads).toEqual([]);
+  } finally {
+    for (const issuer of issuers) void issuer.stop(true);
+  }
+});
+
+test("every source reaches an https endpoint through the proxy, and verifies it with AWS_CA_BUNDLE", async () => {
+  const ca = await Authority.create("private");
+  const { certificate: cert, key } = await ca.issue("", { names: ["issuer.test"] });
+  using issuer = Bun.serve({ hostname: "127.0.0.1", port: 0, tls: { cert, key }, fetch: issueCredentials });
+  using proxy = await startHttpProxy();
+  // Only the proxy knows this name.
+  const list = (bundle: string) =>
+    listWith(SOURCES, () => `https://issuer.test:${issuer.port}`, { HTTPS_PROXY: proxy.url }, bundle);
+  expect(await list(ca.certificate)).toEqual(everySource(LISTED));
+  expect(await list((await Authority.create("other")).certificate))
+    .toEqual(everySource(expect.stringContaining("cannot verify the certificate of issuer.test")));
+});
+
+test("a source that refuses, or is misconfigured, is an error at once, and no other is tried", async () => {
+  using issuer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: issueCredentials });
+  const cases: Record<string, Scenario> = {
+    [LISTED]: {
+      variables: { AWS_ENDPOINT_URL: "", AWS_PROFILE: "" },
+      files: { credentials: `[default]\n${KEYS}`, config: "[default]\nregion = eu-1\nendpoint_url = $STORE" },
+    },
+    "no credentials for S3: set AWS_ACCESS_KEY_ID": {},
+    'from profile "typo"': { variables: { ...INSTANCE, AWS_PROFILE: "typo" } },
+    "from the web identity token: AccessDenied": {
+      variables: { ...INSTANCE, ...WEB_IDENTITY },
+      files: { token: "wrong" },
+    },
+    "from the container's endpoint: status 403": {
+      variables: { ...INSTANCE, ...CONTAINER },
+      files: { token: "wrong" },
+    },
+    "source_profile forms a cycle": { files: { config: role("source_profile = default") } },
+    'from profile "default": AWS_EC2_METADATA_DISABLED is set': {
+      files: { config: role("credential_source = Ec2InstanceMetadata") },
+    },
+  };
+  const results = await listWith(cases, () => issuer.url.origin);
+  for (const [expected, result] of Object.entries(results)) {
+    expect(result).toContain(expected);
+    expect(result).not.toContain("attempts");
   }
 });
 

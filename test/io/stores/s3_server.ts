@@ -26,6 +26,8 @@ export class S3Server {
   conditionalWrites: "honored" | "ignored" | "rejected" = "honored";
   /** As rclone does; a start-after that is not a key is then ignored. */
   listsByAge = false;
+  /** As a bucket policy does, it denies an upload that lacks one of these headers. */
+  demandedHeaders: Record<string, string> = {};
   /** How listings encode keys. */
   encodeKey: (key: string) => string = encodeURIComponent;
   readonly #scheme: string;
@@ -71,7 +73,14 @@ export class S3Server {
     const name = decodeURIComponent(pathname.slice(root.length));
     if (name === "") return { status: 200, body: this.#list(searchParams) };
     const stored = this.contents.get(name);
+    if (method !== "PUT" && "x-amz-server-side-encryption" in headers) {
+      return { status: 400, body: error("InvalidArgument") };
+    }
     if (method === "PUT") {
+      const isSigned = (name: string) => new RegExp(`[=;]${name}[;,]`).test(headers.authorization!);
+      if (Object.entries(this.demandedHeaders).some(([name, value]) => headers[name] !== value || !isSigned(name))) {
+        return { status: 403, body: error("AccessDenied") };
+      }
       // As in a bucket with Object Lock.
       if (headers["content-md5"] !== createHash("md5").update(data).digest("base64")) {
         return { status: 400, body: error("InvalidRequest") };

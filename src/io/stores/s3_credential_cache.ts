@@ -1,0 +1,57 @@
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+  readonly expiration?: Date;
+}
+
+/** Credentials are renewed this long before they expire, and this often if they name no expiry (a file may change). */
+const RENEWAL_MS = 300_000;
+/** The pause between renewals while the old credentials are still valid. */
+const RENEWAL_PAUSE_MS = 15_000;
+
+/** Keeps credentials and renews them. A renewal that fails leaves the old ones in use until they expire. */
+export class CredentialCache {
+  readonly #load: () => Promise<S3Credentials>;
+  readonly #nowMs: () => number;
+  #known: S3Credentials | undefined;
+  #renewAtMs = 0;
+  #renewal: Promise<S3Credentials> | undefined;
+
+  constructor(load: () => Promise<S3Credentials>, nowMs: () => number = Date.now) {
+    this.#load = load;
+    this.#nowMs = nowMs;
+  }
+
+  /** Rejects with what `load` rejects with. */
+  get(): Promise<S3Credentials> {
+    const valid = this.#valid();
+    if (valid !== undefined && this.#nowMs() < this.#renewAtMs) return Promise.resolve(valid);
+    return this.#renewal ??= this.#renew().finally(() => this.#renewal = undefined);
+  }
+
+  /** The store has rejected the credentials, so the next request loads them again. */
+  invalidate(): void {
+    this.#renewAtMs = 0;
+  }
+
+  #valid(): S3Credentials | undefined {
+    return this.#nowMs() < (this.#known?.expiration?.getTime() ?? Infinity) ? this.#known : undefined;
+  }
+
+  async #renew(): Promise<S3Credentials> {
+    try {
+      this.#known = await this.#load();
+    } catch (error) {
+      const valid = this.#valid();
+      if (valid === undefined) throw error;
+      this.#renewAtMs = this.#nowMs() + RENEWAL_PAUSE_MS;
+      return valid;
+    }
+    const [nowMs, expiresMs] = [this.#nowMs(), this.#known.expiration?.getTime()];
+    this.#renewAtMs = expiresMs === undefined
+      ? nowMs + RENEWAL_MS
+      : Math.max(expiresMs - RENEWAL_MS, nowMs + RENEWAL_PAUSE_MS);
+    return this.#known;
+  }
+}
