@@ -43,7 +43,7 @@ const TOOLS = [
 ] as const;
 
 /** Other versions: the `tool` line of the go.mod in the folder of that name. Those of bbolt share the program in `bolt`. */
-const OTHER_VERSIONS = ["etcd-3.5", "etcd-3.6", "bolt-1.3", "bolt-1.4", "bolt-1.5"] as const;
+const OTHER_VERSIONS = ["etcd-3.5", "etcd-3.6", "bolt-1.3", "bolt-1.4", "bolt-1.5", "kube-apiserver-1.37"] as const;
 
 /** Programs of ours with a go.mod of their own: what they need would change the versions that etcd is built with. */
 const OWN_MODULES = ["history", "prometheus"] as const;
@@ -101,7 +101,9 @@ function build(program: Program, { module, goPackage, sources }: Recipe): string
   withLock(join(directory, `.${name}.lock`), () => {
     if (isCurrent()) return;
     console.error(`building ${name} with Go (once)...`);
-    const command = ["go", "build", "-buildvcs=false", "-ldflags=-w", "-o", output, goPackage];
+    // Inlining and debug information would take much of the time of Kubernetes' build.
+    const quick = program.startsWith("kube-") ? ["-gcflags=all=-l -dwarf=false"] : [];
+    const command = ["go", "build", "-buildvcs=false", "-ldflags=-w", ...quick, "-o", output, goPackage];
     runSetup(command, join(INTEROP_DIRECTORY, module));
     writeFileSync(stampPath, stamp);
   });

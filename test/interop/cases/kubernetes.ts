@@ -1,11 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import type { InstalledProgram } from "../../runner/mod.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { ApiServer, type IdentityFiles } from "../kubernetes/api_server.ts";
-import { API_SERVER } from "../kubernetes/install.ts";
+import { API_SERVER, API_SERVER_1_37 } from "../kubernetes/install.ts";
 import { underLoad } from "../kubernetes/load.ts";
-import { beginToRead, tellStory } from "../kubernetes/story.ts";
+import { beginToRead, listLarge, tellStory } from "../kubernetes/story.ts";
 import type { Server, ServerKind } from "../process.ts";
 import { SMALL_CACHE_FLAGS, withColdReads } from "../small_cache.ts";
 
@@ -14,7 +15,7 @@ export const kubernetes: Case = {
   about: "API servers of Kubernetes keep custom resources over mutual TLS, compact, and outlive a kill, as on etcd",
   nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER],
-  run: (context) => compare(context, false),
+  run: (context) => compare(context, API_SERVER, false),
 };
 
 export const kubernetesSmallCache: Case = {
@@ -22,10 +23,26 @@ export const kubernetesSmallCache: Case = {
   about: "the same with a value cache of a few objects; no read blocks the member",
   nightly: "needs the API server of Kubernetes",
   needs: [API_SERVER],
-  run: (context) => compare(context, true),
+  run: (context) => compare(context, API_SERVER, true),
 };
 
-async function compare(context: Context, hasSmallCache: boolean): Promise<string> {
+export const kubernetesRangeStream: Case = {
+  name: "kubernetes_range_stream",
+  about: "the same with the API server of Kubernetes 1.37, which lists through RangeStream",
+  nightly: "builds the API server of Kubernetes",
+  needs: [API_SERVER_1_37],
+  run: (context) => compare(context, API_SERVER_1_37, false),
+};
+
+export const kubernetesRangeStreamSmallCache: Case = {
+  name: "kubernetes_range_stream_small_cache",
+  about: "the same with a value cache of a few objects",
+  nightly: "builds the API server of Kubernetes",
+  needs: [API_SERVER_1_37],
+  run: (context) => compare(context, API_SERVER_1_37, true),
+};
+
+async function compare(context: Context, program: InstalledProgram, hasSmallCache: boolean): Promise<string> {
   const file = (name: string) => join(context.directory, name);
   const write = (name: string, { certificate, key }: Identity): IdentityFiles => {
     const files = { authority: file("ca.crt"), certificate: file(`${name}.crt`), key: file(`${name}.key`) };
@@ -39,8 +56,8 @@ async function compare(context: Context, hasSmallCache: boolean): Promise<string
   const member = write("member", await authority.issue("member", { names }));
   const client = write("api-server", await authority.issue("api-server", { names }));
   const [etcd, subject] = await Promise.all([
-    runOn(context, "etcd", member, client, false),
-    runOn(context, "subject", member, client, hasSmallCache),
+    runOn(context, program, "etcd", member, client, false),
+    runOn(context, program, "subject", member, client, hasSmallCache),
   ]);
   expectEqual("answers of Kubernetes", etcd.answers.join("\n"), subject.answers.join("\n"));
   return `${subject.answers.length} answers; ${subject.load}`;
@@ -48,6 +65,7 @@ async function compare(context: Context, hasSmallCache: boolean): Promise<string
 
 async function runOn(
   context: Context,
+  program: InstalledProgram,
   kind: ServerKind,
   member: IdentityFiles,
   client: IdentityFiles,
@@ -61,21 +79,35 @@ async function runOn(
     ...["--trusted-ca-file", member.authority, "--client-cert-auth"],
     ...hasSmallCache ? SMALL_CACHE_FLAGS : [],
   ], cleartext);
-  const work = useStorage(context, storage, `https://127.0.0.1:${secure}`, client);
+  const work = useStorage(context, program, storage, `https://127.0.0.1:${secure}`, client);
   return await (hasSmallCache ? withColdReads(storage.url, storage.dataDirectory, work) : work);
 }
 
-async function useStorage(context: Context, storage: Server, url: string, client: IdentityFiles) {
+async function useStorage(
+  context: Context,
+  program: InstalledProgram,
+  storage: Server,
+  url: string,
+  client: IdentityFiles,
+) {
   const start = (compactionInterval: string, ...flags: string[]) => {
     const all = ["--etcd-compaction-interval", compactionInterval, ...flags];
-    return ApiServer.start(context, url, client, all);
+    return ApiServer.start(context, url, client, all, program);
   };
   // One answers from its own copy of the storage wherever it can, the other asks the storage for everything.
   const [cached, direct] = await Promise.all([start("0"), start("0", "--watch-cache=false")]);
   const answers = await Promise.all([tellStory(cached, "cached"), tellStory(direct, "direct")]);
+  answers.push(await listLarge(cached, direct));
+  const streamCount = await countRangeStreams(storage);
+  if (program === API_SERVER_1_37 && streamCount === 0) throw new Error("no list went through RangeStream");
   const goOn = await beginToRead(direct, "direct");
   // Only now does the past begin to go.
   const compacting = await start("500ms", "--watch-cache=false");
   const load = await underLoad(storage, [cached, compacting]);
-  return { answers: [...answers.flat(), ...await goOn()], load };
+  return { answers: [...answers.flat(), ...await goOn()], load: `${streamCount} RangeStreams, ${load}` };
+}
+
+async function countRangeStreams({ url }: Server): Promise<number> {
+  const page = await (await fetch(`${url}/metrics`)).text();
+  return Number(/^grpc_server_handled_total\{grpc_code="OK",grpc_method="RangeStream".*\} (.*)$/m.exec(page)?.[1] ?? 0);
 }

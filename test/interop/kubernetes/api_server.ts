@@ -1,6 +1,7 @@
 /** An API server of Kubernetes, and what its clients do: call, and follow what changes. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { InstalledProgram } from "../../runner/mod.ts";
 import { BackgroundProcess } from "../background.ts";
 import type { Context, Running } from "../context.ts";
 import { delay } from "../process.ts";
@@ -22,6 +23,7 @@ export interface Resource {
     readonly remainingItemCount?: number;
   };
   readonly spec?: Readonly<Record<string, unknown>>;
+  readonly data?: { readonly value: string };
   readonly items?: readonly Resource[];
   readonly reason?: string;
   readonly message?: string;
@@ -58,22 +60,23 @@ export class ApiServer implements Running {
 
   /**
    * Starts one that keeps its objects at the URL `storage`. It shows the same certificate there and to its clients, and
-   * these show it, too. Whoever is known may do everything.
+   * these show it, too. Unless `flags` set an authorization mode, every authenticated client may do everything.
    */
   static async start(
     context: Context,
     storage: string,
     files: IdentityFiles,
     flags: readonly string[],
+    program: InstalledProgram = API_SERVER,
   ): Promise<ApiServer> {
     const port = context.takePort();
     const process = new BackgroundProcess([
-      API_SERVER.path,
+      program.path,
       ...["--etcd-servers", storage, "--etcd-cafile", files.authority],
       ...["--etcd-certfile", files.certificate, "--etcd-keyfile", files.key],
       ...["--bind-address", "127.0.0.1", "--secure-port", String(port), "--client-ca-file", files.authority],
       ...["--tls-cert-file", files.certificate, "--tls-private-key-file", files.key],
-      ...["--authorization-mode", "AlwaysAllow", "--endpoint-reconciler-type", "none"],
+      ...["--endpoint-reconciler-type", "none"],
       // Otherwise it looks for a default route, which a machine may lack.
       ...["--advertise-address", "127.0.0.1"],
       ...["--service-cluster-ip-range", "10.0.0.0/24", "--service-account-issuer", "https://127.0.0.1"],

@@ -1,7 +1,18 @@
-/** Kubernetes' own programs, as conda-forge builds them: from sources they would take longer than all other tests. */
+/** Kubernetes' own programs. conda-forge has them up to 1.34, and a build from source takes about ten minutes of CPU time. */
 import { fromConda, type InstalledProgram } from "../../runner/mod.ts";
+import { goProgram, programPath } from "../tools.ts";
 
 /** The package's dependencies are the programs of nodes. */
-export const API_SERVER: InstalledProgram = fromConda("kubernetes-server=1.34.3", "kube-apiserver", {
-  withoutDependencies: true,
-});
+const serverProgram = (name: string): InstalledProgram =>
+  fromConda("kubernetes-server=1.34.3", name, { withoutDependencies: true });
+
+export const API_SERVER: InstalledProgram = serverProgram("kube-apiserver");
+export const CONTROLLER_MANAGER: InstalledProgram = serverProgram("kube-controller-manager");
+
+/** The first version that lists through RangeStream. */
+export const API_SERVER_1_37: InstalledProgram = {
+  ...goProgram("kube-apiserver-1.37"),
+  get path() {
+    return programPath("kube-apiserver-1.37");
+  },
+};

@@ -4,6 +4,8 @@ import { type Answer, type ApiServer, eventually, type Resource } from "./api_se
 const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const COUNT = 25;
 const PAGE = 10;
+const LARGE_COUNT = 40;
+const LARGE_SIZE = 200_000;
 /** Long enough for a bookmark, which comes two seconds before the end. */
 const WATCH_SECONDS = 4;
 const WATCH_TIMEOUT_MS = 60_000;
@@ -91,6 +93,31 @@ export async function tellStory(api: ApiServer, group: string): Promise<string[]
     }
     await elsewhere;
     told.push(`${group}: watch ${Object.keys(query)} ${events.join(" ")}`);
+  }
+  return told;
+}
+
+/** A collection of several megabytes, which RangeStream sends in several chunks: as a list, and as a watch's initial events. */
+export async function listLarge(...servers: ApiServer[]): Promise<string[]> {
+  const path = "/api/v1/namespaces/default/configmaps";
+  const textOf = (name: string): string => name.repeat(LARGE_SIZE / name.length);
+  const names = Array.from({ length: LARGE_COUNT }, (_, i) => `large${String(i).padStart(3, "0")}`);
+  for (const name of names) await servers[0]!.call("POST", path, { metadata: { name }, data: { value: textOf(name) } });
+  const told: string[] = [];
+  const tell = (how: string, items: readonly Resource[]): void => {
+    const intact = items.filter(({ metadata, data }) => data?.value === textOf(metadata!.name!));
+    if (intact.length !== LARGE_COUNT) throw new Error(`${how}: ${intact.length} of ${LARGE_COUNT} large objects`);
+    told.push(`${how} ${items.map(({ metadata }) => metadata!.name).sort()}`);
+  };
+  for (const api of servers) {
+    tell("list", (await api.call("GET", path)).body.items!);
+    const items: Resource[] = [];
+    const query = { sendInitialEvents: "true", resourceVersionMatch: "NotOlderThan", allowWatchBookmarks: "true" };
+    for await (const { type, object } of api.watch(path, query, AbortSignal.timeout(WATCH_TIMEOUT_MS))) {
+      if (type !== "ADDED") break;
+      items.push(object);
+    }
+    tell("watch", items);
   }
   return told;
 }
