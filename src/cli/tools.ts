@@ -22,6 +22,7 @@ import {
 } from "./ctl/mod.ts";
 import { HEALTH_COMMANDS } from "./health/mod.ts";
 import { PLAYGROUND_COMMANDS } from "./playground/mod.ts";
+import { POD } from "./pod/mod.ts";
 import { RECOVER } from "./recover/mod.ts";
 import { ROLLBACK_COMMANDS } from "./rollback/mod.ts";
 import { TRUST_COMMANDS } from "./trust/mod.ts";
@@ -176,6 +177,7 @@ const KEELSON: Command = {
     BACKUP,
     RECOVER,
     ...TRUST_COMMANDS,
+    POD,
     ...ROLLBACK_COMMANDS,
     { ...withFileFlags(HASH_KV), group: "Cluster" },
     { ...withFileFlags(MIGRATE), group: "Cluster" },

@@ -30,6 +30,8 @@ export interface Identity {
 export interface IdentityOptions {
   /** Host names and addresses that it is for. Default: none. */
   readonly names?: readonly string[];
+  /** Kubernetes takes it for a group. */
+  readonly organization?: string;
   readonly uris?: readonly string[];
   /** Default: yesterday and in 90 days. */
   readonly validFrom?: Date;
@@ -121,7 +123,7 @@ export class Authority {
     return X509CertificateGenerator.create({
       ...dates(options),
       serialNumber: `4b${(++issuedCount).toString(16).padStart(4, "0")}`,
-      subject: name === "" ? [] : [{ CN: [name] }],
+      subject: name === "" ? [] : [{ CN: [name] }, ...options.organization ? [{ O: [options.organization] }] : []],
       issuer: this.#own.subject,
       publicKey: keys.publicKey,
       signingKey: this.#keys.privateKey,

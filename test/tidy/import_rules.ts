@@ -246,6 +246,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "io",
         "io/system",
         "io/stores",
+        "io/outbound",
         ...RPC,
         "transport/tls",
         "gen",

@@ -2,26 +2,44 @@
 
 # The number of voters: 1, 3, 5 or 7.
 size: 3
-# The number of pods. Unset: the same as size. It is larger only between the two stages of shrinking.
+# The number of pods. Unset: the same as size. 0 stops the cluster. It is larger only between the stages of shrinking.
 replicas: null
+# OnDelete: an upgrade restarts no pod, and you delete them one at a time.
+updateStrategy: RollingUpdate
+# A deleted pod keeps running for up to this long while the quorum needs it.
+terminationGracePeriodSeconds: 604800
 
+# Replaces "keelson" in the default name and in the label app.kubernetes.io/name. Set it only when installing.
+nameOverride: ""
 # The name of the StatefulSet and the client Service. Default: RELEASE-keelson.
 fullnameOverride: ""
+# Labels for every object and pod.
+commonLabels: {}
 clusterDomain: cluster.local
 
 image:
   # No image is published. Push the one that `npm run release` builds to your registry.
+  # global.imageRegistry overrides the registry. Neither applies to a repository that names its own.
+  registry: ""
   repository: keelson
   # Default: the chart's appVersion.
   tag: ""
+  # sha256:HEX. It takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
+  # In addition to global.imagePullSecrets.
   pullSecrets: []
+
+# No TLS and no authentication: every pod that reaches the members has full access. Set it only when installing.
+insecure: false
 
 # A Secret whose key `secret` holds the output of `keelson secret new`. Unset: the chart generates one and keeps it.
 # Set it where Helm cannot read the cluster: `helm template`, Argo CD.
 existingSecret: ""
 # Further names and IP addresses for the server certificates, such as those of a load balancer.
 extraNames: []
+# Publish the clients' ca.crt in the ConfigMap NAME-ca. This adds a Job, with a Role that can patch only that ConfigMap.
+publishCa: false
 
 # Roles and users in the format of --auth-users-file (docs/access-control.md). A change restarts no pod.
 auth:
@@ -40,19 +58,24 @@ persistence:
 backup:
   # s3://bucket/prefix. Unset: no backup.
   url: ""
-  # A Secret of variables for the object store, such as AWS_ACCESS_KEY_ID.
+  # A Secret of variables for the object store, such as AWS_ACCESS_KEY_ID. Or set serviceAccountName.
   credentialsSecret: ""
   # A Secret whose key `key` encrypts the backup.
   keySecret: ""
   # Restore the backup if every volume is empty.
   restoreIfEmpty: false
 
+# With replicas=0: runs `keelson ARGS --data-dir=...` once, as a Job, on the volume of the pod with this ordinal.
+offline:
+  ordinal: 0
+  args: []
+
 service:
   type: ClusterIP
   port: 2379
   annotations: {}
 
-# Both need the Prometheus Operator.
+# Both need the Prometheus Operator. alerts adds the rules of deploy/alerts.yml for this release's members.
 monitoring:
   serviceMonitor: false
   alerts: false
@@ -66,6 +89,10 @@ resources:
 
 # required: at most one member per node. preferred: members share a node if they must, as on a one-node test cluster.
 antiAffinity: required
+# The pods' affinity. A podAntiAffinity in it replaces the one above.
+affinity: {}
+# Unset: spread over zones where possible.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
@@ -73,7 +100,8 @@ priorityClassName: ""
 serviceAccountName: ""
 podAnnotations: {}
 podLabels: {}
-# On OpenShift, set the three IDs to null.
+# true: leave out the user and group IDs below that are 65534, because OpenShift assigns its own. auto: detect it.
+openShift: auto
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65534
@@ -85,3 +113,6 @@ podSecurityContext:
 # Further flags, such as --auto-compaction-retention=1h.
 extraArgs: []
 extraEnv: []
+# For example a private CA, with AWS_CA_BUNDLE in extraEnv or --auth-oidc-ca-file in extraArgs.
+extraVolumes: []
+extraVolumeMounts: []

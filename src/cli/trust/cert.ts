@@ -16,8 +16,12 @@ interface OutputFile {
 
 export async function printCa(invocation: Invocation): Promise<number> {
   const realm = invocation.flags.boolean("peer") ? "peer" : "client";
-  invocation.console.out(await derivedBundle(await secretsOf(invocation), realm));
+  invocation.console.out(await bundleOf(invocation, realm));
   return ExitCode.SUCCESS;
+}
+
+export async function bundleOf(invocation: Invocation, realm: "client" | "peer"): Promise<string> {
+  return await derivedBundle(await secretsOf(invocation), realm);
 }
 
 export async function issueCertificate(invocation: Invocation): Promise<number> {

@@ -9,7 +9,7 @@
  * Read in this order: secret, cert.
  */
 
-import type { Command } from "../../terminal/command_line/mod.ts";
+import type { Command, Invocation } from "../../terminal/command_line/mod.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
 
@@ -67,3 +67,8 @@ const CERT: Command = {
 };
 
 export const TRUST_COMMANDS: readonly Command[] = [SECRET, CERT];
+
+/** The PEM bundle of the client port's CAs, for the secrets in --secret-file. */
+export async function caBundleOf(invocation: Invocation): Promise<string> {
+  return await (await import("./cert.ts")).bundleOf(invocation, "client");
+}

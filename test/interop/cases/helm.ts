@@ -1,23 +1,27 @@
-/** deploy/helm/keelson, judged by Helm and the API server, and run by an emulation of the controllers and the kubelet. */
+/** deploy/helm/keelson under the real Helm, API server and controller manager. Only the node is emulated (helm/worker.ts). */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
-import { claimPath, type Node } from "../helm/kubelet.ts";
-import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
+import { claimPath, type Node, type PodObject, serviceHost } from "../helm/kubelet.ts";
+import { entryPoint, IMAGE_USER, makeVolume, placeFile } from "../helm/pods.ts";
 import { CHART, CORE, HELM, NAME, NAMESPACE, Release, STATEFUL_SET } from "../helm/release.ts";
-import { serviceHost, StatefulSet } from "../helm/stateful_set.ts";
+import { Worker } from "../helm/worker.ts";
 import { eventually } from "../kubernetes/api_server.ts";
-import { API_SERVER } from "../kubernetes/install.ts";
+import { API_SERVER, CONTROLLER_MANAGER } from "../kubernetes/install.ts";
 import { delay, etcdCommand } from "../process.ts";
 import { ETCD_TOOLS, programPath } from "../tools.ts";
 
 const NIGHTLY = "needs Helm and the API server of Kubernetes";
+const POD_NEEDS = [HELM, API_SERVER, CONTROLLER_MANAGER, ROOT_USER];
 const MONITORING = "monitoring.coreos.com";
 const WRITE_PAUSE_MS = 500;
+/** Longer than the hook waits for a cluster without a quorum. */
+const HELD_MS = 20_000;
 
 const EVERY_OPTION = {
   size: 5,
@@ -37,7 +41,59 @@ const EVERY_OPTION = {
   podLabels: { c: "d" },
   extraArgs: ["--auto-compaction-retention=1h"],
   extraEnv: [{ name: "AWS_REGION", value: "eu-west-1" }],
+  commonLabels: { team: "a" },
+  publishCa: true,
+  affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, preference: {} }] } },
+  topologySpreadConstraints: [{ topologyKey: "rack", maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" }],
+  extraVolumes: [{ name: "ca", configMap: { name: "private-ca" } }],
+  extraVolumeMounts: [{ name: "ca", mountPath: "/etc/private-ca" }],
 };
+
+interface Rendered {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
+  readonly spec: { readonly template: PodObject & { readonly spec: Readonly<Record<string, unknown>> } };
+}
+
+async function statefulSetOf(release: Release, values: object, chart = CHART, ...flags: string[]): Promise<Rendered> {
+  return (await release.render<Rendered>(values, chart, ...flags)).find(({ kind }) => kind === "StatefulSet")!;
+}
+
+async function expectValuesToApply(release: Release): Promise<void> {
+  for (const { kind, metadata } of await release.render<Rendered>(EVERY_OPTION)) {
+    strictEqual(metadata.labels.team, "a", `the common label of the ${kind}`);
+  }
+  const { metadata, spec } = (await statefulSetOf(release, EVERY_OPTION)).spec.template;
+  strictEqual(metadata.labels.team, "a");
+  deepStrictEqual(Object.keys(spec.affinity!), ["nodeAffinity", "podAntiAffinity"]);
+  deepStrictEqual(spec.topologySpreadConstraints, EVERY_OPTION.topologySpreadConstraints);
+  deepStrictEqual(spec.volumes.at(-1), EVERY_OPTION.extraVolumes[0]);
+  deepStrictEqual(spec.containers[0].volumeMounts.at(-1), EVERY_OPTION.extraVolumeMounts[0]);
+  strictEqual((await statefulSetOf(release, { nameOverride: "etcd" })).metadata.name, "db-etcd");
+
+  const digest = `sha256:${"a".repeat(64)}`, global = { imageRegistry: "mirror:5000" };
+  const images: [values: object, image: string][] = [
+    [{ image: { registry: "r.example", tag: "1", digest } }, `r.example/keelson:1@${digest}`],
+    [{ image: { registry: "r.example", repository: "db/keelson", tag: "1" }, global }, "mirror:5000/db/keelson:1"],
+    [{ image: { repository: "own.example/keelson", tag: "1" }, global }, "own.example/keelson:1"],
+  ];
+  for (const [values, image] of images) {
+    strictEqual((await statefulSetOf(release, values)).spec.template.spec.containers[0].image, image);
+  }
+}
+
+/** A parent chart whose values.yaml sets the IDs to null, as users of OpenShift do. */
+async function expectNoIdsAsSubchart({ directory }: Context, release: Release): Promise<void> {
+  const parent = join(directory, "parent");
+  cpSync(CHART, join(parent, "charts/keelson"), { recursive: true, dereference: true });
+  writeFileSync(join(parent, "Chart.yaml"), "{ apiVersion: v2, name: parent, version: 1.0.0 }");
+  const podSecurityContext = { runAsUser: null, runAsGroup: null, fsGroup: null };
+  writeFileSync(join(parent, "values.yaml"), JSON.stringify({ keelson: { podSecurityContext } }));
+  for (const flag of ["--api-versions=security.openshift.io/v1", "--set=keelson.openShift=true"]) {
+    const { securityContext } = (await statefulSetOf(release, {}, parent, flag)).spec.template.spec;
+    deepStrictEqual(Object.keys(securityContext), ["fsGroupChangePolicy", "runAsNonRoot", "seccompProfile"]);
+  }
+}
 
 export const helmChart: Case = {
   name: "helm_chart",
@@ -53,6 +109,11 @@ export const helmChart: Case = {
     await release.expectRefusal({ replicas: 1 }, /must not be less than size/);
     await release.expectRefusal({ backup: { restoreIfEmpty: true } }, /need backup.url/);
     await release.expectRefusal({ auth: { users: EVERY_OPTION.auth.users } }, /needs auth.passwordsSecret/);
+    await release.expectRefusal({ insecure: true, existingSecret: "mine" }, /excludes existingSecret/);
+    await release.expectRefusal({ offline: { args: ["recover"] } }, /needs replicas=0/);
+    await release.expectRefusal({ image: { digest: "abc" } }, /digest/);
+    await expectValuesToApply(release);
+    await expectNoIdsAsSubchart(context, release);
 
     for (const kind of ["ServiceMonitor", "PrometheusRule"]) await defineWithoutSchema(release, kind);
     await release.apply(EVERY_OPTION);
@@ -62,6 +123,8 @@ export const helmChart: Case = {
     strictEqual((await release.helm("uninstall", "db")).code, 0);
     await release.apply({});
     strictEqual(await release.secret(), secret);
+    await release.expectRefusal({ insecure: true }, /insecure cannot change/);
+    await release.expectRefusal({ replicas: 0, size: 1 }, /A stopped cluster cannot shrink/);
     await release.send("DELETE", `${CORE}/secrets/${NAME}`);
     await release.expectRefusal({}, /a new secret would lock out every client/);
   },
@@ -97,11 +160,10 @@ export const helmLifecycle: Case = {
   name: "helm_lifecycle",
   about: "the chart's pods keep their quorum and every write through an upgrade, a lost volume and scaling both ways",
   nightly: NIGHTLY,
-  needs: [HELM, API_SERVER, ROOT_USER],
+  needs: POD_NEEDS,
   async run(context) {
-    const node = await startNode(context);
-    const { release } = node;
-    const set = new StatefulSet(node);
+    const worker = await Worker.start(context);
+    const { node, node: { release } } = worker;
     await release.send("POST", `${CORE}/secrets`, { metadata: { name: "passwords" }, stringData: { ann: "hers" } });
     const roles = [{ name: "app", permissions: [{ access: "readwrite", prefix: "app/" }] }];
     const users = [{ name: "ann", "password-file": "ann", roles: ["app"] }, { name: "writer", roles: ["app"] }];
@@ -109,7 +171,7 @@ export const helmLifecycle: Case = {
     const apply = (changes: object) => release.apply(values = { ...values, ...changes });
 
     await apply({});
-    await set.settle(3);
+    await worker.settle(3);
     const client = await startClient(node);
     match((await client(["put", "app/a", "b"])).errors, /user name is empty/);
     strictEqual((await client(["put", "app/a", "b", "--user=ann:hers"])).code, 0);
@@ -117,45 +179,156 @@ export const helmLifecycle: Case = {
     const finishWriting = keepWriting(context, client);
 
     await apply({ extraArgs: ["--auto-compaction-retention=1h"] });
-    await set.settle(3);
-    await set.loseVolume(1);
-    await set.settle(3);
+    await worker.settle(3);
+    await worker.loseVolume(1);
+    await worker.settle(3);
 
-    const first = set.pods[0];
+    const first = worker.members[0];
     await apply({ size: 5 });
-    await set.settle(5);
+    await worker.settle(5);
     await release.expectRefusal(
       { ...values, size: 3, image: { tag: "next" } },
       /restarts the pods while the cluster shrinks/,
     );
     await apply({ size: 3 });
     await release.expectRefusal({ ...values, image: { tag: "next" } }, /Try again in \d+ seconds/);
-    await set.settle(3);
+    await worker.settle(3);
 
     await release.expectRefusal({ ...values, size: 1 }, /would lose the quorum.*size=1 and replicas=3/);
     await apply({ size: 1, replicas: 3 });
     await release.expectRefusal({ ...values, replicas: null }, /would lose the quorum/);
-    await set.settle(1);
+    await worker.settle(1);
     await apply({ replicas: null });
-    await set.settle(1);
+    await worker.settle(1);
     // The pods come back on the volumes of members that were removed.
     await apply({ size: 3, auth: { passwordsSecret: "passwords", roles, users: [...users, { name: "late" }] } });
-    await set.settle(3);
-    await set.runUntil("the new user exists", async () => (await first!.keelson("user", "get", "late")).code === 0);
-    ok(set.pods[0] === first, "a change of the size or the users has restarted a pod");
+    await worker.settle(3);
+    await worker.runUntil("the new user exists", async () => (await first!.keelson("user", "get", "late")).code === 0);
+    ok(worker.members[0] === first, "a change of the size or the users has restarted a pod");
 
     const longAgo = { metadata: { annotations: { "keelson/shrunk-at": "1" } } };
     await release.send("PATCH", `${STATEFUL_SET}?fieldManager=helm`, longAgo);
     await apply({ image: { tag: "next" } });
-    await set.settle(3);
+    await worker.settle(3);
 
     const { acknowledged, failureCount } = await finishWriting();
     ok(acknowledged.length > 10, `only ${acknowledged.length} writes succeeded`);
-    for (const pod of set.ready) {
+    for (const pod of worker.ready) {
       const keys = (await pod.keelson("get", "app/", "--prefix", "--keys-only")).output.split("\n");
       deepStrictEqual(acknowledged.filter((key) => !keys.includes(key)), []);
     }
     return `${acknowledged.length} writes kept, ${failureCount} attempts failed`;
+  },
+};
+
+export const helmRepair: Case = {
+  name: "helm_repair",
+  about: "with a member down, no upgrade takes a pod that the quorum needs, and one that repairs it is possible",
+  nightly: NIGHTLY,
+  needs: POD_NEEDS,
+  async run(context) {
+    const worker = await Worker.start(context);
+    const { release } = worker.node;
+    const withTag = (tag: string, more: object = {}): object => ({ image: { tag }, ...more });
+    /** Pod 0 stays Pending until it has this image. */
+    const breakFirstUntil = async (tag: string): Promise<void> => {
+      worker.isUnschedulable = ({ metadata, spec }) =>
+        metadata.name === `${NAME}-0` && !spec.containers[0].image.endsWith(tag);
+      await worker.crash(0);
+      await worker.runUntil("pod 0 is Pending", async () => await release.get(`${CORE}/pods/${NAME}-0`) !== undefined);
+    };
+    await release.apply(withTag("first"));
+    await worker.settle(3);
+
+    await breakFirstUntil("second");
+    await release.expectRefusal(withTag("second"), /a pod that the quorum needs. Not ready: db-keelson-0\./);
+    await release.apply(withTag("second", { updateStrategy: "OnDelete" }));
+    await release.expectRefusal(withTag("second"), /a pod that the quorum needs/);
+    await release.send("DELETE", `${CORE}/pods/${NAME}-0`);
+    await worker.runUntil("the repaired pod is ready", () => worker.ready.length === 3);
+    await release.apply(withTag("second"));
+    await worker.settle(3);
+
+    // As Argo CD does it: nothing refuses, and the controller deletes pod 2.
+    await breakFirstUntil("third");
+    const { spec } = await statefulSetOf(release, withTag("third"), CHART, `--namespace=${NAMESPACE}`);
+    await release.send("PATCH", `${STATEFUL_SET}?fieldManager=helm`, { spec });
+    await worker.runUntil("pod 2 is being deleted", () => worker.held.includes(`${NAME}-2`));
+    const endMs = performance.now() + HELD_MS;
+    await worker.runUntil("writes succeed for as long as the hook holds pod 2", async () => {
+      const { code, errors } = await worker.members[0].keelson("put", "a", "b");
+      strictEqual(code, 0, errors);
+      return performance.now() > endMs;
+    });
+    deepStrictEqual(worker.held, [`${NAME}-2`]);
+    await release.send("DELETE", `${CORE}/pods/${NAME}-0`);
+    await worker.settle(3);
+
+    // The hooks of the last quorum do not wait for the week of their grace period.
+    await breakFirstUntil("never");
+    strictEqual((await release.helm("uninstall", "db")).code, 0);
+    await worker.drain();
+  },
+};
+
+export const helmOperations: Case = {
+  name: "helm_operations",
+  about: "the chart publishes ca.crt, and the documented steps grow the volumes and recover from a lost quorum",
+  nightly: NIGHTLY,
+  needs: POD_NEEDS,
+  async run(context) {
+    const worker = await Worker.start(context);
+    const { release } = worker.node;
+    await release.apply({ publishCa: true });
+    await worker.settle(3);
+    await worker.completeJob("ca");
+    const published = await release.get<{ data: Record<string, string> }>(`${CORE}/configmaps/${NAME}-ca`);
+    const keysOf = (bundle: string) => new X509Certificate(bundle).publicKey.export({ format: "jwk" });
+    deepStrictEqual(keysOf(published!.data["ca.crt"]), keysOf((await worker.members[0].keelson("cert", "ca")).output));
+    strictEqual((await worker.members[0].keelson("put", "kept", "value")).code, 0);
+
+    const larger = { persistence: { size: "16Gi" } }, before = worker.members;
+    await release.expectRefusal(larger, /--cascade=orphan/);
+    await release.send("DELETE", STATEFUL_SET, { propagationPolicy: "Orphan" });
+    await worker.runUntil("the StatefulSet is gone", async () => await release.get(STATEFUL_SET) === undefined);
+    await release.apply(larger);
+    await worker.settle(3);
+    ok(worker.members.every((pod, ordinal) => pod === before[ordinal]), "growing the volumes has restarted a pod");
+
+    for (const ordinal of [0, 2]) await worker.loseVolume(ordinal);
+    const upgrade = async (...flags: string[]): Promise<void> => {
+      const { code, stderr } = await release.helm("upgrade", "db", CHART, "--reuse-values", ...flags);
+      strictEqual(code, 0, stderr);
+    };
+    await upgrade("--set=replicas=0");
+    await worker.drain();
+    await upgrade("--set=offline.ordinal=1", "--set=offline.args={recover,--yes}");
+    await worker.completeJob("offline");
+    await upgrade("--set=replicas=null", "--set-json=offline.args=[]");
+    await worker.settle(3);
+    for (const pod of worker.members) {
+      strictEqual((await pod.keelson("get", "kept", "--print-value-only")).output, "value\n");
+    }
+  },
+};
+
+export const helmInsecure: Case = {
+  name: "helm_insecure",
+  about: "with insecure=true, a client without credentials writes over plain HTTP, as APISIX and Milvus do",
+  nightly: NIGHTLY,
+  needs: POD_NEEDS,
+  async run(context) {
+    const worker = await Worker.start(context);
+    const { release, network } = worker.node;
+    await release.apply({ insecure: true });
+    await worker.settle(3);
+    await release.expectRefusal({}, /insecure cannot change/);
+    strictEqual(await release.get(`${CORE}/secrets/${NAME}`), undefined);
+    const client = await network.createPod({ name: "client" });
+    const put = await client.exec([...entryPoint(context), "put", "a", "b", `--endpoints=${serviceHost(NAME)}:2379`]);
+    strictEqual(put.code, 0, put.errors);
+    const url = `http://${worker.members[0].pod.address}:2379/v3/kv/range`;
+    match(await (await fetch(url, { method: "POST", body: JSON.stringify({ key: btoa("a") }) })).text(), /"Yg=="/);
   },
 };
 
@@ -170,25 +343,21 @@ function takeoverOf(name: string, oldSize: number): Case {
     about:
       `the chart takes over the keys and users of a ${oldSize}-member etcd in Bitnami's layout, and grows to three`,
     nightly: NIGHTLY,
-    needs: [HELM, API_SERVER, ROOT_USER, ETCD_TOOLS],
+    needs: [...POD_NEEDS, ETCD_TOOLS],
     async run(context) {
-      const node = await startNode(context);
+      const worker = await Worker.start(context), { node } = worker;
       await leaveEtcdVolume(node, oldSize);
-      if (oldSize > 1) {
-        const mounts = [{ source: claimPath(context, `${NAME}-0`), target: "/data" }];
-        const job = await node.network.createPod({ name: "recover", mounts });
-        const command = [...entryPoint(context), "recover", "--data-dir=/data/data", "--yes"];
-        const { code, errors } = await job.exec(command, { user: BITNAMI_USER });
-        strictEqual(code, 0, errors);
-      }
       const values = {
         persistence: { directory: "data" },
         podSecurityContext: { runAsUser: BITNAMI_USER, runAsGroup: BITNAMI_USER, fsGroup: BITNAMI_USER },
       };
-      const set = new StatefulSet(node);
+      if (oldSize > 1) {
+        await node.release.apply({ ...values, size: 1, replicas: 0, offline: { args: ["recover", "--yes"] } });
+        await worker.completeJob("offline");
+      }
       for (const size of [1, 3]) {
         await node.release.apply({ ...values, size });
-        await set.settle(size);
+        await worker.settle(size);
       }
       const client = await startClient(node);
       strictEqual((await client(["get", "old", "--print-value-only", "--user=root:bitnami"])).output, "value\n");
@@ -229,10 +398,6 @@ async function leaveEtcdVolume({ context, network }: Node, size: number): Promis
     delete network.hosts[`${pod.name}.${domain}`];
   }
   for (const name of names.slice(1)) rmSync(claimPath(context, name), { recursive: true });
-}
-
-async function startNode(context: Context): Promise<Node> {
-  return { context, release: await Release.prepare(context), network: await startNetwork(context) };
 }
 
 type Client = (args: readonly string[]) => Promise<CommandResult>;

@@ -1,10 +1,12 @@
-/** A release of the chart, made by the real Helm on a real API server that enforces the restricted Pod Security Standard. */
+/** A release of the chart, made by the real Helm on a real API server that enforces RBAC and the restricted Pod Security Standard. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseAllDocuments } from "yaml";
 import { Authority } from "../../harness/certificates.ts";
 import { fromConda, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Context } from "../context.ts";
 import { ApiServer } from "../kubernetes/api_server.ts";
+import { API_SERVER } from "../kubernetes/install.ts";
 import { execute, type Execution } from "../process.ts";
 
 export const HELM = fromConda("kubernetes-helm=4.2.0", "helm");
@@ -16,17 +18,20 @@ export const CORE = `/api/v1/namespaces/${NAMESPACE}`;
 export const STATEFUL_SET = `/apis/apps/v1/namespaces/${NAMESPACE}/statefulsets/${NAME}`;
 
 export class Release {
-  readonly #api: ApiServer;
+  readonly api: ApiServer;
   readonly #directory: string;
 
-  /** Nothing is installed yet. The API server stores its objects in a member of its own. */
-  static async prepare(context: Context): Promise<Release> {
+  /** Nothing is installed yet. The API server stores its objects in a member of its own, and has `addresses` too. */
+  static async prepare(context: Context, addresses: readonly string[] = [], program = API_SERVER): Promise<Release> {
     const file = (name: string, text: string): string => {
       writeFileSync(join(context.directory, name), text, { mode: 0o600 });
       return join(context.directory, name);
     };
     const ca = await Authority.create("ca");
-    const { certificate, key } = await ca.issue("admin", { names: ["127.0.0.1"] });
+    const { certificate, key } = await ca.issue("admin", {
+      names: ["127.0.0.1", ...addresses],
+      organization: "system:masters",
+    });
     const files = {
       authority: file("ca.crt", ca.certificate),
       certificate: file("admin.crt", certificate),
@@ -37,7 +42,8 @@ export class Release {
       "--advertise-address=192.0.2.1",
       // It would wait for the controller that creates the default ServiceAccount.
       "--disable-admission-plugins=ServiceAccount",
-    ]);
+      "--authorization-mode=RBAC",
+    ], program);
     const kubeconfig = {
       "current-context": "test",
       contexts: [{ name: "test", context: { cluster: "test", user: "admin", namespace: NAMESPACE } }],
@@ -52,21 +58,22 @@ export class Release {
   }
 
   private constructor(api: ApiServer, directory: string) {
-    this.#api = api;
+    this.api = api;
     this.#directory = directory;
   }
 
   /** Undefined: there is no such object. */
   async get<T>(path: string): Promise<T | undefined> {
-    const { code, body } = await this.#api.call("GET", path);
+    const { code, body } = await this.api.call("GET", path);
     if (code !== 200 && code !== 404) throw new Error(`GET ${path}: ${code} ${body.message}`);
     return code === 200 ? body as T : undefined;
   }
 
   /** Throws unless the API server accepts the request. */
-  async send(method: string, path: string, body?: object): Promise<void> {
-    const response = await this.#api.call(method, path, body);
+  async send<T>(method: string, path: string, body?: object): Promise<T> {
+    const response = await this.api.call(method, path, body);
     if (response.code >= 300) throw new Error(`${method} ${path}: ${response.code} ${response.body.message}`);
+    return response.body as T;
   }
 
   helm(...args: string[]): Promise<Execution> {
@@ -96,9 +103,27 @@ export class Release {
     return atob((await this.get<{ data: { secret: string } }>(`${CORE}/secrets/${NAME}`))!.data.secret);
   }
 
+  /** The objects that a tool such as Argo CD renders, without reading the cluster. */
+  async render<T>(values: object, chart: string = CHART, ...flags: string[]): Promise<T[]> {
+    const { code, stdout, stderr } = await this.helm(
+      "template",
+      "db",
+      chart,
+      "--values",
+      this.#fileOf(values),
+      ...flags,
+    );
+    if (code !== 0) throw new Error(`helm template with ${JSON.stringify(values)} failed: ${stderr}`);
+    return parseAllDocuments(stdout).map((document) => document.toJS());
+  }
+
   #upgrade(values: object): Promise<Execution> {
+    return this.helm("upgrade", "--install", "db", CHART, "--reset-values", "--values", this.#fileOf(values));
+  }
+
+  #fileOf(values: object): string {
     const path = join(this.#directory, "values.json");
     writeFileSync(path, JSON.stringify(values));
-    return this.helm("upgrade", "--install", "db", CHART, "--reset-values", "--values", path);
+    return path;
   }
 }

@@ -5,7 +5,7 @@
 {{- $names := list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) -}}
 metadata:
   labels:
-    {{- merge (include "keelson.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 4 }}
+    {{- merge (include "keelson.selector" . | fromYaml) .Values.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 4 }}
   {{- with .Values.podAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -13,37 +13,32 @@ spec:
   automountServiceAccountToken: false
   # A Service named keelson or etcd would otherwise add KEELSON_* or ETCD_* variables.
   enableServiceLinks: false
-  securityContext: {{- toYaml .Values.podSecurityContext | nindent 4 }}
+  terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 604800 | int }}
+  securityContext: {{- include "keelson.securityContext" . | nindent 4 }}
   {{- range $key := list "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
   {{- with get $.Values $key }}
   {{ $key }}: {{ toJson . }}
   {{- end }}
   {{- end }}
-  {{- with .Values.image.pullSecrets }}
+  {{- with concat (.Values.image.pullSecrets | default list) (get (.Values.global | default dict) "imagePullSecrets" | default list) }}
   imagePullSecrets:
     {{- range . }}
-    - name: {{ quote . }}
+    - {{ ternary . (dict "name" .) (kindIs "map" .) | toJson }}
     {{- end }}
   {{- end }}
   {{- $members := dict "matchLabels" (include "keelson.selector" . | fromYaml) }}
   {{- $perNode := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $members }}
-  affinity:
-    podAntiAffinity:
-      {{- if eq .Values.antiAffinity "required" }}
-      requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $perNode }}]
-      {{- else }}
-      preferredDuringSchedulingIgnoredDuringExecution:
-        - weight: 100
-          podAffinityTerm: {{ toJson $perNode }}
-      {{- end }}
-  topologySpreadConstraints:
-    - topologyKey: topology.kubernetes.io/zone
-      maxSkew: 1
-      whenUnsatisfiable: ScheduleAnyway
-      labelSelector: {{ toJson $members }}
+  {{- $apart := dict "requiredDuringSchedulingIgnoredDuringExecution" (list $perNode) }}
+  {{- if ne .Values.antiAffinity "required" }}
+  {{- $apart = dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $perNode)) }}
+  {{- end }}
+  {{- $affinity := .Values.affinity | default dict | deepCopy }}
+  affinity: {{ set $affinity "podAntiAffinity" (dig "podAntiAffinity" $apart $affinity) | toJson }}
+  {{- $zones := dict "topologyKey" "topology.kubernetes.io/zone" "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $members }}
+  topologySpreadConstraints: {{ .Values.topologySpreadConstraints | default (list $zones) | toJson }}
   containers:
     - name: keelson
-      image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+      image: {{ include "keelson.image" . | quote }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args:
         - --name=$(POD_NAME)
@@ -51,8 +46,10 @@ spec:
         - --cluster-peers={{ include "keelson.peers" . }}
         - --cluster-address=$(POD_NAME).{{ include "keelson.peers" . }}
         - --cluster-size-file=/etc/keelson/config/cluster-size
+        {{- if not .Values.insecure }}
         - --auth-users-file=/etc/keelson/config/users.yaml
         - {{ printf "--tls-san=%s" (concat $names .Values.extraNames | join ",") | quote }}
+        {{- end }}
         - --listen-metrics-urls=http://0.0.0.0:2381
         {{- with .Values.backup.url }}
         - {{ printf "--backup-to=%s" . | quote }}
@@ -69,9 +66,11 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: { fieldRef: { fieldPath: metadata.name } }
-        # A variable, so that commands run by `kubectl exec` use it too.
+        {{- if not .Values.insecure }}
+        # A variable, so that the hook and commands run by `kubectl exec` use it too.
         - name: KEELSON_SECRET_FILE
           value: /etc/keelson/secret/secret
+        {{- end }}
         {{- with .Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -83,17 +82,23 @@ spec:
         - { name: client, containerPort: 2379 }
         - { name: peer, containerPort: 2380 }
         - { name: metrics, containerPort: 2381 }
+      lifecycle:
+        preStop:
+          exec: { command: [keelson, pod, pre-stop] }
       # Up to 30 minutes to load a large database.
       startupProbe:
         httpGet: { path: /livez, port: metrics }
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 900
+        terminationGracePeriodSeconds: 30
       livenessProbe:
         httpGet: { path: /livez, port: metrics }
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6
+        # A member that hangs does not get the pod's long grace period.
+        terminationGracePeriodSeconds: 30
       readinessProbe:
         httpGet: { path: /readyz, port: metrics }
         periodSeconds: 2
@@ -108,9 +113,14 @@ spec:
       volumeMounts:
         - { name: data, mountPath: /data }
         - { name: config, mountPath: /etc/keelson/config, readOnly: true }
+        {{- if not .Values.insecure }}
         - { name: secret, mountPath: /etc/keelson/secret, readOnly: true }
+        {{- end }}
         {{- if .Values.backup.keySecret }}
         - { name: backup-key, mountPath: /etc/keelson/backup, readOnly: true }
+        {{- end }}
+        {{- range .Values.extraVolumeMounts }}
+        - {{ toJson . }}
         {{- end }}
   # Mode 288 is 0440.
   volumes:
@@ -122,12 +132,28 @@ spec:
           {{- with .Values.auth.passwordsSecret }}
           - secret: { name: {{ quote . }} }
           {{- end }}
+    {{- if not .Values.insecure }}
     - name: secret
       secret: { secretName: {{ include "keelson.secretName" . | quote }}, defaultMode: 288 }
+    {{- end }}
     {{- with .Values.backup.keySecret }}
     - name: backup-key
       secret: { secretName: {{ quote . }}, defaultMode: 288 }
     {{- end }}
+    {{- range .Values.extraVolumes }}
+    - {{ toJson . }}
+    {{- end }}
+{{- end -}}
+
+{{/* Helm 4 discards a null in a parent chart's values, so a subchart cannot rely on one to remove the default IDs. */}}
+{{- define "keelson.securityContext" -}}
+{{- $context := .Values.podSecurityContext | default dict -}}
+{{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+{{- if kindIs "bool" .Values.openShift }}{{ $isOpenShift = .Values.openShift }}{{ end -}}
+{{- range $key := list "runAsUser" "runAsGroup" "fsGroup" -}}
+  {{- if and $isOpenShift (eq (get $context $key | int) 65534) }}{{ $context = omit $context $key }}{{ end -}}
+{{- end -}}
+{{- toYaml $context -}}
 {{- end -}}
 
 {{/* Changes exactly when the pods would be restarted. */}}

@@ -6,5 +6,7 @@ metadata:
   labels: {{- include "keelson.labels" . | nindent 4 }}
 data:
   cluster-size: {{ int .Values.size | quote }}
+  {{- if not .Values.insecure }}
   users.yaml: |
     {{- pick .Values.auth "roles" "users" | toYaml | nindent 4 }}
+  {{- end }}

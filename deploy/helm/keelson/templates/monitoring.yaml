@@ -8,7 +8,6 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
-  # The alerts select the job "keelson".
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:
@@ -17,9 +16,9 @@ spec:
   endpoints:
     - { port: metrics, interval: {{ .Values.monitoring.interval }} }
 {{- end }}
-{{- if .Values.monitoring.alerts }}
+{{- if and .Values.monitoring.alerts (ne (include "keelson.replicas" .) "0") }}
 {{- /* files/alerts.yml is a symbolic link to deploy/alerts.yml. The rules are narrowed to this release's members. */}}
-{{- $own := printf "job=\"keelson\",namespace=%q,service=\"%s-peers\"" .Release.Namespace (include "keelson.name" .) }}
+{{- $own := printf "job=%q,namespace=%q,service=\"%s-peers\"" (include "keelson.application" .) .Release.Namespace (include "keelson.name" .) }}
 {{- $rules := .Files.Get "files/alerts.yml" | replace "job=~\".*(etcd|keelson).*\"" $own | fromYaml }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -1,7 +1,8 @@
-{{- if not .Values.existingSecret }}
+{{- if not (or .Values.existingSecret .Values.insecure) }}
 {{- $name := include "keelson.name" . }}
 {{- $secret := lookup "v1" "Secret" .Release.Namespace $name | dig "data" "secret" "" }}
 {{- if not $secret }}
+  {{- include "keelson.checkFixed" . }}
   {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
     {{- fail (printf "The cluster runs, but the Secret %s does not exist, and a new secret would lock out every client. Put it back, or set existingSecret." $name) }}
   {{- end }}

@@ -18,8 +18,7 @@ kind: Service
 metadata:
   name: {{ include "keelson.name" . }}-peers
   namespace: {{ .Release.Namespace | quote }}
-  labels: {{- include "keelson.labels" . | nindent 4 }}
-    app.kubernetes.io/component: peers
+  labels: {{- set (include "keelson.labels" . | fromYaml) "app.kubernetes.io/component" "peers" | toYaml | nindent 4 }}
 spec:
   clusterIP: None
   # Members must find each other before any of them is ready.

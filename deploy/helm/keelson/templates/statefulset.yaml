@@ -1,4 +1,5 @@
 {{- include "keelson.checkValues" . -}}
+{{- include "keelson.checkFixed" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -7,6 +8,11 @@ metadata:
   labels: {{- include "keelson.labels" . | nindent 4 }}
   annotations:
     keelson/pod-checksum: {{ include "keelson.podChecksum" . | quote }}
+    # As written: the API server stores 1024Mi as 1Gi.
+    keelson/volume-size: {{ quote .Values.persistence.size }}
+    {{- if .Values.insecure }}
+    keelson/insecure: "true"
+    {{- end }}
     {{- with include "keelson.checkUpgrade" . }}
     keelson/shrunk-at: {{ quote . }}
     {{- end }}
@@ -15,7 +21,12 @@ spec:
   serviceName: {{ include "keelson.name" . }}-peers
   # No member is ready before the others run.
   podManagementPolicy: Parallel
-  updateStrategy: { type: RollingUpdate }
+  {{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
+  updateStrategy: { type: OnDelete }
+  {{- else }}
+  # Without a partition, a broken pod that is deleted during an update would come back with the old template.
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  {{- end }}
   selector:
     matchLabels: {{- include "keelson.selector" . | nindent 6 }}
   template: {{- include "keelson.pod" . | nindent 4 }}

@@ -1,0 +1,37 @@
+import { match, strictEqual } from "node:assert/strict";
+import { join } from "node:path";
+import { BackgroundProcess } from "../background.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import type { Member } from "../cluster/member.ts";
+import type { Case } from "../context.ts";
+import { eventually } from "../kubernetes/api_server.ts";
+import { executeOrThrow } from "../process.ts";
+
+export const preStop: Case = {
+  name: "pre_stop",
+  about: "`pod pre-stop` waits while the quorum needs its member, unless the whole cluster is being stopped",
+  async run(context) {
+    const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
+    const [first, second, third] = cluster.members;
+    const [program, ...words] = context.settings.subject.split(" ");
+    const hookOf = (member: Member): string[] => [...words, "pod", "pre-stop", `--endpoints=${member.clientUrl}`];
+    const startWaiting = async (member: Member): Promise<BackgroundProcess> => {
+      const log = join(context.directory, `hook-${context.takePort()}.log`);
+      const hook = context.adopt(new BackgroundProcess([program, ...hookOf(member)], log));
+      await eventually("the hook waits", () => hook.logTail().includes(`Waiting for ${first.name}.`));
+      strictEqual(hook.logTail().includes("may stop"), false);
+      return hook;
+    };
+    match((await executeOrThrow(program, hookOf(third))).stdout, /may stop: 2 of the 2 other voters are serving/);
+
+    await first.stop("SIGKILL");
+    const waiting = await startWaiting(third);
+    await cluster.restart(first);
+    await eventually("the hook ends", () => waiting.logTail().includes("may stop: 2 of the 2"));
+
+    // The first hook has left no lease behind.
+    await first.stop("SIGKILL");
+    await startWaiting(second);
+    match((await executeOrThrow(program, hookOf(third))).stdout, /is being stopped too/);
+  },
+};
