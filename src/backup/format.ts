@@ -14,6 +14,7 @@ import * as v from "valibot";
 import { concatBytes, hex, utf8, utf8Text } from "../base/bytes.ts";
 import type { Compression } from "../io/compression.ts";
 import type { Crypto } from "../io/crypto.ts";
+import { type History, isHistory } from "../cluster/membership/mod.ts";
 import type { Entry } from "../cluster/raft/mod.ts";
 import { decodeEntries, encodeEntries, WalError } from "../storage/wal/mod.ts";
 import { DamagedObjectError } from "./error.ts";
@@ -86,6 +87,8 @@ const OriginSchema = v.object({
   ms: Count,
   /** The cluster that this one was restored from or replaced; empty if there is none. */
   previousCluster: v.string(),
+  /** The identity and the ancestors of its history. Missing for etcd, and in archives of earlier releases. */
+  history: v.optional(v.custom<History>(isHistory)),
 });
 export type Origin = Readonly<v.InferOutput<typeof OriginSchema>>;
 

@@ -68,11 +68,6 @@ export async function readTimeline(timeline: Timeline): Promise<History[]> {
   return found;
 }
 
-/** The highest revision that these histories know of. */
-export function highestRevision(histories: readonly History[]): number {
-  return histories.reduce((highest, { end }) => Math.max(highest, end?.revision ?? 0), 0);
-}
-
 async function describe(
   { timeline, bases, chunks: listed }: HistoryObjects,
   heartbeats: readonly HeartbeatName[],

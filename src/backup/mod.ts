@@ -19,9 +19,11 @@ export { Archiver, type ArchiverFigures, type ArchiverOptions } from "./archiver
 export type { LoadParts } from "./database_file.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
-export { type End, highestRevision, type History, readHistories, type Span } from "./history.ts";
+export { latestHistory } from "./choice.ts";
+export { type End, type History, readHistories, type Span } from "./history.ts";
 export { caveatOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./source.ts";
+export { ancestryOf, summarizeTimelines, type TimelineSummary } from "./summary.ts";
 export { completeLog, type StoppedLog } from "./survivor.ts";
 export { exactTimeText, parseMoment, type Target } from "./target.ts";
 export { type Finding, verifyHistory } from "./verify.ts";

@@ -10,7 +10,7 @@ const HTTP_EARLY_CONNECTIONS_MAX = 1024;
 /** The one request that does not wait, because it asks why the member is not ready. */
 const REPORT_REQUEST = /^GET \/readyz\?verbose\S* HTTP\/1\.[01]\r\n/;
 
-const PROBE_REQUEST = /^GET \/(livez|readyz|health)(?:[?/]\S*)? HTTP\/1\.[01]\r\n/;
+const PROBE_REQUEST = /^GET \/(livez|readyz|health|metrics)(?:[?/]\S*)? HTTP\/1\.[01]\r\n/;
 
 /** Serves a connection from which `head` has been read. */
 type Serve = (stream: ByteStream, head: Uint8Array) => void;
@@ -18,14 +18,15 @@ type Serve = (stream: ByteStream, head: Uint8Array) => void;
 export class EarlyConnections {
   /** What the member waits for, in one line; undefined while that is not known. */
   reason: string | undefined;
-  /** Waiting is this member's normal state and may last, so probes get a response: it is alive, and not ready. */
-  answersProbes = false;
+  /** The page of `/metrics`, if waiting is this member's normal state. Probes then hear that it is alive, and not ready. */
+  metrics: string | undefined;
   readonly #held = new Map<ByteStream, { head: Uint8Array; readonly serve: Serve }>();
 
   /** Keeps the connection until `release` passes it to `serve`. */
   hold(stream: ByteStream, head: Uint8Array, serve: Serve): void {
-    const request = this.reason === undefined ? null : match(this.answersProbes ? PROBE_REQUEST : REPORT_REQUEST, head);
+    const request = this.reason === undefined ? null : match(this.metrics ? PROBE_REQUEST : REPORT_REQUEST, head);
     if (request?.[1] === "livez") return respond(stream, "200 OK", "ok\n");
+    if (request?.[1] === "metrics") return respond(stream, "200 OK", this.metrics!);
     if (request !== null) return respond(stream, "503 Service Unavailable", `[-]startup failed: ${this.reason}\n`);
     if (this.#held.size >= HTTP_EARLY_CONNECTIONS_MAX) return stream.destroy();
     const held = { head: new Uint8Array(head), serve };

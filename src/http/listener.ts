@@ -150,9 +150,9 @@ export class Listener implements StreamAcceptor {
     this.#early.release();
   }
 
-  /** Until `accept`, answers `/readyz?verbose` with what the member waits for; see also `answersProbes`. */
-  reportWaiting(reason: string, answersProbes = false): void {
-    this.#early.answersProbes = answersProbes;
+  /** Until `accept`, answers `/readyz?verbose` with what the member waits for; see also `EarlyConnections.metrics`. */
+  reportWaiting(reason: string, metrics?: string): void {
+    this.#early.metrics = metrics;
     this.#early.reason = reason;
   }
 

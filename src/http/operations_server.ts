@@ -43,9 +43,9 @@ export class OperationsServer {
     return this.#listeners.map(({ address }) => address);
   }
 
-  /** Until `start`, tells probes that the member is alive and not ready. */
-  reportWaiting(reason: string): void {
-    for (const listener of this.#listeners) listener.reportWaiting(reason, true);
+  /** Until `start`, tells probes that the member is alive and not ready, and serves `metrics`. */
+  reportWaiting(reason: string, metrics: string): void {
+    for (const listener of this.#listeners) listener.reportWaiting(reason, metrics);
   }
 
   start(options: OperationsOptions): void {

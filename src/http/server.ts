@@ -114,8 +114,8 @@ export class ClientServer {
   }
 
   /** See `Listener.reportWaiting`. */
-  reportWaiting(reason: string, answersProbes = false): void {
-    for (const listener of this.#listeners) listener.reportWaiting(reason, answersProbes);
+  reportWaiting(reason: string, metrics?: string): void {
+    for (const listener of this.#listeners) listener.reportWaiting(reason, metrics);
   }
 
   /** Clients of native gRPC that are connected go elsewhere, once what is in progress is done. */

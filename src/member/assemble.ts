@@ -82,6 +82,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   const integrity: IntegritySubsystem = assembleIntegrity(core, {
     checkpointer,
     ask: questions,
+    data: bootstrapped.data,
     askOrigin: (to, invites) => questions.origin(to, invites),
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),

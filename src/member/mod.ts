@@ -54,6 +54,7 @@ export {
   type AskingParts,
   beginNewCluster,
   encodeAddMember,
+  HistoryFile,
   joinExistingCluster,
   JoiningError,
   type JoiningParts,

@@ -10,6 +10,7 @@ import {
   type History,
   type LoadParts,
   readHistories,
+  summarizeTimelines,
 } from "../../backup/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { ObjectsError } from "../../io/objects.ts";
@@ -29,39 +30,40 @@ import { PatientObjects } from "./patient_objects.ts";
 
 export { recordRestoredFrom } from "./lineage.ts";
 
-/** The histories of one cluster, or of all. Rejects with a CommandError if there are none of that cluster. */
-export async function historiesAt(
-  address: string,
-  keyFile: string,
-  console: Console,
-  cluster?: string,
-): Promise<History[]> {
-  const objects = new PatientObjects(openObjects(address, keyFile, console.environment), console);
-  const log = await console.log();
-  const archive = new Archive({ objects, crypto: systemCrypto, compression: systemCompression, log });
+/** `isPatient`: it waits for an object store that fails. Rejects with BackupError if there is no backup. */
+export async function openArchive(address: string, keyFile: string, console: Console, isPatient = true): Promise<Archive> {
+  const plain = openObjects(address, keyFile, console.environment);
+  const objects = isPatient ? new PatientObjects(plain, console) : plain;
+  const archive = new Archive({ objects, crypto: systemCrypto, compression: systemCompression, log: await console.log() });
   await archive.open();
+  return archive;
+}
+
+/** The highest revision that any cluster in the backup has handed out. Clients may have seen it, whichever is restored. */
+export async function highestRevision(archive: Archive): Promise<number> {
+  return Math.max(0, ...(await summarizeTimelines(archive)).map(({ lastRevision }) => lastRevision));
+}
+
+/** The histories of one cluster, or of all. Rejects with a CommandError if there are none of that cluster. */
+export async function historiesIn(archive: Archive, cluster?: string): Promise<History[]> {
   const histories = await readHistories(archive, cluster);
   if (cluster === undefined || histories.length > 0) return histories;
   const others = new Set((await archive.timelines()).map(({ name }) => name.cluster).filter((id) => id !== cluster));
   const list = others.size === 0 ? "" : `, only ${[...others].join(", ")}`;
-  throw new CommandError(ExitCode.ERROR, `${objects.address} holds no cluster ${cluster}${list}`);
+  throw new CommandError(ExitCode.ERROR, `${archive.address} holds no cluster ${cluster}${list}`);
 }
 
 /** `all`: the histories that `--cluster` allows. `selected`: those among them that `--timeline` allows. */
 export async function selectedHistories(
   { flags, console }: Invocation,
-): Promise<{ all: History[]; selected: History[] }> {
+): Promise<{ archive: Archive; all: History[]; selected: History[] }> {
   const [address, wanted] = [flags.string("from"), flags.string("timeline")];
-  const all = await historiesAt(
-    address,
-    flags.string("backup-key-file"),
-    console,
-    flags.string("cluster") || undefined,
-  );
-  if (!flags.isSet("timeline")) return { all, selected: all };
+  const archive = await openArchive(address, flags.string("backup-key-file"), console);
+  const all = await historiesIn(archive, flags.string("cluster") || undefined);
+  if (!flags.isSet("timeline")) return { archive, all, selected: all };
   const exact = all.filter(({ id }) => id === wanted);
   const selected = exact.length > 0 ? exact : all.filter(({ id }) => id.startsWith(`${wanted}-`));
-  if (selected.length > 0) return { all, selected };
+  if (selected.length > 0) return { archive, all, selected };
   const ids = all.map(({ id }) => id).join(", ") || "none";
   throw new CommandError(ExitCode.ERROR, `${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
 }

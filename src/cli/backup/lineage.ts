@@ -6,6 +6,15 @@
 import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import process from "node:process";
+import type { History } from "../../cluster/membership/mod.ts";
+import { systemDisk } from "../../io/system/mod.ts";
+import { HistoryFile } from "../../member/mod.ts";
+
+/** Undefined for etcd, and where the archiver may not read the file: the timeline is then known by its cluster ID. */
+export async function historyOf(dataDirectory: string, cluster: string): Promise<History | undefined> {
+  const history = await HistoryFile.open(systemDisk, dataDirectory, cluster).then(({ record }) => record.history, () => {});
+  return history && Object.keys(history.marks).length + history.ancestors.length > 0 ? history : undefined;
+}
 
 function pathOf(dataDirectory: string): string {
   return join(dataDirectory, "backup", "restored-from");

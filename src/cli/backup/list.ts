@@ -1,9 +1,9 @@
 /** `backup list`: what can be restored. */
 
-import { exactTimeText, type History, NoBackupError, type Origin, type Span } from "../../backup/mod.ts";
+import { type Archive, summarizeTimelines, type TimelineSummary, exactTimeText, type History, NoBackupError, type Origin, type Span } from "../../backup/mod.ts";
 import { formatSize } from "../../base/size.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { asCommandError, historiesAt } from "./clusters.ts";
+import { asCommandError, historiesIn, openArchive } from "./clusters.ts";
 
 const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
   first: "",
@@ -15,12 +15,13 @@ const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
 
 export async function listBackups({ flags, console }: Invocation): Promise<number> {
   try {
-    const reading = historiesAt(flags.string("from"), flags.string("backup-key-file"), console);
-    if (flags.boolean("for-parent")) {
-      console.out(`${JSON.stringify({ clusters: await clustersOf(reading) })}\n`);
+    const isForParent = flags.boolean("for-parent");
+    const opening = openArchive(flags.string("from"), flags.string("backup-key-file"), console, !isForParent);
+    if (isForParent) {
+      console.out(`${JSON.stringify({ timelines: await summariesOf(opening) })}\n`);
       return ExitCode.SUCCESS;
     }
-    const histories = await reading;
+    const histories = await historiesIn(await opening);
     if (histories.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
     const clusters = [...Map.groupBy(histories, ({ timeline }) => timeline.name.cluster)];
     const startOf = (own: History[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
@@ -38,9 +39,9 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
 }
 
 /** None if there is no backup yet. Any other failure rejects: it says nothing about what the backup holds. */
-async function clustersOf(reading: Promise<History[]>): Promise<string[]> {
+async function summariesOf(opening: Promise<Archive>): Promise<TimelineSummary[]> {
   try {
-    return [...new Set((await reading).map(({ timeline }) => timeline.name.cluster))];
+    return await summarizeTimelines(await opening);
   } catch (error) {
     if (error instanceof NoBackupError) return [];
     throw error;

@@ -4,7 +4,8 @@ import { randomUUID } from "node:crypto";
 import {
   BackupError,
   caveatOf,
-  highestRevision,
+  ancestryOf,
+  latestHistory,
   parseMoment,
   type Replayed,
   stateAt,
@@ -16,7 +17,7 @@ import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
-import { asCommandError, loadParts, selectedHistories } from "./clusters.ts";
+import { asCommandError, highestRevision, loadParts, selectedHistories } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<number> {
@@ -34,8 +35,10 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   const line = new LiveLine(console);
   let found: Replayed | undefined;
   try {
-    const { all, selected } = await selectedHistories(invocation);
-    const newest = highestRevision(all);
+    const { archive, selected: allowed } = await selectedHistories(invocation);
+    const latest = flags.boolean("for-parent") ? latestHistory(allowed) : undefined;
+    const selected = latest === undefined ? allowed : [latest];
+    const newest = await highestRevision(archive);
     const parts = await loadParts(flags, console);
     const readState = async (progress: FileProgress) => {
       found = await stateAt(selected, target, { ...parts, progress }, (index) => {
@@ -51,9 +54,10 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
       const more = flags.integer("bump-revision");
       return more === 0n ? 0n : BigInt(Math.max(newest, revision) - revision) + more;
     };
+    const parent = () => ancestryOf(found!.history.timeline, found!.base);
     let place = output;
     if (isDry) await readState(new FileProgress(console));
-    else if (output === "") place = await writeStateDirectory(readState, { flags, console, bump });
+    else if (output === "") place = await writeStateDirectory(readState, { flags, console, bump, parent });
     else await writeStateFile(output, readState, { console, bump });
 
     const { state, ms, history } = found!;

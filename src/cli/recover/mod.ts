@@ -1,9 +1,9 @@
 /**
- * `keelson recover`: the survivor of a lost majority becomes a cluster of its own, with everything that it and the archive
+ * `keelson recover`: the survivor of a lost quorum becomes a cluster of its own, with everything that it and the archive
  * know. What may be missing is said before anything is done.
  *
  * Invariants
- * 1. Nothing is changed while the member runs, or while a majority could: then nothing is lost.
+ * 1. Nothing is changed while the member runs, or while a quorum could: then nothing is lost.
  * 2. The old directory is kept as it was, and at every moment a whole one stands under the member's name.
  * 3. The new cluster has another id, so members of the old one cannot reach into it.
  *
@@ -19,7 +19,8 @@ export const RECOVER: Command = {
   examples: ["recover --data-dir /var/lib/etcd", "recover --data-dir /var/lib/etcd --archive s3://bucket/prod"],
   description: "Recovers a cluster that has permanently lost its quorum. Reads the data directory of a\n" +
     "stopped survivor, reports what may be lost, asks for confirmation, and turns it into a\n" +
-    "new single-member cluster. The old directory is kept. Add other members with --join.",
+    "new single-member cluster. The old directory is kept. Other members then join it:\n" +
+    "by themselves with --cluster-peers, and otherwise with --join.",
   flags: [
     {
       name: "data-dir",

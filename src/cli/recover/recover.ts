@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import { completeLog, type End, highestRevision } from "../../backup/mod.ts";
+import { completeLog, type End } from "../../backup/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { timeText } from "../../base/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
-import type { OfflineState } from "../../member/mod.ts";
+import { HistoryFile, type OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, idText, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
@@ -65,11 +65,11 @@ async function recoverFrom(
   walDirectory: string,
   { flags, console }: Invocation,
 ): Promise<number> {
-  const { historiesAt, loadParts, recordRestoredFrom } = await archives();
+  const { highestRevision, historiesIn, loadParts, openArchive, recordRestoredFrom } = await archives();
   const [address, cluster] = [flags.string("archive"), idText(stopped.clusterId)];
-  const histories = address === "" ? [] : await historiesAt(address, flags.string("backup-key-file"), console, cluster);
-  const archive = address === "" ? undefined : {
-    histories,
+  const opened = address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
+  const archive = opened && {
+    histories: await historiesIn(opened, cluster),
     walDirectory: walDirectory || join(dataDirectory, "member", "wal"),
     appliedMs: stopped.timed?.ms,
   };
@@ -79,20 +79,23 @@ async function recoverFrom(
   const others = members.filter(({ id, isLearner }) => id !== self.id && !isLearner)
     .sort((a, b) => nameOf(a) < nameOf(b) ? -1 : 1);
   const answering = await whoAnswers(others, systemNetwork);
-  refuseWithQuorum(self, others, answering);
+  const { history, supersededBy } = (await HistoryFile.open(systemDisk, dataDirectory, cluster)).record;
+  // Such a member does not serve as it is, or lacks writes, whatever quorum its member list shows.
+  const isOutdated = supersededBy !== undefined || archivedCount > 0;
+  if (!isOutdated || answering.length > 0) refuseWithQuorum(self, others, answering);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
 
   // The last entries of the WAL may change the membership, and the others may have committed them.
-  const isComplete = archivedCount === 0 && [members, state.members].every((list) => isInEveryQuorum(self, list));
+  const isComplete = !isOutdated && [members, state.members].every((list) => isInEveryQuorum(self, list));
   console.out(describe({ stopped, self, others, answering, archived, archivedCount, state, isComplete }));
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
-  const newest = Math.max(state.revision, highestRevision(histories));
+  const newest = Math.max(state.revision, opened === undefined ? 0 : await highestRevision(opened));
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
   const hasAutopilot = await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;
   await writeLoneMember(
     state.buckets(),
     self,
-    { dataDirectory: places.lostData, walDirectory: places.lostWal, bump: BigInt(bump) },
+    { dataDirectory: places.lostData, walDirectory: places.lostWal, bump: BigInt(bump), parent: history },
     console,
   );
   if (state !== stopped.state) await state.close();
@@ -110,7 +113,7 @@ async function recoverFrom(
 function nextStepsText({ name, clientUrls }: ClusterMember, hasAutopilot: boolean): string {
   if (hasAutopilot) {
     return `Start all members with their flags unchanged: with --cluster-peers, the others join ${name} by themselves.\n` +
-      "If another member still has its old data directory, move that away first.\n";
+      "One that holds writes which the recovered data lacks stays stopped, and says so.\n";
   }
   return "Start it with its usual flags, but without --join. Then move the data directory of each other\n" +
     "member away, and start that member with\n" +

@@ -1,6 +1,7 @@
 /** A state that comes from elsewhere than a snapshot file, into a data directory or such a file. */
 
 import { dirname } from "node:path";
+import type { History } from "../../cluster/membership/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { InitialMember } from "../../member/mod.ts";
@@ -28,12 +29,14 @@ export interface StateTarget {
   readonly console: Console;
   /** How far the revision is raised; 0n: not at all. Asked once the state is there. */
   readonly bump: () => bigint;
+  /** The history that the state comes from. Also asked once it is there. */
+  readonly parent: () => History;
 }
 
 /** Makes the data directory that the flags of `snapshot restore` ask for. Returns its path. Throws a CommandError. */
 export async function writeStateDirectory(
   readState: ReadState,
-  { flags, console, bump }: StateTarget,
+  { flags, console, bump, parent }: StateTarget,
 ): Promise<string> {
   const plan = await planMember(flags, 0n);
   const interruption = new Interruption(console);
@@ -41,7 +44,7 @@ export async function writeStateDirectory(
     // Before anything long begins.
     await requireRoom(plan.dataDirectory, plan.walDirectory);
     const buckets = Buckets.ofState(await readState(interruption.progress));
-    await writeMember({ ...plan, bump: bump() }, buckets, console, interruption);
+    await writeMember({ ...plan, bump: bump(), parent: parent() }, buckets, console, interruption);
     return plan.dataDirectory;
   } catch (error) {
     throw asRestoreError(error);
@@ -54,7 +57,7 @@ export async function writeStateDirectory(
 export async function writeLoneMember(
   sources: readonly BucketSource[],
   member: InitialMember,
-  places: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump">,
+  places: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
   console: Console,
 ): Promise<void> {
   const interruption = new Interruption(console);
@@ -72,7 +75,7 @@ export async function writeLoneMember(
 export async function writeStateFile(
   path: string,
   readState: ReadState,
-  { console, bump }: Omit<StateTarget, "flags">,
+  { console, bump }: Omit<StateTarget, "flags" | "parent">,
 ): Promise<void> {
   const part = `${path}.part-${randomSuffix()}`;
   const interruption = new Interruption(console);

@@ -1,7 +1,7 @@
 /** The data directory of the only member so far of a new cluster, or of one of its first members, with contents from elsewhere. */
 
 import { dirname, join } from "node:path";
-import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { DiskError } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";
 import {
@@ -12,11 +12,14 @@ import {
   systemCrypto,
   systemDisk,
 } from "../../io/system/mod.ts";
-import { Bucket, encodeAddMember, encodeV2Store, type InitialMember, MetaKey } from "../../member/mod.ts";
+import { Bucket, encodeAddMember, encodeV2Store, HistoryFile, type InitialMember, MetaKey } from "../../member/mod.ts";
 import {
+  ancestorsAfter,
   bootstrapClusterId,
   bootstrapMemberId,
   type ClusterMember,
+  type Fork,
+  type History,
   idText,
   memberJson,
   Membership,
@@ -40,6 +43,7 @@ import { isVacant, StagedDirectory } from "./staging.ts";
 
 /** The term of all entries with which a restored log begins. */
 const FIRST_TERM = 1;
+const UNKNOWN_HISTORY: History = { clusterId: "", marks: {}, ancestors: [] };
 
 export interface MemberPlan {
   readonly dataDirectory: string;
@@ -51,13 +55,15 @@ export interface MemberPlan {
   readonly members: readonly ClusterMember[];
   /** How far the revision is raised; 0n: not at all. */
   readonly bump: bigint;
+  /** The history that the contents come from. Default: unknown, as for a snapshot file. */
+  readonly parent?: History;
 }
 
 /** The only member of a new cluster. A token that nobody else has makes it a stranger to every other cluster. */
 export function planLoneMember(
   member: InitialMember,
   token: string,
-  places: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump">,
+  places: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
 ): MemberPlan {
   return { ...places, ...identify([member], member.name, token) };
 }
@@ -151,6 +157,7 @@ export async function writeMember(
   console: Console,
   interruption: Interruption,
 ): Promise<void> {
+  const ancestors = await ancestorsOf(buckets, plan);
   await changeBuckets(buckets, plan, await console.log());
   const staged: StagedDirectory[] = [];
   try {
@@ -159,6 +166,8 @@ export async function writeMember(
     const snapDirectory = join(data.path, "member", "snap");
     await systemDisk.makeDirectory(snapDirectory);
     await buckets.write(join(snapDirectory, "db"), interruption.progress);
+    const file = await HistoryFile.open(systemDisk, data.path, idText(plan.clusterId));
+    await file.update(({ history }) => ({ history: { ...history, ancestors } }));
     interruption.check();
     const walName = await walNameOf(plan);
     if (walName === undefined) {
@@ -192,6 +201,22 @@ export function asRestoreError(reason: unknown): unknown {
     );
   }
   return asCommandError(error);
+}
+
+/** Call it before `changeBuckets`, which removes the traces of the old cluster. */
+async function ancestorsOf(buckets: Buckets, { parent = UNKNOWN_HISTORY }: MemberPlan): Promise<Fork[]> {
+  const metaOf = (name: string): number => {
+    const value = buckets.rows(Bucket.META).find(({ key }) => utf8Text(key) === name)?.value;
+    return value?.length === 8 ? Number(new DataView(value.buffer, value.byteOffset).getBigUint64(0)) : 0;
+  };
+  const last = await buckets.lastRevisionKey();
+  return ancestorsAfter(parent, {
+    memberIds: buckets.rows(Bucket.MEMBERS).map(({ key }) => utf8Text(key)),
+    term: metaOf(MetaKey.TERM),
+    index: metaOf(MetaKey.CONSISTENT_INDEX),
+    revision: Number(last && mainRevision(last, 0, last.length) || 1n),
+    ms: systemClock.wallMs(),
+  });
 }
 
 /** Makes the contents those of the new cluster. */

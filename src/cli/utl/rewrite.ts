@@ -57,6 +57,11 @@ export class Buckets {
     this.#sources.set(name, bucketOfRows(utf8(name), rows));
   }
 
+  /** The rows of a small bucket. */
+  rows(name: string): BoltRow[] {
+    return rowsOf(this.#source(name));
+  }
+
   empty(name: string): void {
     this.#sources.set(name, bucketOfRows(utf8(name), []));
   }

@@ -1,6 +1,7 @@
 /** The input and the output of every decision. */
 
-import type { Founder, ListedMember, Plan, Report } from "./report.ts";
+import { CONFLICT_PREFIX, type History, type ListedMember } from "../membership/mod.ts";
+import type { Founder, Plan, Report } from "./report.ts";
 
 /** The result of one round of requests for reports. */
 export interface View {
@@ -9,8 +10,14 @@ export interface View {
   readonly peers: readonly Report[];
   /** Addresses of `--cluster-peers` that gave no usable report, and names that did not resolve. */
   readonly silent: readonly Silence[];
-  /** The peer URLs that `--cluster-peers` lists; undefined where it is one name for all. */
-  readonly listed: readonly string[] | undefined;
+  /** The entries of `--cluster-peers`; undefined where it is one name for all. */
+  readonly listed: readonly Listing[] | undefined;
+  /** The peer URLs of those peers that `--cluster-peers` leads to. Others were found only through the member list. */
+  readonly discovered: ReadonlySet<string>;
+  /** The timelines of the backup, in the order in which they began. Empty until it has been read. */
+  readonly archived: readonly ArchivedHistory[];
+  /** The IDs that this member knows to have been removed. */
+  readonly removed: readonly string[];
   /** `--backup-to`, for messages. */
   readonly backupUrl: string;
   readonly learnersMax: number;
@@ -18,6 +25,24 @@ export interface View {
   readonly contacts: ReadonlyMap<string, Contact>;
   /** How long this member has been the leader; 0 if it is not. */
   readonly leadingMs: number;
+  /** How long this member has taken part in Raft; 0 if it does not. */
+  readonly runningMs: number;
+}
+
+export interface Listing {
+  readonly address: string;
+  /** The name of the member that responded there last; undefined if none has yet. */
+  readonly name: string | undefined;
+}
+
+export interface ArchivedHistory {
+  readonly history: History;
+  readonly lastIndex: number;
+  /** By the clocks of its archivers, in milliseconds since 1970. */
+  readonly beganMs: number;
+  readonly endMs: number;
+  /** How long ago it began. */
+  readonly ageMs: number;
 }
 
 export interface Silence {
@@ -49,6 +74,11 @@ export type Action =
   | { readonly kind: "apply"; readonly clusterId: string }
   /** Enter the stage "starting" for good, with the disk's ID as member ID. */
   | { readonly kind: "join"; readonly clusterId: string; readonly members: readonly ListedMember[] }
+  /**
+   * Take no part in Raft and serve no client: until the next decision, until the process is restarted, or for as long as no
+   * peer serves this history. In the last case the reason is recorded as `supersededBy`.
+   */
+  | { readonly kind: "hold"; readonly lasts: "round" | "process" | "disk" }
   /** Stop, set the data aside, and continue as an empty disk. */
   | { readonly kind: "set_aside" }
   | { readonly kind: "add_learner"; readonly id: string; readonly peerUrl: string }
@@ -63,10 +93,25 @@ export type Decision = Action & { readonly reason: string };
 export const NOTHING: Decision = { kind: "none", reason: "" };
 
 /** `recover` refuses to run while other members are reachable, and an empty one counts. */
-export const RECOVERY_ADVICE = "stop all members, run keelson recover on a survivor, and start them again";
+export const RECOVERY_ADVICE = "stop all members, run keelson recover on the survivor with the newest data, and start them again";
 
 export function wait(reason: string): Decision {
   return { kind: "wait", reason };
+}
+
+/** A reason to wait that `status` counts as a problem. */
+export function conflict(reason: string): Decision {
+  return wait(CONFLICT_PREFIX + reason);
+}
+
+export function hold(reason: string, lasts: "round" | "process" | "disk"): Decision {
+  return { kind: "hold", lasts, reason: reason.startsWith(CONFLICT_PREFIX) ? reason : CONFLICT_PREFIX + reason };
+}
+
+/** The first action; if there is none, every reason to wait. */
+export function combine(decisions: readonly Decision[]): Decision {
+  const action = decisions.find(({ kind }) => kind !== "wait");
+  return action ?? (decisions.length === 0 ? NOTHING : wait(decisions.map(({ reason }) => reason).join("; ")));
 }
 
 /** Orders names as people do: db2 before db10. The same on every machine, whatever its locale. */

@@ -60,14 +60,15 @@ function keepPromise({ peers, own }: View, plan: Plan): Decision {
 function draftOf(view: View): Draft | string {
   const { own, peers, silent, listed } = view;
   const all = [own, ...peers].sort(byName);
-  if (silent.length > 0) {
-    const missing = silent.map(({ address, reason }) => `${address} (${reason})`).sort().join(", ");
-    return `a new cluster needs a response from every peer; waiting for ${missing}`;
-  }
+  const missing = silent.map(({ address, reason }) => `${address} (${reason})`).sort().join(", ");
   const started = all.filter(({ stage }) => stage !== "empty");
-  if (started.length > 0) return `waiting for ${namesOf(started)} to start`;
-  const problem = sizeDisagreement(all) ?? duplicateProblem(all);
-  if (problem !== undefined) return problem;
+  const problems = [
+    silent.length > 0 && `a new cluster needs a response from every peer; waiting for ${missing}`,
+    started.length > 0 && `waiting for ${namesOf(started)} to start`,
+    sizeDisagreement(all),
+    duplicateProblem(all),
+  ].filter(Boolean);
+  if (problems.length > 0) return problems.join("; ");
   if (all.length < own.size) return `a new cluster needs all ${own.size} members; found only ${namesOf(all)}`;
   if (all.length > own.size && listed === undefined) {
     return `--cluster-peers resolves to ${all.length} empty members (${namesOf(all)}), but the size is ${own.size}: ` +
@@ -118,6 +119,8 @@ function foundersOf(reports: readonly Report[], size: number): Founder[] {
 }
 
 function duplicateProblem(all: readonly Report[]): string | undefined {
+  const copy = all.find((report, i) => all.findIndex(({ disk }) => disk === report.disk) !== i);
+  if (copy !== undefined) return `the data directory of ${copy.name} is a copy of another member's: empty it`;
   const twin = all.find((report, i) => all.findIndex(({ name }) => name === report.name) !== i);
   return twin && `two members are named ${twin.name}: give each its own --name`;
 }

@@ -1,5 +1,6 @@
-/** The decision of a member whose disk is empty. */
+/** The decision of a member whose disk is empty, or has a database without its WAL. */
 
+import { SPARE_TEXT } from "../membership/mod.ts";
 import { type Decision, namesOf, RECOVERY_ADVICE, type View, wait } from "./decision.ts";
 import { decideFounding } from "./founding.ts";
 import type { ClusterReport } from "./report.ts";
@@ -36,6 +37,23 @@ export function decideEmpty(view: View): Decision {
   return { kind: "apply", clusterId, reason: `waiting to join cluster ${clusterId}${obstacleOf(view, home)}` };
 }
 
+/**
+ * A WAL that is missing may be on a volume that is not mounted, and the database may be the last copy of the keys. It is
+ * moved only if the cluster that knows this member serves without it.
+ */
+export function decideWithoutWal({ own, peers }: View): Decision {
+  const leader = peers.find(({ cluster }) =>
+    cluster?.isLeader && (cluster.removed.includes(own.disk) || cluster.members.some(({ id }) => id === own.disk))
+  );
+  if (leader !== undefined) {
+    return { kind: "set_aside", reason: `the WAL of this member is missing, and ${leader.name} leads its cluster` };
+  }
+  return wait(
+    "the data directory has a database, but the WAL is missing. Mount its volume, or correct --wal-dir. If it is lost " +
+      "and no other member has the data, run keelson snapshot restore member/snap/db --skip-hash-check",
+  );
+}
+
 function clusterIds(reports: readonly ClusterReport[]): string[] {
   return [...new Set(reports.map(({ clusterId }) => clusterId))].sort();
 }
@@ -43,12 +61,13 @@ function clusterIds(reports: readonly ClusterReport[]): string[] {
 /** Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report. */
 function obstacleOf({ own, peers }: View, home: readonly ClusterReport[]): string {
   if (!home.some(({ hasLeader }) => hasLeader)) {
-    return ", which has no leader. If most of its members have lost their data, " + RECOVERY_ADVICE;
+    return ", which has no leader. Check that this member's volume is mounted. If most members have lost their data, " +
+      RECOVERY_ADVICE;
   }
   const voters = home[0].members.filter(({ isLearner }) => !isLearner);
   const twin = peers.find(({ name, cluster }) => name === own.name && cluster?.clusterId === home[0].clusterId);
   if (twin !== undefined) return `, whose member at ${twin.peerUrl} is also named ${own.name}: choose another --name`;
   if (voters.some(({ name }) => name === own.name)) return "";
   const size = peers.find(({ cluster }) => cluster === home[0])!.size;
-  return voters.length >= size ? `, which is complete at size ${size}: this member is a spare` : "";
+  return voters.length >= size ? `, which is complete at size ${size}: ${SPARE_TEXT}` : "";
 }

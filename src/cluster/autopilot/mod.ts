@@ -11,15 +11,29 @@
  * 3. An identity belongs to one disk. An empty disk draws a new ID, and starts only under that ID or in a plan that
  *    names it.
  * 4. A member that is only away keeps its place until the size shrinks or a replacement has caught up.
- * 5. No action deletes data.
+ * 5. No action deletes data, and data is set aside only on a peer's evidence that the cluster has all its writes.
+ * 6. Of two histories of one cluster, and of two disks with one identity, at most one serves once they see each other.
  *
- * Read: report, decision, founding, joining, steering (with roster, resizing and ordinals), journal.
+ * Read: report, decision, founding, joining, histories (with holders, losses and archived), steering (with roster,
+ * resizing and ordinals), journal.
  */
 
-export type { Action, Contact, Decision, Silence, View } from "./decision.ts";
-export { decideEmpty } from "./joining.ts";
+export {
+  type Action,
+  type ArchivedHistory,
+  type Contact,
+  type Decision,
+  type Listing,
+  combine,
+  type Silence,
+  type View,
+  wait,
+} from "./decision.ts";
+export { judgeData } from "./histories.ts";
+export { isOnlyVoter, learnHistory, startsAfter } from "./holders.ts";
+export { decideEmpty, decideWithoutWal } from "./joining.ts";
 export { Journal, type JournalEntry } from "./journal.ts";
-export type { BackupState, ClusterReport, Founder, ListedMember, Plan, Report } from "./report.ts";
+export type { BackupState, ClusterReport, DataReport, Founder, Plan, Report } from "./report.ts";
 export { AWAY_REMOVAL_MS, AWAY_REPLACEMENT_MS, UNSTARTED_REMOVAL_MS } from "./resizing.ts";
 export { isParked } from "./roster.ts";
 export { decideMember, LEADER_SETTLING_MS } from "./steering.ts";

@@ -1,8 +1,12 @@
 /** What a member says of itself. On the peer port it is this object as JSON (frozen; fields may be added). IDs are hexadecimal. */
 
+import type { ListedMember, Standing } from "../membership/mod.ts";
+
 export interface Report {
   /** Random, drawn when the data directory was found empty. A disk that joins uses it as its member ID. */
   readonly disk: string;
+  /** Random for each process, which tells copies of one disk apart. Earlier releases have none. */
+  readonly instance?: string | undefined;
   readonly name: string;
   /** The peer URL that it advertises now. */
   readonly peerUrl: string;
@@ -23,6 +27,16 @@ export interface Report {
   readonly restoresIfEmpty: boolean;
   /** Present in the stage "member". */
   readonly cluster?: ClusterReport | undefined;
+  /** Present once it has opened its data. */
+  readonly data?: DataReport | undefined;
+}
+
+export interface DataReport extends Standing {
+  /**
+   * "held": it takes no part in Raft, and decides again in every round. "stopped": the same, until it is restarted.
+   * "serving": it runs, and has had a leader in the last few seconds.
+   */
+  readonly state: "held" | "stopped" | "running" | "serving";
 }
 
 /** What `--backup-to` holds. "none": the flag is not set. "unknown": not read yet, or unreadable. */
@@ -51,12 +65,6 @@ export interface ClusterReport {
   readonly members: readonly ListedMember[];
   /** IDs that the cluster has removed; at least that of the member that asked, if it is one. */
   readonly removed: readonly string[];
-}
-
-export interface ListedMember {
-  readonly id: string;
-  /** Empty until a member that joined has started. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly isLearner: boolean;
+  /** From a leader: the last entry that the member that asked has acknowledged. */
+  readonly acknowledged?: number | undefined;
 }

@@ -1,6 +1,6 @@
 /** The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say. */
 
-import { type Decision, sizeDisagreement, wait } from "./decision.ts";
+import { type Decision, type Listing, sizeDisagreement, wait } from "./decision.ts";
 import { isBeyondOrdinals } from "./ordinals.ts";
 import type { Report } from "./report.ts";
 import { hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
@@ -24,7 +24,7 @@ export function replaceWiped(roster: Roster): Decision | undefined {
 export function shrink(roster: Roster): Decision | undefined {
   const { voters, view: { own: { size } } } = roster;
   if (voters.length <= size) return undefined;
-  const doubt = sizeDoubt(roster);
+  const doubt = sizeDoubt(roster) ?? listingDoubt(roster);
   if (doubt !== undefined) return wait(`not shrinking to ${size}: ${doubt}`);
   const reason = `the cluster has ${voters.length} voters, and its size is ${size}`;
   const last = voters.toReversed();
@@ -63,12 +63,10 @@ export function settleLearners(roster: Roster): Decision | undefined {
 }
 
 export function grow(roster: Roster): Decision | undefined {
-  const { seats, voters, learners, applicants, view: { own: { size }, learnersMax, listed } } = roster;
+  const { seats, voters, learners, applicants, view: { own: { size }, learnersMax } } = roster;
   if (!hasVacancy(roster)) return undefined;
   const strangers = applicants.filter((report) => !seats.some(({ name }) => name === report.name));
-  // A listed host may advertise another URL than the listed one.
-  const applicant = strangers.find((report) => isWanted(roster, report)) ??
-    (listed !== undefined && !hasSuccessor(roster) ? strangers[0] : undefined);
+  const applicant = strangers.find((report) => isWanted(roster, report));
   if (applicant === undefined) {
     if (voters.length >= size || learners.some(({ report }) => report !== undefined)) return undefined;
     return wait(`the cluster has ${voters.length} of ${size} voters; waiting for an empty member at --cluster-peers`);
@@ -126,17 +124,43 @@ function sizeDoubt({ voters }: Roster): string | undefined {
   return sizeDisagreement(reportsOf(voters));
 }
 
+/** Undefined unless some member is not listed, and it is not known which. */
+function listingDoubt(roster: Roster): string | undefined {
+  const { unlisted, unknown } = matchListings(roster);
+  if (unknown.length === 0 || unlisted.length <= unknown.length) return undefined;
+  return `${unknown.join(", ")} has not responded, and may be any of ${labelsOf(unlisted)}`;
+}
+
 function reportsOf(seats: readonly Seat[]): Report[] {
   return seats.flatMap(({ report }) => report ?? []);
 }
 
 /** The configuration itself says that this member is to go. */
-export function isDeparting(roster: Roster, { name, peerUrls }: Pick<Seat, "name" | "peerUrls">): boolean {
-  const { seats, view: { own, peers, listed } } = roster;
-  if (listed !== undefined) return !peerUrls.some((url) => listed.includes(url));
-  return isBeyondOrdinals(name, own.size, [...seats, ...peers].map(({ name }) => name));
+export function isDeparting(roster: Roster, seat: Seat): boolean {
+  if (roster.view.listed === undefined) return isBeyondSize(roster, seat.name);
+  const { unlisted, unknown } = matchListings(roster);
+  return unknown.length === 0 && unlisted.includes(seat);
 }
 
 function isWanted(roster: Roster, { name, peerUrl }: Report): boolean {
-  return !isDeparting(roster, { name, peerUrls: [peerUrl] });
+  const { listed, discovered } = roster.view;
+  return listed === undefined ? !isBeyondSize(roster, name) : discovered.has(peerUrl);
+}
+
+function isBeyondSize({ seats, view: { own, peers } }: Roster, name: string): boolean {
+  return isBeyondOrdinals(name, own.size, [...seats, ...peers].map(({ name }) => name));
+}
+
+/**
+ * A listed host is the member that responds there, whatever URL that advertises. Only a host that has never responded is
+ * matched by its URL. `unknown`: the hosts that remain, each of which may be any of the `unlisted` members.
+ */
+function matchListings({ seats, view: { listed = [] } }: Roster): { unlisted: Seat[]; unknown: string[] } {
+  const isAt = ({ name, address }: Listing, seat: Seat) =>
+    name === undefined ? seat.peerUrls.includes(address) : name === (seat.report?.name ?? seat.name);
+  return {
+    unlisted: seats.filter((seat) => !listed.some((listing) => isAt(listing, seat))),
+    unknown: listed.filter((listing) => listing.name === undefined && !seats.some((seat) => isAt(listing, seat)))
+      .map(({ address }) => address),
+  };
 }

@@ -1,8 +1,9 @@
 /** A member's cluster as its view shows it: who is up, who is away, and who waits to be added. */
 
-import { quorumOf } from "../membership/mod.ts";
+import { isSameHistory, type ListedMember, quorumOf } from "../membership/mod.ts";
 import { byName, type View } from "./decision.ts";
-import type { ClusterReport, ListedMember, Report } from "./report.ts";
+import { holderOf } from "./holders.ts";
+import type { ClusterReport, DataReport, Report } from "./report.ts";
 
 export interface Seat extends ListedMember {
   /** The name, or the peer URL of a member that has not started. */
@@ -32,13 +33,16 @@ export interface Roster {
 export function rosterOf(view: View, cluster: ClusterReport): Roster {
   const { own, peers, contacts } = view;
   const { clusterId, memberId, members } = cluster;
+  const { history } = holderOf(own)!;
   const seats = members.map((member): Seat => {
     const isOwn = member.id === memberId;
-    const report = isOwn
-      ? own
-      : peers.find(({ cluster, disk }) =>
-        cluster === undefined ? disk === member.id : cluster.clusterId === clusterId && cluster.memberId === member.id
-      );
+    const claims = peers.filter(({ cluster, disk, data }) =>
+      data === undefined
+        ? (cluster === undefined ? disk === member.id : cluster.clusterId === clusterId && cluster.memberId === member.id)
+        : data.memberId === member.id && isSameHistory(data.history, history) && isTakingPart(data)
+    );
+    // Of two copies of one disk, the one at the recorded address counts.
+    const report = isOwn ? own : claims.find(({ peerUrl }) => member.peerUrls.includes(peerUrl)) ?? claims[0];
     const { connectedMs, awayMs = 0 } = contacts.get(member.id) ?? {};
     return {
       ...member,
@@ -61,6 +65,10 @@ export function rosterOf(view: View, cluster: ClusterReport): Roster {
       stage === "empty" && joins === clusterId && !members.some(({ id }) => id === disk)
     ).sort(byName),
   };
+}
+
+function isTakingPart({ state }: DataReport): boolean {
+  return state === "running" || state === "serving";
 }
 
 export function hasQuorum(voters: readonly Seat[]): boolean {

@@ -1,7 +1,10 @@
 /** The decision of a member that belongs to a cluster. Only the leader changes it. */
 
 import { quorumOf } from "../membership/mod.ts";
-import { type Decision, namesOf, NOTHING, RECOVERY_ADVICE, sizeDisagreement, type View, wait } from "./decision.ts";
+import { noteBackup } from "./archived.ts";
+import { combine, type Decision, namesOf, RECOVERY_ADVICE, sizeDisagreement, type View, wait } from "./decision.ts";
+import { judgeData, noteConflicts } from "./histories.ts";
+import { holdersOf } from "./holders.ts";
 import { AWAY_REMOVAL_MS, grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
 import { hasQuorum, labelsOf, type Roster, rosterOf } from "./roster.ts";
 
@@ -10,28 +13,29 @@ export const LEADER_SETTLING_MS = 3000;
 /** Entries by which a successor may lag: writes pause until it has caught up. */
 const SUCCESSOR_LAG_MAX = 5000;
 
-/** In the order of urgency. The first action wins; if there is none, the first reason to wait. */
+/** In the order of urgency. */
 const STEPS = [followMoves, replaceWiped, shrink, settleLearners, grow, followPriority, noteAnomalies];
 
 export function decideMember(view: View): Decision {
+  return judgeData(view) ?? combine([...noteConflicts(view), ...steer(view), ...noteBackup(view)]);
+}
+
+function steer(view: View): Decision[] {
   const cluster = view.own.cluster!;
-  const { clusterId, memberId } = cluster;
-  if (view.peers.some(({ cluster }) => cluster?.clusterId === clusterId && cluster.removed.includes(memberId))) {
-    return { kind: "set_aside", reason: "the cluster has removed this member" };
-  }
   const roster = rosterOf(view, cluster);
-  if (!cluster.isLeader) return (cluster.hasLeader ? undefined : noteLostQuorum(roster)) ?? NOTHING;
+  if (!cluster.hasLeader) return [noteLostQuorum(roster) ?? wait("waiting for a leader")];
+  if (!cluster.isLeader) return cluster.isReady ? [] : [wait("not ready: catching up, in quarantine, or its disk stalls")];
   if (!hasQuorum(roster.voters)) {
     const down = labelsOf(roster.voters.filter(({ isUp }) => !isUp));
-    return wait(`changing nothing: too few voters report that they are ready; waiting for ${down}`);
+    return [wait(`changing nothing: too few voters report that they are ready; waiting for ${down}`)];
   }
-  const decisions = STEPS.flatMap((step) => step(roster) ?? []);
-  return decisions.find(({ kind }) => kind !== "wait") ?? decisions[0] ?? NOTHING;
+  return STEPS.flatMap((step) => step(roster) ?? []);
 }
 
 function followMoves({ seats }: Roster): Decision | undefined {
   const moves = seats.flatMap((seat) => {
-    const peerUrl = seat.report?.peerUrl;
+    // A member that is still opening its data may turn out to be a copy.
+    const peerUrl = seat.report?.cluster && seat.report.peerUrl;
     if (peerUrl === undefined || seat.peerUrls.includes(peerUrl)) return [];
     return { seat, peerUrl, holder: seats.find(({ peerUrls }) => peerUrls.includes(peerUrl)) };
   });
@@ -58,18 +62,20 @@ function followPriority(roster: Roster): Decision | undefined {
   return { kind: "transfer", id: best.id, reason: `transferring leadership to ${best.label}: ${why}` };
 }
 
-function noteAnomalies({ view, cluster, voters }: Roster): Decision | undefined {
+function noteAnomalies({ view, cluster, voters }: Roster): Decision[] {
+  const rivalUrls = holdersOf(view).rivals.map(({ peerUrl }) => peerUrl);
   const foreign = view.peers.filter((peer) =>
-    peer.cluster !== undefined && peer.cluster.clusterId !== cluster.clusterId
+    peer.cluster !== undefined && peer.cluster.clusterId !== cluster.clusterId && !rivalUrls.includes(peer.peerUrl)
   );
-  if (foreign.length > 0) return wait(`ignoring ${namesOf(foreign)} at --cluster-peers: it belongs to another cluster`);
-  const disagreement = sizeDisagreement(voters.flatMap(({ report }) => report ?? []));
-  if (disagreement !== undefined) return wait(disagreement);
   const away = voters.filter(({ isAway }) => isAway);
-  if (away.length === 0) return undefined;
-  return wait(
+  const unready = voters.filter(({ report }) => report?.cluster?.isReady === false);
+  return [
+    foreign.length > 0 && `ignoring ${namesOf(foreign)} at --cluster-peers: it belongs to another cluster`,
+    sizeDisagreement(voters.flatMap(({ report }) => report ?? [])),
+    away.length > 0 &&
     `${labelsOf(away)} ${away.length === 1 ? "is away, and keeps its place" : "are away, and keep their places"}`,
-  );
+    unready.length > 0 && `waiting for ${labelsOf(unready)} to serve`,
+  ].flatMap((reason) => reason ? wait(reason) : []);
 }
 
 function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Decision | undefined {
@@ -80,7 +86,7 @@ function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Dec
   const start = `no quorum, so nothing is changed: ${needed} of ${voters.length} voters are needed`;
   if (voters.length - wiped.length < needed) {
     return wait(
-      `${start}, and ${labelsOf(wiped)} came back empty. Put their data back, or ${RECOVERY_ADVICE}`,
+      `${start}, and ${labelsOf(wiped)} came back empty. Check that their volumes are mounted. If their data is lost, ${RECOVERY_ADVICE}`,
     );
   }
   const stages = size < needed

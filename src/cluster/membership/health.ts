@@ -79,6 +79,12 @@ const CLOCK_OFFSET_MS_MAX = 2000;
 /** Among the errors in the Status response of a member with known damage. */
 export const DAMAGED_STATUS_TEXT = "keelson: this member's data is damaged";
 
+/** Marks a reason of the autopilot that is about two histories, or two disks with one identity. */
+export const CONFLICT_PREFIX = "conflict: ";
+
+/** Ends the reason of an empty member that waits although nothing is wrong. */
+export const SPARE_TEXT = "this member is a spare";
+
 const ALARM_REMEDIES: Readonly<Record<string, string>> = {
   NOSPACE: "delete keys, run `compaction` (on etcd also `defrag`), then `alarm disarm`",
   CORRUPT: "compare `endpoint hashkv --cluster`, replace the member that differs, then `alarm disarm`",

@@ -11,7 +11,7 @@
  *
  * Absent: how other members are (who can be reached, how far a learner is). Only `health` says what that means, when told.
  *
- * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; health.
+ * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; history, standing; health.
  */
 export { type ChangeError, ChangeType, type MembershipChange, readChange } from "./change.ts";
 export { MembershipError } from "./error.ts";
@@ -19,17 +19,31 @@ export {
   certificateFinding,
   clockOffsetOf,
   type ClusterHealth,
+  CONFLICT_PREFIX,
   DAMAGED_STATUS_TEXT,
   type Finding,
   findingsOf,
   lostQuorumText,
   type Measurements,
   SLOW_DISK_REMEDY,
+  SPARE_TEXT,
   summaryOf,
 } from "./health.ts";
+export {
+  ancestorsAfter,
+  compareLogs,
+  type Fork,
+  forkFrom,
+  type History,
+  isHistory,
+  isSameHistory,
+  type LogPosition,
+  successorOf,
+} from "./history.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";
 export { Membership, type MembershipRecords } from "./membership.ts";
 export { RefusedMembers } from "./refused_members.ts";
+export type { HistoryRecord, ListedMember, OpenedData, Standing } from "./standing.ts";
 export { canAddVoter, canPromoteLearner, canRemoveVoter, quorumOf, votersOf } from "./strict_check.ts";
 export { compareVersions, parseVersion, type Version } from "./version.ts";

@@ -40,7 +40,7 @@ export interface IntegritySubsystem {
 
 export function assembleIntegrity(
   core: Core,
-  links: IntegrityLinks & Pick<FirstContactParts, "askOrigin">,
+  links: IntegrityLinks & Pick<FirstContactParts, "askOrigin" | "data">,
 ): IntegritySubsystem {
   const parts = sharedParts(core, links);
   const { options, tasks, memberId, directory, settings, lineage } = parts;
@@ -59,6 +59,7 @@ export function assembleIntegrity(
   const firstContact = new FirstContact({
     ...parts,
     hashRows: (store, settle) => hashStore(core, store, "hashRows", 0, settle),
+    data: links.data,
     askOrigin: links.askOrigin,
   });
   const start = (): void => {

@@ -3,14 +3,15 @@
  *
  * Members that were restored from different snapshots, or of which only some were restored, have identical Raft logs. Raft
  * would join them into one cluster whose members return different data, and a later snapshot from the leader would overwrite
- * the restored data. So a restored member describes its initial state (its origin) before it joins Raft, and exchanges no Raft
- * message with another initial member until that one has reported the same origin. Members that start empty, and members
- * that are added later, refuse no peer.
+ * the restored data. So would a disk from an earlier restore or founding with the same command line. An initial member
+ * therefore describes its initial state (its origin) before it joins Raft, and exchanges no Raft message with another initial
+ * member until that one has reported the same origin, and marks that do not contradict its own (membership/history.ts).
+ * Members that are added later refuse no peer.
  */
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import { type History, idText, isHistory, isSameHistory, type Membership, type OpenedData } from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import type { KvHashSettle } from "./kv_hash.ts";
 import type { Lineage } from "./lineage.ts";
@@ -27,6 +28,8 @@ export interface OriginReport {
   readonly origin: string;
   /** Its log has an entry from an elected leader. */
   readonly hasJoined: boolean;
+  /** Missing in earlier releases. */
+  readonly history?: History | undefined;
 }
 
 export interface FirstContactParts {
@@ -36,6 +39,7 @@ export interface FirstContactParts {
   readonly membership: Membership;
   readonly keyspace: Keyspace;
   readonly lineage: Lineage;
+  readonly data: OpenedData;
   /** See OriginReport. */
   readonly hasJoined: () => boolean;
   readonly hashRows: (store: Store, settle: KvHashSettle) => void;
@@ -67,7 +71,7 @@ export class FirstContact {
       const others = membership.list().map(({ id }) => id).filter((id) => id !== memberId);
       const origin = others.length === 0 ? "" : await this.#describeState();
       if (this.#isStopped) return;
-      await lineage.update(() => ({ origin, unverified: origin === "" ? [] : others, hasAgreed: false }));
+      await lineage.update(() => ({ origin, unverified: others, hasAgreed: false }));
     }
     for (const id of lineage.record.unverified) this.#doubted.add(id);
   }
@@ -84,7 +88,12 @@ export class FirstContact {
 
   /** Whether Raft messages may be exchanged with this peer. */
   admits(id: bigint): boolean {
-    const { lineage: { record: { unverified } }, membership, hasJoined } = this.#parts;
+    const { lineage: { record: { unverified } }, membership, memberId, hasJoined, data } = this.#parts;
+    // A member that was restored alone may have the ID of one that the old cluster still calls.
+    const isStranger = membership.get(id) === undefined && data.file.record.history.ancestors.length > 0;
+    if (isStranger && membership.list().map(({ id }) => id).join() === String(memberId) && !data.standing().isChanging) {
+      return false;
+    }
     if (unverified.length === 0) return true;
     if (unverified.includes(id)) return false;
     // A member that was added later holds a copy of the data of some initial member, which may be one that differs.
@@ -92,7 +101,7 @@ export class FirstContact {
   }
 
   /**
-   * Responds to a peer. A restored peer invites this member to ask in return, so that a member that started empty also notices
+   * Responds to a peer. An initial member invites this one to ask in return, so that one that has verified it before also notices
    * the difference, and learns it from the peer's own address and not from an unauthenticated request.
    */
   answer(inviter: bigint | undefined): OriginReport {
@@ -101,7 +110,7 @@ export class FirstContact {
       this.#inviting.add(inviter);
       void this.#compare(inviter, false).finally(() => this.#inviting.delete(inviter));
     }
-    return { origin: lineage.record.origin, hasJoined: hasJoined() };
+    return { origin: lineage.record.origin, hasJoined: hasJoined(), history: this.#parts.data.file.record.history };
   }
 
   /** Leaves out what may differ between copies of one state, such as the remaining TTLs of leases. */
@@ -126,12 +135,18 @@ export class FirstContact {
 
   /** Returns true if the peer's origin differs. */
   async #compare(id: bigint, invites: boolean): Promise<boolean> {
-    const report = await this.#parts.askOrigin(id, invites);
+    const { askOrigin, hasJoined, lineage, data } = this.#parts;
+    const hadJoined = hasJoined();
+    const report = await askOrigin(id, invites);
     if (this.#isStopped) return false;
     // etcd and older releases report no origin. They are compared by their hashes later.
-    if (report === undefined || report === "other_program" || report.origin === this.#parts.lineage.record.origin) {
+    // Before either has joined, a member may still be restored again.
+    const isAlike = ({ origin, history, hasJoined }: OriginReport): boolean =>
+      origin === lineage.record.origin &&
+      (history === undefined || !(hadJoined || hasJoined) || isSameHistory(history, data.file.record.history));
+    if (report === undefined || report === "other_program" || isAlike(report)) {
       this.#doubted.delete(id);
-      if (report !== undefined) await this.#accept(id);
+      if (report !== undefined) await this.#accept(id, report === "other_program" ? undefined : report.history);
       return false;
     }
     this.#doubted.add(id);
@@ -139,11 +154,17 @@ export class FirstContact {
     return true;
   }
 
-  async #accept(id: bigint): Promise<void> {
-    const { lineage, log } = this.#parts;
-    await lineage.update(({ unverified }) => ({ unverified: unverified.filter((other) => other !== id) })).catch(
-      (error: Error) => log.warn("cannot record that a peer was verified; retrying", { "error": error.message }),
-    );
+  async #accept(id: bigint, theirs?: History): Promise<void> {
+    const { lineage, log, data } = this.#parts;
+    const mark = theirs?.marks[idText(id)];
+    try {
+      if (mark !== undefined) {
+        await data.file.update(({ history }) => ({ history: { ...history, marks: { ...history.marks, [idText(id)]: mark } } }));
+      }
+      await lineage.update(({ unverified }) => ({ unverified: unverified.filter((other) => other !== id) }));
+    } catch (error) {
+      log.warn("cannot record that a peer was verified; retrying", { "error": (error as Error).message });
+    }
   }
 
   async #onDifferent(id: bigint, report: OriginReport): Promise<void> {
@@ -170,6 +191,7 @@ export class FirstContact {
         "remote-peer-id": idText(id),
         "local-initial-state": lineage.record.origin || "empty",
         "remote-initial-state": origin || "empty",
+        ...origin === lineage.record.origin && { "reason": "one of them is from an earlier restore or founding" },
       },
     );
   }
@@ -177,6 +199,7 @@ export class FirstContact {
 
 /** Returns undefined unless parsed JSON is a report. */
 export function asOriginReport(fields: Record<string, unknown> | undefined): OriginReport | undefined {
-  const { origin, hasJoined } = fields ?? {};
-  return typeof origin === "string" && typeof hasJoined === "boolean" ? { origin, hasJoined } : undefined;
+  const { origin, hasJoined, history } = fields ?? {};
+  if (typeof origin !== "string" || typeof hasJoined !== "boolean") return undefined;
+  return { origin, hasJoined, history: isHistory(history) ? history : undefined };
 }

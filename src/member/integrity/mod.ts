@@ -31,7 +31,7 @@
 export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";
 export { CorruptionError } from "./corruption.ts";
 export { asOriginReport, type OriginReport } from "./first_contact.ts";
-export { parseObject } from "./json_file.ts";
+export { parseObject, writeJsonFile } from "./json_file.ts";
 export { hashStore, type KvHashError, type KvHashSettle } from "./kv_hash.ts";
 export type { KvHash, PeerHashError, RepairResponse } from "./parts.ts";
 export { asPosition, type Position, positioned } from "./position.ts";

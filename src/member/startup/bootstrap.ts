@@ -24,6 +24,7 @@ import {
   idText,
   memberJson,
   type Membership,
+  type OpenedData,
 } from "../../cluster/membership/mod.ts";
 import {
   type ConfState,
@@ -48,12 +49,17 @@ import {
 } from "../../storage/wal/mod.ts";
 import { type CheckpointState, createDatabase, loadDatabase, type LoadedDatabase } from "../database/mod.ts";
 import { entriesOfLoneMember, refuseQuarantined } from "./force_new_cluster.ts";
+import { openData } from "./opened_data.ts";
 import { learnersProblem } from "../cluster/mod.ts";
 
 /** Bytes of committed entries that raft hands out at once. */
 const COMMITTED_SIZE_MAX = 16 * 1024 * 1024;
 
-export interface Bootstrapped {
+export interface Bootstrapped extends Started {
+  readonly data: OpenedData;
+}
+
+interface Started {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly raft: Raft;
@@ -96,9 +102,15 @@ export async function bootstrap(options: MemberOptions, target: BootstrapTarget)
     walPath: options.walDirectory,
     log: options.log,
   });
+  let started: Started | undefined;
   try {
-    return directory.hasWal ? await restart(options, directory, target) : await initialize(options, directory, target);
+    started = directory.hasWal ? await restart(options, directory, target) : await initialize(options, directory, target);
+    const data = await openData(options, { ...started, ...target, dataDirectory: directory.path });
+    await options.admit?.(data);
+    return { ...started, data };
   } catch (error) {
+    // The first error is the reason of the failure. A second one while closing would only hide it.
+    await started?.wal.close().catch(() => {});
     await directory.close();
     throw error;
   }
@@ -108,7 +120,7 @@ async function initialize(
   options: MemberOptions,
   directory: DataDirectory,
   target: BootstrapTarget,
-): Promise<Bootstrapped> {
+): Promise<Started> {
   // Before anything is written: whoever is refused leaves an empty directory.
   const origin = await originOf(options);
   const metadata = metadataOf(options, origin);
@@ -165,7 +177,7 @@ async function begin(
   wal: Wal,
   { memberId, clusterId }: WalMetadata,
   origin: ClusterOrigin,
-): Promise<Bootstrapped> {
+): Promise<Started> {
   options.log.info("starting local member", {
     "local-member-id": idText(memberId),
     "cluster-id": idText(clusterId),
@@ -207,7 +219,7 @@ async function restart(
   options: MemberOptions,
   directory: DataDirectory,
   target: BootstrapTarget,
-): Promise<Bootstrapped> {
+): Promise<Started> {
   const { disk, log, clock } = options;
   if (options.forcesNewCluster) await refuseQuarantined(disk, directory);
   const snapshot = await findSnapshot(disk, directory.walPath) ?? NO_SNAPSHOT;
@@ -245,7 +257,7 @@ function isUnbegun({ hardState, tail }: OpenedWal): boolean {
   return hardState.commit === 0 && hardState.term <= 1 && tail.every(isInitial);
 }
 
-async function beginAgain(options: MemberOptions, state: Opened, { wal, metadata }: OpenedWal): Promise<Bootstrapped> {
+async function beginAgain(options: MemberOptions, state: Opened, { wal, metadata }: OpenedWal): Promise<Started> {
   const origin = await originOf(options);
   const { memberId, clusterId } = metadataOf(options, origin);
   if (memberId === metadata.memberId && clusterId === metadata.clusterId) {
@@ -265,7 +277,7 @@ async function resume(
   { metadata, hardState, tail, wal }: OpenedWal,
   replay: Replay,
   { membership }: BootstrapTarget,
-): Promise<Bootstrapped> {
+): Promise<Started> {
   const { memberId, clusterId } = metadata;
   const { forcesNewCluster = false, log } = options;
   const { count: replayedCount, breakage } = replay;

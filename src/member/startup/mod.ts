@@ -4,11 +4,12 @@
  *
  * It knows nothing of flags or discovery.
  *
- * Read: bootstrap (force_new_cluster, bootstrap_defragment), joining (peer_urls), initial_election, publication.
+ * Read: bootstrap (force_new_cluster, bootstrap_defragment), history_file, opened_data, joining (peer_urls), initial_election, publication.
  */
 
 export { bootstrap, type Bootstrapped, encodeAddMember } from "./bootstrap.ts";
 export { defragmentAtStart } from "./bootstrap_defragment.ts";
+export { HistoryFile } from "./history_file.ts";
 export { advanceElection } from "./initial_election.ts";
 export {
   askForVersion,

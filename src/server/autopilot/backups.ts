@@ -1,60 +1,66 @@
-/** The backup of a member whose disk is empty. As with the archiver, a process of its own talks to the object store. */
+/** The backup, as evidence and as the source of a restore. As with the archiver, a process of its own talks to the object store. */
 
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import type { BackupState, Plan } from "../../cluster/autopilot/mod.ts";
+import type { ArchivedHistory, BackupState, Plan } from "../../cluster/autopilot/mod.ts";
 import type { BackupSettings, Config } from "../../config/mod.ts";
-import { ownCommand, systemDisk as disk } from "../../io/system/mod.ts";
-import { parseObject } from "../../member/mod.ts";
+import { ownCommand, systemClock as clock, systemDisk as disk } from "../../io/system/mod.ts";
 import { cleanPath, syncParent } from "../../storage/path.ts";
+import { parseTimelines } from "./formats.ts";
 
-/** How long a look at the backup may take, and how long its result counts. */
+/** How long a look at the backup may take. */
 const LOOK_MS_MAX = 60_000;
-const LOOK_INTERVAL_MS = 10_000;
 
 export class BackupLookout {
   readonly #settings: BackupSettings | undefined;
   #problem: string | undefined;
-  #state: BackupState;
-  #look: AbortController | undefined;
-  #dueMs = 0;
+  /** Undefined: not read yet, or the last look has failed. */
+  #timelines: ReturnType<typeof parseTimelines>;
+  #look: { readonly controller: AbortController; readonly done: Promise<void> } | undefined;
+  #lookedMs = -Infinity;
 
   constructor(settings: BackupSettings | undefined) {
     this.#settings = settings;
-    this.#state = settings === undefined ? "none" : "unknown";
   }
 
+  /** Only an explicit empty list lets a new cluster be founded. */
   get state(): BackupState {
-    return this.#state;
+    if (this.#settings === undefined) return "none";
+    return this.#timelines === undefined ? "unknown" : this.#timelines.length > 0 ? "present" : "empty";
+  }
+
+  get archived(): ArchivedHistory[] {
+    return (this.#timelines ?? []).map((timeline) => ({ ...timeline, ageMs: clock.wallMs() - timeline.beganMs }));
   }
 
   /** Why the last look has failed. */
   get problem(): string | undefined {
-    return this.#state === "unknown" ? this.#problem : undefined;
+    return this.#problem;
   }
 
-  /** Starts a look in the background, if one is due. */
-  refresh(): void {
-    if (this.#settings === undefined || this.#look !== undefined || performance.now() < this.#dueMs) return;
-    const look = this.#look = new AbortController();
-    void run(["list", "--for-parent", ...sourceOf(this.#settings)], LOOK_MS_MAX, look.signal).then(
-      ({ output, problem }) => {
-        if (look.signal.aborted) return;
-        this.#look = undefined;
-        this.#dueMs = performance.now() + LOOK_INTERVAL_MS;
-        this.#state = problem === undefined ? stateOf(output) : "unknown";
-        this.#problem = problem?.replace(/^Error: /, "");
-      },
-    );
+  /** Starts a look in the background unless the last one ended within `intervalMs`. Resolves when none is running. */
+  refresh(intervalMs: number): Promise<void> {
+    if (this.#settings !== undefined && this.#look === undefined && clock.monotonicMs() - this.#lookedMs >= intervalMs) {
+      const controller = new AbortController();
+      this.#look = { controller, done: this.#read(this.#settings, controller.signal) };
+    }
+    return this.#look?.done ?? Promise.resolve();
   }
 
   /** A cluster runs, and may be writing to the backup. */
   forget(): void {
-    if (this.#settings === undefined) return;
-    this.#look?.abort();
-    this.#look = this.#problem = undefined;
-    this.#dueMs = 0;
-    this.#state = "unknown";
+    this.#look?.controller.abort();
+    this.#look = this.#problem = this.#timelines = undefined;
+    this.#lookedMs = -Infinity;
+  }
+
+  async #read(settings: BackupSettings, signal: AbortSignal): Promise<void> {
+    const { output, problem } = await run(["list", "--for-parent", ...sourceOf(settings)], LOOK_MS_MAX, signal);
+    if (signal.aborted) return;
+    this.#look = undefined;
+    this.#lookedMs = clock.monotonicMs();
+    this.#timelines = problem === undefined ? parseTimelines(output) : undefined;
+    this.#problem = problem?.replace(/^Error: /, "");
   }
 }
 
@@ -71,7 +77,7 @@ export async function restoreBackup(config: Config, { token, founders: [own] }: 
   if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
   await disk.makeDirectory(staging);
   const { output, problem } = await run([
-    ...["restore", ...sourceOf(config.backup!), "--data-dir", `${staging}/data`, "--work-dir", staging],
+    ...["restore", "--for-parent", ...sourceOf(config.backup!), "--data-dir", `${staging}/data`, "--work-dir", staging],
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
@@ -89,13 +95,6 @@ export async function restoreBackup(config: Config, { token, founders: [own] }: 
   }
   await disk.removeDirectory(`${dataDir}/restoring`);
   return output.split("\n")[0].replace(` to ${staging}/data`, "");
-}
-
-/** Reads the result of `backup list --for-parent`. Only an explicit empty list lets a new cluster be founded. */
-function stateOf(output: string): BackupState {
-  const clusters = parseObject(output)?.clusters;
-  if (!Array.isArray(clusters)) return "unknown";
-  return clusters.length > 0 ? "present" : "empty";
 }
 
 function sourceOf({ address, args }: BackupSettings): string[] {

@@ -32,6 +32,7 @@ export class DiskState {
   readonly #path: string;
   #record: DiskRecord;
   #hasWal = false;
+  #lacksWal = false;
   #wasMember = false;
 
   private constructor(parts: DiskStateParts) {
@@ -43,7 +44,7 @@ export class DiskState {
   /** Finishes an interrupted `setAside`. Rejects with a DiskError, or an Error if the record is damaged. */
   static async open(parts: DiskStateParts): Promise<DiskState> {
     const state = new DiskState(parts);
-    await state.#load();
+    await state.load();
     return state;
   }
 
@@ -51,9 +52,14 @@ export class DiskState {
     return this.#record;
   }
 
-  /** When it was opened. */
+  /** When the disk was last looked at. */
   get hasWal(): boolean {
     return this.#hasWal;
+  }
+
+  /** It has a database, and the WAL that belongs to it is missing. */
+  get lacksWal(): boolean {
+    return this.#lacksWal;
   }
 
   /** See `Report.wasMember`. */
@@ -106,16 +112,16 @@ export class DiskState {
     await this.#forget();
   }
 
-  async #load(): Promise<void> {
+  /** Looks at the disk again. */
+  async load(): Promise<void> {
     const { disk, config: { dataDir, walDir } } = this.#parts;
     this.#record = await this.#read() ?? this.#record;
     if (this.#record.stage === "removed") return await this.setAside();
     this.#hasWal = await Wal.exists(disk, walDir);
-    if (!this.#hasWal && this.#record.stage !== "decided") {
-      // A database without its WAL has lost its votes, but may be the last copy of the keys.
-      if (await disk.stat(`${dataDir}/${DATABASE_PATH}`) !== undefined) return await this.setAside();
-      if (this.#record.stage === "begun") return await this.#forget();
-    }
+    const isWalExpected = !this.#hasWal && this.#record.stage !== "decided";
+    this.#lacksWal = isWalExpected && await disk.stat(`${dataDir}/${DATABASE_PATH}`) !== undefined;
+    if (this.#lacksWal) await this.#refuseInUse();
+    else if (isWalExpected && this.#record.stage === "begun") return await this.#forget();
     await this.#lookForAside();
   }
 
@@ -149,7 +155,7 @@ export class DiskState {
     await disk.remove(this.#path);
     await disk.syncDirectory(dataDir);
     this.#record = this.#fresh();
-    this.#hasWal = false;
+    this.#hasWal = this.#lacksWal = false;
     await this.#lookForAside();
   }
 

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import type { Report } from "../../cluster/autopilot/mod.ts";
-import { isMemberId, parseUrls } from "../../cluster/membership/mod.ts";
+import { type History, isHistory, isMemberId, parseUrls } from "../../cluster/membership/mod.ts";
 
 const Id = v.pipe(
   v.string(),
@@ -17,8 +17,11 @@ const Plan = v.object({
 });
 const Members = v.array(v.object({ id: Id, name: v.string(), peerUrls: v.array(v.string()), isLearner: v.boolean() }));
 
+const Position = v.object({ term: Count, index: Count });
+
 const ReportSchema = v.object({
   ...Identity,
+  instance: v.optional(v.string()),
   size: Count,
   priority: Count,
   hasStalled: v.optional(v.boolean()),
@@ -37,6 +40,21 @@ const ReportSchema = v.object({
     appliedIndex: Count,
     members: Members,
     removed: v.array(Id),
+    acknowledged: v.optional(Count),
+  })),
+  data: v.optional(v.object({
+    history: v.custom<History>(isHistory),
+    starts: v.array(v.string()),
+    supersededBy: v.optional(v.string()),
+    memberId: Id,
+    term: Count,
+    last: Position,
+    lastWrite: Position,
+    appliedIndex: Count,
+    revision: Count,
+    members: Members,
+    isChanging: v.boolean(),
+    state: v.picklist(["held", "stopped", "running", "serving"]),
   })),
 });
 
@@ -51,6 +69,10 @@ const RecordSchema = v.object({
   aside: v.optional(v.pipe(v.string(), v.regex(/^removed-[\w-]+$/))),
 });
 
+const TimelinesSchema = v.object({
+  timelines: v.array(v.object({ history: v.custom<History>(isHistory), lastIndex: Count, beganMs: Count, endMs: Count })),
+});
+
 export type DiskRecord = Omit<v.InferOutput<typeof RecordSchema>, "plan" | "joined"> & {
   readonly plan?: Report["plan"];
   readonly joined?: Pick<NonNullable<Report["cluster"]>, "clusterId" | "members"> | undefined;
@@ -58,6 +80,11 @@ export type DiskRecord = Omit<v.InferOutput<typeof RecordSchema>, "plan" | "join
 
 export function parseReport(text: string): Report | undefined {
   return parse(ReportSchema, text);
+}
+
+/** The output of `backup list --for-parent`. */
+export function parseTimelines(text: string): v.InferOutput<typeof TimelinesSchema>["timelines"] | undefined {
+  return parse(TimelinesSchema, text)?.timelines;
 }
 
 export function parseRecord(text: string): DiskRecord | undefined {

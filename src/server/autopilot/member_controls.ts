@@ -3,7 +3,7 @@
 import type { ClusterReport, Contact, Decision, Report, View } from "../../cluster/autopilot/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Member } from "../../member/mod.ts";
-import { idFromText, idText } from "../../cluster/membership/mod.ts";
+import { idFromText, idText, isSameHistory, type OpenedData } from "../../cluster/membership/mod.ts";
 import type { Transport } from "../../cluster/peer/mod.ts";
 
 /** After a disk stall a member is not made the leader for this long, or leadership would move back and forth with a slow disk. */
@@ -13,6 +13,7 @@ const TRANSFER_PAUSE_MS = 30_000;
 
 export class MemberControls {
   readonly #member: Member;
+  readonly #data: OpenedData;
   readonly #transport: Transport;
   readonly #clock: Clock;
   /** When each other member was last connected or reporting. */
@@ -24,18 +25,13 @@ export class MemberControls {
   #stalledMs = -Infinity;
   #failedTransfer = { untilMs: 0, error: "" };
 
-  constructor(member: Member, transport: Transport, clock: Clock) {
+  constructor(member: Member, data: OpenedData, transport: Transport, clock: Clock) {
+    this.#data = data;
     this.#member = member;
     this.#transport = transport;
     this.#clock = clock;
     // A member that never becomes ready fails its start elsewhere.
     member.whenReady.then(() => this.#isPublished = true, () => {});
-  }
-
-  /** The peer URLs that the cluster has recorded for the others. */
-  get recordedUrls(): string[] {
-    const { id, members } = this.#member;
-    return members.filter((member) => member.id !== id).flatMap(({ peerUrls }) => peerUrls);
   }
 
   /** False for a while after its disk has stalled. */
@@ -64,6 +60,7 @@ export class MemberControls {
         isLearner,
       })),
       removed: asker !== undefined && member.wasRemoved(asker) ? [idText(asker)] : [],
+      acknowledged: this.#data.acknowledgedBy(askerId),
     };
   }
 
@@ -71,14 +68,17 @@ export class MemberControls {
   observe(peers: readonly Report[]): Pick<View, "contacts" | "leadingMs"> {
     const { id: ownId, clusterId, members, isLeader, raftTerm } = this.#member;
     const nowMs = this.#clock.monotonicMs();
-    const fellows = peers.filter(({ cluster }) => cluster?.clusterId === idText(clusterId));
+    const own = this.#data.file.record.history;
+    const fellows = peers.filter(({ cluster, data }) =>
+      cluster?.clusterId === idText(clusterId) && (data === undefined || isSameHistory(data.history, own))
+    );
     this.#followMoves(fellows);
     const contacts = new Map<string, Contact>();
     const seenMs = new Map<string, number>();
     for (const member of members.filter(({ id }) => id !== ownId)) {
       const id = idText(member.id);
       const sinceMs = this.#transport.activeSinceMs(member.id);
-      const isSeen = sinceMs !== undefined || peers.some(({ disk }) => disk === id);
+      const isSeen = sinceMs !== undefined || peers.some(({ disk, data, cluster }) => disk === id && (cluster || !data));
       seenMs.set(id, isSeen ? nowMs : this.#seenMs.get(id) ?? nowMs);
       contacts.set(id, {
         connectedMs: sinceMs === undefined ? undefined : nowMs - sinceMs,
@@ -133,6 +133,9 @@ export class MemberControls {
       const { memberId } = cluster!;
       const id = idFromText(memberId)!;
       const recorded = this.#member.members.find((member) => member.id === id)?.peerUrls ?? [];
+      // Of two copies of one disk, the one at the recorded address counts.
+      const isCopy = (other: Report) => other.cluster!.memberId === memberId && other.peerUrl !== peerUrl;
+      if (!recorded.includes(peerUrl) && fellows.some(isCopy)) continue;
       // The member sets the transport's URLs itself whenever the recorded ones change, so those are part of the key.
       const detour = recorded.includes(peerUrl) ? undefined : `${recorded} ${peerUrl}`;
       if (detour === this.#detours.get(memberId)) continue;

@@ -1,16 +1,38 @@
+import { CONFLICT_PREFIX, SPARE_TEXT } from "../../cluster/membership/mod.ts";
 import type { ProcessFigures } from "../../member/mod.ts";
-import { gauge, type Metric } from "../../observability/prometheus/mod.ts";
+import { gauge, type Metric, metricsText } from "../../observability/prometheus/mod.ts";
+
+/** `/metrics` of a member that does not serve yet. */
+export function waitingPage(reason: string): string {
+  return metricsText(waitingMetrics(reason));
+}
+
+function waitingMetrics(reason: string | undefined): Metric[] {
+  return [
+    gauge(
+      "keelson_autopilot_waiting",
+      "1 while this member or its autopilot waits; `keelson status` gives the reasons. Only with --cluster-peers.",
+      reason === undefined ? 0 : 1,
+    ),
+    gauge(
+      "keelson_autopilot_spare",
+      "1 while this member waits only because its cluster is complete. Only with --cluster-peers.",
+      reason?.endsWith(SPARE_TEXT) ? 1 : 0,
+    ),
+    gauge(
+      "keelson_autopilot_conflict",
+      "1 while this member sees two histories of its cluster, or two disks with one identity. Only with --cluster-peers.",
+      reason?.includes(CONFLICT_PREFIX) ? 1 : 0,
+    ),
+  ];
+}
 
 /** None for a member without an autopilot. */
 export function autopilotMetrics(figures: ProcessFigures["autopilot"]): Metric[] {
   if (figures === undefined) return [];
   const lastAction = figures.events.findLast(({ isRefusal }) => !isRefusal);
   return [
-    gauge(
-      "keelson_autopilot_waiting",
-      "1 while the autopilot refuses to act; `keelson status` gives the reason. Only with --cluster-peers.",
-      figures.refusal === undefined ? 0 : 1,
-    ),
+    ...waitingMetrics(figures.refusal),
     gauge(
       "keelson_autopilot_action_timestamp_seconds",
       "When this member's autopilot last acted; 0 if `keelson status` lists no action. Only with --cluster-peers.",

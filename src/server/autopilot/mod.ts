@@ -5,10 +5,12 @@
  * Invariants
  * 1. A promise, and the decision to found or to join, is durable before a report shows it and before a WAL exists.
  * 2. An identity whose WAL is gone is never used again.
- * 3. Data is moved, never deleted.
+ * 3. Data is moved, never deleted, and never on local evidence alone.
  * 4. The leader changes the membership in its own process, so no client credential is involved.
  *
- * Read: formats, disk_state, survey, cluster_size, backups, narrator, member_controls, pilot, rejoining, metrics.
+ * 5. A member with data asks its peers and its backup before it takes part in Raft, and waits only briefly for either.
+ *
+ * Read: formats, disk_state, survey, cluster_size, backups, narrator, data_keeper, member_controls, pilot, rejoining, metrics.
  */
 
 import type { Config } from "../../config/mod.ts";
@@ -16,7 +18,7 @@ import type { Logger } from "../../io/log.ts";
 import type { RunningServer } from "../signals.ts";
 import type { Pilot, PilotParts } from "./pilot.ts";
 
-export { autopilotMetrics } from "./metrics.ts";
+export { autopilotMetrics, waitingPage } from "./metrics.ts";
 export type { Pilot };
 export type { Start } from "./pilot.ts";
 

@@ -36,7 +36,7 @@ export class Narrator {
 
   /** The outcome of a round. */
   tell({ kind, reason }: Decision): void {
-    if (kind === "wait" || kind === "apply") return this.#wait("wait", reason);
+    if (kind === "wait" || kind === "apply" || kind === "hold") return this.#wait("wait", reason);
     this.#firstMs.clear();
     this.#journal.waiting = undefined;
     if (kind === "none") return;

@@ -1,25 +1,37 @@
-/** The autopilot's loop: survey, decide, act. `prepare` runs it for an empty disk, `steer` for a member. */
+/** The autopilot's loop: survey, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a member. */
 
 import { randomUUID } from "node:crypto";
-import { decideEmpty, decideMember, type Decision, type Report, type View } from "../../cluster/autopilot/mod.ts";
+import { combine, decideEmpty, decideMember, decideWithoutWal, type Decision, isOnlyVoter, judgeData, type Report, type View, wait } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TlsClient } from "../../io/net.ts";
 import { systemClock as clock, systemDisk, systemEntropy, systemNetwork } from "../../io/system/mod.ts";
 import { type ClusterOrigin, type Member, MemberRemovedError } from "../../member/mod.ts";
-import { idFromText, idText } from "../../cluster/membership/mod.ts";
+import { TaskGroup } from "../../io/tasks.ts";
+import { idFromText, idText, type OpenedData, SPARE_TEXT } from "../../cluster/membership/mod.ts";
 import type { PeerTransport } from "../../cluster/peer/mod.ts";
 import { BackupLookout, restoreBackup } from "./backups.ts";
 import { ClusterSize } from "./cluster_size.ts";
+import { DataKeeper } from "./data_keeper.ts";
 import { DiskState } from "./disk_state.ts";
 import { MemberControls } from "./member_controls.ts";
 import { Narrator } from "./narrator.ts";
-import { type Findings, Survey } from "./survey.ts";
+import { Survey } from "./survey.ts";
 
 /** The pause between rounds: short for a while after the decision has changed, since the next step is then near. */
 const BUSY_PAUSE_MS = 150;
 const IDLE_PAUSE_MS = 1000;
 const BUSY_MS = 5000;
+/** The longest that a start waits for a peer or a backup that neither responds nor refuses. */
+const FIRST_LOOK_MS_MAX = 4000;
+/** Between two looks at the backup: while the member waits, and by a leader. */
+const WAITING_LOOK_MS = 10_000;
+const SERVING_LOOK_MS = 300_000;
+/** See `Report.instance`. */
+const INSTANCE = randomUUID();
+
+/** The member must stop serving. Its data stays where it is. */
+export class HeldError extends Error {}
 
 export interface PilotParts {
   readonly config: Config;
@@ -34,6 +46,8 @@ export interface Start {
   readonly name: string;
   readonly clusterToken: string;
   readonly origin: () => Promise<ClusterOrigin>;
+  /** See `MemberOptions.admit`. Rejects with MemberRemovedError if the data is to be set aside. */
+  readonly admit: (data: OpenedData) => Promise<void>;
 }
 
 export class Pilot {
@@ -43,12 +57,13 @@ export class Pilot {
   readonly #survey: Survey;
   readonly #narrator: Narrator;
   readonly #backup: BackupLookout;
+  readonly #tasks = new TaskGroup(clock);
+  #keeper: DataKeeper | undefined;
+  #sizeProblem: string | undefined;
   #controls: MemberControls | undefined;
   /** See `Report.joins`. */
   #joins: string | undefined;
   #last = { reason: "", sinceMs: clock.monotonicMs() };
-  #wake: () => void = () => {};
-  #isStopped = false;
 
   private constructor(parts: PilotParts, state: DiskState, size: ClusterSize) {
     const { config, settings, log, tls, transport } = parts;
@@ -58,7 +73,10 @@ export class Pilot {
     this.#survey = new Survey({ settings, network: systemNetwork, clock, tls, hasSecret: config.secretFile !== "" });
     this.#narrator = new Narrator(clock, log);
     this.#backup = new BackupLookout(config.backup);
-    transport.serveReports((askerId) => JSON.stringify(this.#report(askerId)));
+    transport.serveReports((askerId) => {
+      this.#survey.onAsked(askerId);
+      return JSON.stringify(this.#report(askerId));
+    });
   }
 
   static async open(parts: PilotParts): Promise<Pilot> {
@@ -70,33 +88,40 @@ export class Pilot {
     return this.#narrator.figures;
   }
 
-  /** Resolves once the disk has a cluster. Meanwhile `onWait` hears what it waits for. */
+  /** Resolves once the disk has a cluster. Until the member is admitted, `onWait` hears what it waits for. */
   async prepare(onWait: (reason: string) => void): Promise<Start> {
     const { config, log } = this.#parts;
     onWait("starting");
-    while (this.#stage === "empty") {
-      const findings = await this.#look();
-      if (findings.peers.some(({ stage }) => stage !== "empty")) this.#backup.forget();
-      else this.#backup.refresh();
-      const decision = decideEmpty(this.#view(findings));
+    while (this.#state.lacksWal || this.#stage === "empty") {
+      const view = await this.#look();
+      const { lacksWal } = this.#state;
+      if (lacksWal || view.peers.some(({ stage }) => stage !== "empty")) this.#backup.forget();
+      else void this.#backup.refresh(WAITING_LOOK_MS);
+      const decision = lacksWal ? decideWithoutWal(view) : decideEmpty(view);
       await this.#record(decision);
-      this.#narrator.tell(decision);
-      const problem = this.#backup.problem && `cannot read the backup: ${this.#backup.problem}`;
-      if (problem) this.#narrator.warn(problem);
-      onWait(problem ? `${decision.reason}; ${problem}` : decision.reason);
-      if (this.#stage === "empty") await this.#pause(decision);
+      onWait(this.#tell(decision, this.#backup.problem && `cannot read the backup: ${this.#backup.problem}`));
+      if (this.#state.lacksWal || this.#stage === "empty") await this.#pause(decision);
+      if (this.#state.lacksWal) await this.#state.load();
     }
+    onWait("starting");
     this.#backup.forget();
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
       log.info("restored the backup", { result: await restoreBackup(config, plan) });
     }
+    // The backup is read while the data is opened.
+    if (this.#state.hasWal) void this.#backup.refresh(0);
     // Every founder must write the same first entries, even one that was renamed since its promise.
     const founder = stage === "decided" ? plan?.founders.find((founder) => founder.disk === disk) : undefined;
-    return { name: founder?.name ?? config.name, clusterToken: plan?.token ?? "", origin: () => this.#origin() };
+    return {
+      name: founder?.name ?? config.name,
+      clusterToken: plan?.token ?? "",
+      origin: () => this.#origin(),
+      admit: (data) => this.#admit(this.#keeper = new DataKeeper(data, clock), onWait),
+    };
   }
 
-  /** Runs until `stop`. `onFailure` gets a MemberRemovedError if a peer reports that this member was removed. */
+  /** Runs until `stop`. `onFailure` gets a MemberRemovedError if the data is to be set aside, and a HeldError. */
   async steer(member: Member, onFailure: (reason: Error) => void): Promise<void> {
     const { record } = this.#state;
     const disk = idText(member.id);
@@ -105,55 +130,103 @@ export class Pilot {
       const isStale = record.stage === "empty" || record.stage === "begun";
       await this.#state.save({ ...isStale ? {} : record, disk, stage: "begun" });
     }
-    this.#controls = new MemberControls(member, this.#parts.transport, clock);
-    this.#run(this.#controls, onFailure).catch(onFailure);
+    const keeper = this.#keeper!;
+    const controls = this.#controls = new MemberControls(member, keeper.data, this.#parts.transport, clock);
+    this.#run(keeper, controls).catch((error) => this.#tasks.isStopped || onFailure(error));
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#tasks.stop();
     this.#survey.close();
     this.#backup.forget();
-    this.#wake();
   }
 
-  async #run(controls: MemberControls, onFailure: (reason: Error) => void): Promise<void> {
-    while (!this.#isStopped) {
-      const findings = await this.#look();
-      if (this.#isStopped) return;
+  /** The look around before the member takes part in Raft. */
+  async #admit(keeper: DataKeeper, onWait: (reason: string) => void): Promise<void> {
+    // Any other member needs a quorum before it serves, and keeps asking meanwhile.
+    const patienceMs = isOnlyVoter(keeper.data.standing()) ? FIRST_LOOK_MS_MAX : undefined;
+    const backupRead = this.#state.hasWal &&
+      Promise.race([this.#backup.refresh(Infinity), this.#tasks.sleep(FIRST_LOOK_MS_MAX).catch(() => {})]);
+    for (;;) {
+      const view = await this.#look(patienceMs);
+      if (!view.peers.some(({ cluster }) => cluster?.hasLeader)) await backupRead;
+      const decision = keeper.finalHold ?? judgeData({ ...view, archived: this.#backup.archived });
+      if (decision === undefined) break;
+      await this.#obey(keeper, decision);
+      onWait(this.#tell(decision));
+      void this.#backup.refresh(WAITING_LOOK_MS);
+      await this.#pause(decision);
+    }
+    this.#tell(combine([]));
+    onWait("starting");
+    await keeper.admit();
+  }
+
+  async #run(keeper: DataKeeper, controls: MemberControls): Promise<never> {
+    for (;;) {
+      const seen = await this.#look();
       // From here to the proposal nothing is awaited, so the decision rests on the current member list.
-      const decision = decideMember({ ...this.#view(findings), ...controls.observe(findings.peers) });
+      const view = { ...seen, ...this.#ownView(), ...controls.observe(seen.peers) };
+      const decision = decideMember(view);
       const error = await controls.execute(decision);
-      if (this.#isStopped) return;
-      if (error === undefined) this.#narrator.tell(decision);
+      this.#tasks.throwIfStopped();
+      await this.#obey(keeper, decision);
+      if (decision.kind === "hold") {
+        this.#parts.log.warn("autopilot stops this member", { reason: decision.reason });
+        throw new HeldError(decision.reason);
+      }
+      if (error === undefined) this.#tell(decision);
       else this.#narrator.tellFailure(decision, error);
-      if (decision.kind === "set_aside") return onFailure(new MemberRemovedError());
+      await keeper.learn(view).catch(({ message }) => this.#narrator.warn(`cannot record the history: ${message}`));
+      if (view.own.cluster!.isLeader) void this.#backup.refresh(SERVING_LOOK_MS);
       // A refused change is logged by the member each time.
       await this.#pause(decision, error !== undefined);
     }
   }
 
-  async #look(): Promise<Findings> {
-    const problem = await this.#size.refresh();
-    if (problem !== undefined) this.#narrator.warn(problem);
-    return await this.#survey.run(this.#report(""), this.#controls?.recordedUrls ?? []);
+  /** Executes a decision about the opened data. */
+  async #obey(keeper: DataKeeper, decision: Decision): Promise<void> {
+    if (decision.kind === "hold") await keeper.hold(decision);
+    if (decision.kind !== "set_aside") return;
+    this.#tell(decision);
+    throw new MemberRemovedError();
   }
 
-  #view(findings: Findings): View {
+  /** Returns the decision's reason, with the problems beside it if it is to wait. */
+  #tell(decision: Decision, problem?: string): string {
+    const problems = [this.#sizeProblem, problem].flatMap((text) => text ? wait(text) : []);
+    const isWaiting = ["wait", "apply", "hold"].includes(decision.kind);
+    const told = combine([...decision.kind === "none" ? [] : [isWaiting ? wait(decision.reason) : decision], ...problems]);
+    this.#narrator.tell(told);
+    return told.reason;
+  }
+
+  async #look(patienceMs?: number): Promise<View> {
     const { backup, maxLearners } = this.#parts.config;
+    this.#sizeProblem = await this.#size.refresh();
     const own = this.#report("");
+    const others = own.data?.members.filter(({ id }) => id !== own.data!.memberId) ?? [];
+    const isSearching = this.#last.reason !== "" && !this.#last.reason.endsWith(SPARE_TEXT);
+    const recorded = others.flatMap(({ peerUrls }) => peerUrls);
+    const findings = await this.#survey.run({ own, recorded, isSearching, patienceMs });
+    this.#tasks.throwIfStopped();
+    const settings = { backupUrl: backup?.address ?? "", learnersMax: maxLearners };
+    return { ...findings, ...settings, ...this.#ownView(), contacts: new Map(), leadingMs: 0 };
+  }
+
+  #ownView(): Pick<View, "own" | "archived" | "removed" | "runningMs"> {
     return {
-      ...findings,
-      own,
-      backupUrl: backup?.address ?? "",
-      learnersMax: maxLearners,
-      contacts: new Map(),
-      leadingMs: 0,
+      own: this.#report(""),
+      archived: this.#backup.archived,
+      removed: this.#keeper?.data.removedIds() ?? [],
+      runningMs: this.#keeper?.runningMs ?? 0,
     };
   }
 
   get #stage(): Report["stage"] {
     if (this.#controls !== undefined) return "member";
-    return this.#state.hasWal || this.#state.record.stage === "decided" ? "starting" : "empty";
+    const { hasWal, lacksWal, record } = this.#state;
+    return hasWal || lacksWal || record.stage === "decided" ? "starting" : "empty";
   }
 
   #report(askerId: string): Report {
@@ -161,8 +234,10 @@ export class Pilot {
     const { record: { disk, plan, stage }, hasWal, wasMember } = this.#state;
     const hasStalled = this.#controls?.canLead === false;
     const urls = config.initialAdvertisePeerUrls;
+    const cluster = this.#controls?.report(askerId);
     return {
       disk,
+      instance: INSTANCE,
       name: config.name,
       peerUrl: (urls.find(({ scheme }) => scheme === settings.scheme) ?? urls[0]).text,
       size: this.#size.value,
@@ -175,7 +250,8 @@ export class Pilot {
       wasMember,
       backup: this.#backup.state,
       restoresIfEmpty: settings.restoresIfEmpty,
-      cluster: this.#controls?.report(askerId),
+      cluster,
+      data: this.#keeper?.report(cluster?.hasLeader ?? false),
     };
   }
 
@@ -225,12 +301,6 @@ export class Pilot {
     const nowMs = clock.monotonicMs();
     if (reason !== this.#last.reason) this.#last = { reason, sinceMs: nowMs };
     const isBusy = !isSlow && nowMs - this.#last.sinceMs < BUSY_MS;
-    return new Promise((resolve) => {
-      const timer = clock.after(isBusy ? BUSY_PAUSE_MS : IDLE_PAUSE_MS, resolve);
-      this.#wake = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    return this.#tasks.sleep(isBusy ? BUSY_PAUSE_MS : IDLE_PAUSE_MS);
   }
 }

@@ -1,4 +1,7 @@
-/** A member that its cluster has removed does not exit, which would make its supervisor restart it forever. It waits as a spare. */
+/**
+ * A member that is removed or must stop serving does not exit, which would make its supervisor restart it forever. It starts
+ * again in the same process, and waits: as a spare, or with its data held.
+ */
 
 import process from "node:process";
 import type { Config } from "../../config/mod.ts";
@@ -7,13 +10,15 @@ import { systemClock, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { MemberRemovedError } from "../../member/mod.ts";
 import type { RunningServer } from "../signals.ts";
 import { DiskState } from "./disk_state.ts";
+import { HeldError } from "./pilot.ts";
 
 export async function startRejoining(
   config: Config,
   log: Logger,
   start: () => Promise<RunningServer>,
 ): Promise<RunningServer> {
-  const setAside = async (): Promise<void> => {
+  const setAsideAfter = async (reason: Error): Promise<void> => {
+    if (reason instanceof HeldError) return;
     await (await DiskState.open({ config, log, disk: systemDisk, clock: systemClock, entropy: systemEntropy }))
       .setAside();
   };
@@ -22,8 +27,8 @@ export async function startRejoining(
       try {
         return await start();
       } catch (error) {
-        if (!(error instanceof MemberRemovedError)) throw error;
-        await setAside();
+        if (!isPause(error)) throw error;
+        await setAsideAfter(error);
       }
     }
   };
@@ -33,10 +38,10 @@ export async function startRejoining(
   const supervise = async (): Promise<Error> => {
     for (;;) {
       const reason = await server!.failure;
-      if (!(reason instanceof MemberRemovedError) || isStopping) return reason;
+      if (!isPause(reason) || isStopping) return reason;
       await server!.stop();
       server = undefined;
-      await setAside();
+      await setAsideAfter(reason);
       server = await startAsMember();
     }
   };
@@ -47,6 +52,10 @@ export async function startRejoining(
       await server?.stop();
     },
   };
+}
+
+function isPause(error: unknown): error is MemberRemovedError | HeldError {
+  return error instanceof MemberRemovedError || error instanceof HeldError;
 }
 
 /** Process 1 ignores signals that it does not handle, and a container that waits for its peers must still stop. */

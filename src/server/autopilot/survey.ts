@@ -1,16 +1,21 @@
-/** One round of requests: resolves `--cluster-peers`, and asks every address for its report. */
+/** One round of requests: asks every address of `--cluster-peers` and of the member list for its report. */
 
 import { isParked, type Report, type Silence, type View } from "../../cluster/autopilot/mod.ts";
 import { addressText, type AutopilotSettings } from "../../config/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Network, TlsClient } from "../../io/net.ts";
-import { ReportClient } from "../../cluster/peer/mod.ts";
+import { ReportClient, type ReportResponse } from "../../cluster/peer/mod.ts";
 import { parseReport } from "./formats.ts";
 
 /** A peer or a DNS server that takes longer counts as silent for this round. */
 const RESPONSE_MS = 1000;
+/** A request continues this long, so that a later round finds its connection open even if DNS is slow. */
+const REQUEST_MS_MAX = 10_000;
 /** Addresses of one DNS name that are asked. A name with more is not a cluster's. */
 const ADDRESSES_MAX = 64;
+/** Between two lookups of the one DNS name: while a member is looked for, and while nothing changes. */
+const SEARCH_LOOKUP_MS = 1000;
+const IDLE_LOOKUP_MS = 300_000;
 
 export interface SurveyParts {
   readonly settings: AutopilotSettings;
@@ -21,7 +26,16 @@ export interface SurveyParts {
   readonly hasSecret: boolean;
 }
 
-export type Findings = Pick<View, "peers" | "silent" | "listed">;
+export interface Round {
+  readonly own: Report;
+  /** The peer URLs in this member's member list, which DNS may not show. */
+  readonly recorded: readonly string[];
+  /** The last decision was to wait or to act, so a new address may matter. */
+  readonly isSearching: boolean;
+  readonly patienceMs?: number;
+}
+
+export type Findings = Pick<View, "peers" | "silent" | "listed" | "discovered">;
 
 export class Survey {
   readonly #parts: SurveyParts;
@@ -30,7 +44,16 @@ export class Survey {
   readonly #byName: ReportClient;
   /** Those addresses where `#direct` is to be tried instead, because the last attempt failed. */
   #triesDirect = new Set<string>();
-  #lookup: Promise<readonly string[] | string> | undefined;
+  /** Requests that have outlasted their round. */
+  readonly #requests = new Map<string, Promise<ReportResponse>>();
+  /** See `Listing.name`. */
+  readonly #names = new Map<string, string>();
+  #lookup: Promise<void> | undefined;
+  #resolved: { readonly urls: readonly string[] | string; readonly atMs: number } | undefined;
+  /** The IDs of those that responded in the last round. */
+  #knownIds = new Set<string>();
+  /** Since the last lookup an address was silent, or an unknown member has asked for a report. */
+  #isDoubtful = false;
 
   constructor(parts: SurveyParts) {
     const { settings, network, clock, tls, hasSecret } = parts;
@@ -41,42 +64,59 @@ export class Survey {
     this.#byName = new ReportClient({ network, clock, tls: { ...tls, serverName } });
   }
 
-  /** `recorded`: the peer URLs in this member's member list, which DNS may not show. */
-  async run(own: Report, recorded: readonly string[]): Promise<Findings> {
+  /** A member that arrives asks the others first, so they need not poll DNS to notice it. */
+  onAsked(askerId: string): void {
+    this.#isDoubtful ||= !this.#knownIds.has(askerId);
+  }
+
+  async run({ own, recorded, isSearching, patienceMs = RESPONSE_MS }: Round): Promise<Findings> {
     const { settings: { peers, scheme } } = this.#parts;
     const listed = peers.length > 1 ? peers.map((peer) => `${scheme}://${addressText(peer)}`) : undefined;
     const asked = new Map<string, Promise<Report | string>>();
     const triesDirect = new Set<string>();
     const ask = (url: string, client = this.#direct): Promise<Report | string> => {
-      if (!asked.has(url)) asked.set(url, this.#get(client, url, own));
+      if (!asked.has(url)) asked.set(url, this.#get(client, url, askerIdOf(own), patienceMs));
       return asked.get(url)!;
     };
     const reports = new Map<string, Report>();
+    const discovered = new Set<string>();
     const silent: Silence[] = [];
     /** A report counts only if its member responds at the URL that it advertises: that URL may enter the member list. */
-    const visit = async (url: string, client = this.#direct): Promise<string | undefined> => {
+    const visit = async (url: string, client = this.#direct): Promise<Report | string> => {
       const found = await ask(url, client);
-      if (typeof found === "string") return found;
-      if (found.disk === own.disk) return undefined;
+      if (typeof found === "string" || found.instance === own.instance) return found;
       const confirmed = await ask(found.peerUrl);
       if (typeof confirmed === "string") return `it advertises ${found.peerUrl}: ${confirmed}`;
-      if (confirmed.disk !== found.disk) return `it advertises ${found.peerUrl}, where another member responds`;
-      reports.set(confirmed.disk, confirmed);
-      return undefined;
+      if (processOf(confirmed) !== processOf(found)) {
+        // A copy of a machine may have kept the original's address in its flags.
+        if (confirmed.disk === found.disk) reports.set(processOf(found), { ...found, peerUrl: url });
+        return `it advertises ${found.peerUrl}, where another member responds`;
+      }
+      reports.set(processOf(confirmed), confirmed);
+      return confirmed;
     };
     const discover = async (): Promise<void> => {
-      const urls = listed ?? await this.#resolve();
+      const urls = listed ?? await this.#resolve(isSearching, patienceMs);
       if (typeof urls === "string") return void silent.push({ address: peers[0].host, reason: urls });
       await Promise.all(urls.map(async (address) => {
         const isDirect = listed !== undefined || this.#triesDirect.has(address);
-        const reason = await visit(address, isDirect ? this.#direct : this.#byName);
-        if (reason !== undefined) silent.push({ address, reason });
+        const found = await visit(address, isDirect ? this.#direct : this.#byName);
+        if (typeof found === "string") silent.push({ address, reason: found });
+        else discovered.add(found.peerUrl);
+        if (typeof found !== "string" && listed !== undefined) this.#names.set(address, found.name);
         if (!this.#parts.hasSecret && isDirect !== (typeof await ask(address) === "string")) triesDirect.add(address);
       }));
     };
     await Promise.all([discover(), ...recorded.filter((url) => !isParked(url)).map((url) => visit(url))]);
     this.#triesDirect = triesDirect;
-    return { peers: [...reports.values()], silent, listed };
+    this.#knownIds = new Set([own, ...reports.values()].map(askerIdOf));
+    this.#isDoubtful ||= silent.length > 0;
+    return {
+      peers: [...reports.values()],
+      silent,
+      discovered,
+      listed: listed?.map((address) => ({ address, name: this.#names.get(address) })),
+    };
   }
 
   close(): void {
@@ -84,32 +124,65 @@ export class Survey {
     this.#byName.close();
   }
 
-  /** A text: why there is no report. */
-  async #get(client: ReportClient, url: string, own: Report): Promise<Report | string> {
-    const response = await client.get(url, own.cluster?.memberId ?? own.disk, RESPONSE_MS);
+  /** A text: why there is no report. A response to an earlier round is too old to use, and is only waited for. */
+  async #get(client: ReportClient, url: string, askerId: string, patienceMs: number): Promise<Report | string> {
+    const send = (): Promise<ReportResponse> => {
+      const request = client.get(url, askerId, REQUEST_MS_MAX).finally(() => this.#requests.delete(url));
+      this.#requests.set(url, request);
+      return request;
+    };
+    const request = this.#requests.get(url)?.then((earlier) => "text" in earlier ? this.#requests.get(url) ?? send() : earlier);
+    const response = await this.#within(patienceMs, request ?? send()) ?? { failure: "no response in time" };
     if ("text" in response) return parseReport(response.text) ?? "its response is not a report";
-    const isOfTls = this.#parts.hasSecret && /tls|x509|certificate|handshake/i.test(response.failure);
-    return response.failure + (isOfTls ? "; does it have the same --secret-file?" : "");
+    return response.failure + tlsHint(response.failure, this.#parts.hasSecret);
   }
 
   /**
    * One lookup at a time, since each occupies a thread for as long as the DNS server is silent. A result that is too late
-   * for its round serves the next one.
+   * for its round serves the next ones.
    */
-  async #resolve(): Promise<readonly string[] | string> {
+  async #resolve(isSearching: boolean, patienceMs: number): Promise<readonly string[] | string> {
     const { network, clock, settings: { peers: [{ host, port }], scheme } } = this.#parts;
-    this.#lookup ??= network.resolve(host).then(
-      (found) =>
-        found.length > ADDRESSES_MAX
-          ? `the name has more than ${ADDRESSES_MAX} addresses`
-          : found.map((host) => `${scheme}://${addressText({ host, port })}`),
-      () => "the name does not resolve",
-    );
-    const late = Promise.withResolvers<undefined>();
-    const timer = clock.after(RESPONSE_MS, () => late.resolve(undefined));
-    const result = await Promise.race([this.#lookup, late.promise]);
-    timer.cancel();
-    if (result !== undefined) this.#lookup = undefined;
-    return result ?? "DNS does not respond";
+    const ageMs = clock.monotonicMs() - (this.#resolved?.atMs ?? -Infinity);
+    if (this.#lookup === undefined && ageMs >= (isSearching || this.#isDoubtful ? SEARCH_LOOKUP_MS : IDLE_LOOKUP_MS)) {
+      this.#isDoubtful = false;
+      this.#lookup = network.resolve(host).then(
+        (found) =>
+          found.length > ADDRESSES_MAX
+            ? `the name has more than ${ADDRESSES_MAX} addresses`
+            : found.map((host) => `${scheme}://${addressText({ host, port })}`),
+        () => "the name does not resolve",
+      ).then((urls) => {
+        this.#resolved = { urls, atMs: clock.monotonicMs() };
+        this.#lookup = undefined;
+      });
+    }
+    if (this.#lookup !== undefined) await this.#within(patienceMs, this.#lookup);
+    return this.#resolved?.urls ?? "DNS does not respond";
   }
+
+  async #within<T>(patienceMs: number, work: Promise<T>): Promise<T | undefined> {
+    const late = Promise.withResolvers<undefined>();
+    const timer = this.#parts.clock.after(patienceMs, () => late.resolve(undefined));
+    return await Promise.race([work, late.promise]).finally(() => timer.cancel());
+  }
+}
+
+function askerIdOf({ data, cluster, disk }: Report): string {
+  return data?.memberId ?? cluster?.memberId ?? disk;
+}
+
+function processOf({ instance, disk }: Report): string {
+  return instance ?? disk;
+}
+
+/** Certificates from a secret are issued by each member's own clock. */
+export function tlsHint(failure: string, hasSecret: boolean): string {
+  if (/expired|not yet valid/.test(failure)) {
+    return hasSecret ? "; its clock or this machine's is wrong" : "; check both clocks, and the certificate's dates";
+  }
+  if (!hasSecret) return "";
+  if (/unknown authority|does not look like a TLS/.test(failure)) return "; does it have the same --secret-file?";
+  const isRefused = /tls|x509|certificate|handshake/i.test(failure);
+  return isRefused ? "; it refuses this member's certificate: check this machine's clock, then --secret-file" : "";
 }

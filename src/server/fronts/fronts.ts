@@ -70,8 +70,8 @@ export class Fronts {
     }
   }
 
-  reportWaiting(reason: string, answersProbes = false): void {
-    for (const front of this.#fronts) front.tell({ kind: "waiting", reason, answersProbes });
+  reportWaiting(reason: string, metrics?: string): void {
+    for (const front of this.#fronts) front.tell({ kind: "waiting", reason, metrics });
   }
 
   sendAway(): void {

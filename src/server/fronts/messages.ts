@@ -24,7 +24,7 @@ export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls" | "isGrpcApart">;
 
 export type Order =
   | { readonly kind: "listen"; readonly sharing: PortSharing } & FrontUrls
-  | { readonly kind: "waiting"; readonly reason: string; readonly answersProbes: boolean }
+  | { readonly kind: "waiting"; readonly reason: string; readonly metrics: string | undefined }
   | { readonly kind: "start"; readonly plan: FrontPlan }
   | { readonly kind: "look at files" }
   | { readonly kind: "send away" }

@@ -1,0 +1,45 @@
+/** The identity and the end of each timeline, at the cost of a few requests each. A member checks its own data against them. */
+
+import type { History as Ancestry } from "../cluster/membership/mod.ts";
+import type { Archive } from "./archive.ts";
+import { unlessDamaged } from "./error.ts";
+import type { Manifest } from "./format.ts";
+import type { Timeline } from "./timeline.ts";
+
+export interface TimelineSummary {
+  readonly history: Ancestry;
+  /** The last entry that an object's name mentions, and the highest revision that a readable one does. */
+  readonly lastIndex: number;
+  readonly lastRevision: number;
+  /** In milliseconds since 1970; 0 if no base can be read. */
+  readonly beganMs: number;
+  readonly endMs: number;
+}
+
+/** In the order in which they began within each cluster. A timeline whose first base was never completed is left out. */
+export async function summarizeTimelines(archive: Archive): Promise<TimelineSummary[]> {
+  const summaries: TimelineSummary[] = [];
+  for (const timeline of await archive.timelines()) {
+    let isDamaged = false;
+    const base = (await timeline.bases(() => isDamaged = true)).at(-1);
+    const { chunks, heartbeats } = await timeline.log(base?.index);
+    if (base === undefined && chunks.length === 0 && !isDamaged) continue;
+    const [chunk, beat] = [chunks.toSorted((a, b) => a.last - b.last).at(-1), heartbeats.at(-1)];
+    const head = chunk && await unlessDamaged(timeline.readHead(chunk));
+    const heartbeat = beat && await unlessDamaged(timeline.readHeartbeat(beat));
+    const notes = [base?.current, head?.current, head?.notes.at(-1), heartbeat?.current].flatMap((note) => note ? [note] : []);
+    summaries.push({
+      history: ancestryOf(timeline, base),
+      lastIndex: Math.max(base?.index ?? 0, chunk?.last ?? 0),
+      lastRevision: Math.max(base?.revision ?? 0, ...notes.map(([, revision]) => revision)),
+      beganMs: base?.origin.ms ?? 0,
+      endMs: Math.max(0, ...notes.map(([, , ms]) => ms)),
+    });
+  }
+  return summaries;
+}
+
+/** A timeline of etcd or of an earlier release is known by its cluster ID alone. */
+export function ancestryOf({ name }: Timeline, base: Manifest | undefined): Ancestry {
+  return base?.origin.history ?? { clusterId: name.cluster, marks: {}, ancestors: [] };
+}
