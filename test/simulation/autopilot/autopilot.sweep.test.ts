@@ -2,9 +2,10 @@ import { expect, test } from "bun:test";
 import { FAULTS } from "./operator.ts";
 import { runSeed, runSeeds } from "./run.ts";
 
-const ACTIONS = "propose promise withdraw found apply join set_aside add_learner promote remove update transfer".split(
-  " ",
-);
+const ACTIONS = "propose promise withdraw found apply join hold set_aside add_learner promote remove update transfer"
+  .split(
+    " ",
+  );
 
 test("through 1,000 wipes, moves and resizes the autopilot breaks no rule, and recovers or says why it cannot", () => {
   const { failures, counts } = runSeeds(1, 120);

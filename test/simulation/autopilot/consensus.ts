@@ -28,8 +28,8 @@ export class Consensus {
 
   /** The member that can commit now, if any. */
   leaderOf(group: Group): Machine | undefined {
-    const leader = this.#running(group).find((machine) => idOf(machine) === group.leaderId);
-    return leader?.process?.leadsSinceMs && this.#hasQuorum(leader, group) ? leader : undefined;
+    const leader = this.#running(group).find(({ process }) => process === group.leader);
+    return leader !== undefined && this.#hasQuorum(leader, group) ? leader : undefined;
   }
 
   /** The members that exchange Raft messages with this one, and itself. */
@@ -38,7 +38,7 @@ export class Consensus {
   }
 
   /** Does nothing where a real cluster would time out or reject the change. It has no quorum check of its own. */
-  change(machine: Machine, change: Change): void {
+  change(machine: Machine, change: Change, sinceMs: number): void {
     const { group } = machine.disk.seat!;
     if (this.leaderOf(group) !== machine) return;
     if (change.kind === "transfer") {
@@ -49,7 +49,7 @@ export class Consensus {
     }
     const next = configurationAfter(group, change);
     if (next === undefined) return;
-    this.#world.checkers.changing(group, change);
+    this.#world.checkers.changing(group, change, sinceMs);
     this.#commit(machine, group, next);
   }
 
@@ -66,14 +66,16 @@ export class Consensus {
   }
 
   #hasQuorum(machine: Machine, group: Group): boolean {
-    const { voters } = group, reached = this.reachedBy(machine, group).map(idOf);
+    const { voters } = group,
+      reached = this.reachedBy(machine, group).filter((other) => !this.#hasLost(other, group)).map(idOf);
     return reached.includes(idOf(machine)) && voters.some(({ id }) => id === idOf(machine)) &&
       isQuorum(voters.filter(({ id }) => reached.includes(id)).length, voters.length);
   }
 
   #elect(group: Group): Machine | undefined {
     const { random, nowMs } = this.#world;
-    group.leaderId = undefined;
+    group.leader = undefined;
+    group.matches.clear();
     const candidates = this.#running(group).filter((machine) =>
       machine.disk.seat!.logSize === group.log.length && nowMs >= machine.process!.hasLeaderUntilMs &&
       this.#hasQuorum(machine, group)
@@ -85,7 +87,9 @@ export class Consensus {
   }
 
   #appoint(machine: Machine, group: Group): void {
-    group.leaderId = idOf(machine);
+    group.leader = machine.process;
+    group.term++;
+    group.matches.clear();
     machine.process!.leadsSinceMs = this.#world.nowMs;
   }
 
@@ -96,21 +100,31 @@ export class Consensus {
       const process = machine.process!, seat = machine.disk.seat!;
       process.hasLeaderUntilMs = nowMs + ELECTION_TIMEOUT_MS;
       if (machine !== leader) process.leadsUntilMs = 0;
+      seat.term = group.term;
+      // A leader never sends again what a follower has acknowledged.
+      if (this.#hasLost(machine, group)) continue;
       // A snapshot takes longer than a few entries.
       if (random.chance(seat.logSize === 0 ? 0.1 : 0.5)) seat.logSize = group.log.length;
+      group.matches.set(seat.memberId, seat.logSize);
       if (seat.logSize < group.log.length || process.hasCaughtUp) continue;
       process.hasCaughtUp = true;
       this.#commit(leader, group, group.changed(seat.memberId, { name: machine.name }));
     }
-    if (setup.backup !== "none" && random.chance(0.1)) this.#world.hasBackup = true;
+    if (random.chance(0.03)) this.#commit(leader, group, group.current, [this.#world.newId()]);
+    if (setup.backup !== "none" && random.chance(0.1)) this.#world.backUp(group);
   }
 
-  #commit(leader: Machine, group: Group, configuration: Configuration): void {
+  #commit(leader: Machine, group: Group, { members, removed }: Configuration, writes: string[] = []): void {
     const holders = this.reachedBy(leader, group).filter((machine) =>
-      !group.member(idOf(machine))!.isLearner || machine.disk.seat!.logSize === group.log.length
+      !this.#hasLost(machine, group) &&
+      (!group.member(idOf(machine))!.isLearner || machine.disk.seat!.logSize === group.log.length)
     );
-    group.log.push(configuration);
-    for (const { disk } of holders) disk.seat!.logSize = group.log.length;
+    group.log.push({ members, removed, term: group.term, writes: [...group.current.writes, ...writes] });
+    for (const { disk } of holders) group.matches.set(disk.seat!.memberId, disk.seat!.logSize = group.log.length);
+  }
+
+  #hasLost(machine: Machine, group: Group): boolean {
+    return (group.matches.get(idOf(machine)) ?? 0) > machine.disk.seat!.logSize;
   }
 
   #noteContacts(machine: Machine, group: Group): void {

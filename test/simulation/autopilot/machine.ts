@@ -5,12 +5,17 @@
 
 import {
   type Contact,
+  type DataReport,
   decideEmpty,
   decideMember,
   type Decision,
+  isOnlyVoter,
+  judgeData,
+  learnHistory,
   type Plan,
   type Report,
   type Silence,
+  startsAfter,
   type View,
 } from "../../../src/cluster/autopilot/mod.ts";
 import type { Group } from "./group.ts";
@@ -22,17 +27,34 @@ export interface Disk {
   readonly wasMember: boolean;
   plan?: Plan | undefined;
   /** From the durable decision to found or join on. `logSize` entries of the group's log are on this disk. */
-  seat?: { readonly group: Group; readonly memberId: string; logSize: number };
+  seat?: Seat;
+  /** When an operator has put it into its machine. */
+  readonly mountedMs?: number;
+}
+
+export interface Seat {
+  group: Group;
+  readonly memberId: string;
+  logSize: number;
+  term?: number;
+  starts?: readonly string[];
+  supersededBy?: string | undefined;
 }
 
 /** What a kill erases. */
-interface Process {
+export interface Process {
+  readonly instance: string;
   readonly steps: Generator<void, never>;
   /** The size file as last read. */
   size: number;
   joins?: string | undefined;
-  /** It has opened its data and takes part in Raft. */
+  hasOpenedData: boolean;
+  finalHold?: Decision;
+  /** It takes part in Raft, since `admittedMs`. */
   isMember: boolean;
+  admittedMs: number;
+  /** The name that has responded last at each listed address. */
+  readonly names: Map<string, string>;
   hasCaughtUp: boolean;
   hasReadBackup: boolean;
   /** Until when it believes that there is a leader, or that it is the leader. */
@@ -45,6 +67,7 @@ interface Process {
 
 /** Ticks between two rounds. */
 const PAUSE_TICKS_MAX = 5;
+const SERVING_GRACE_MS = 10_000;
 
 export class Machine {
   readonly index: number;
@@ -83,7 +106,11 @@ export class Machine {
     this.process = {
       steps: this.#run(),
       size: this.#world.size,
+      instance: this.#world.newId(),
+      hasOpenedData: false,
       isMember: false,
+      admittedMs: 0,
+      names: new Map(),
       hasCaughtUp: false,
       hasReadBackup: false,
       hasLeaderUntilMs: 0,
@@ -93,13 +120,14 @@ export class Machine {
     };
   }
 
-  report(): Report {
+  report(askerId = ""): Report {
     const { nowMs, setup, hasBackup } = this.#world;
     const { id: disk, plan, seat, wasMember } = this.disk;
     const process = this.process!;
     const configuration = seat?.group.log[seat.logSize - 1];
     return {
       disk,
+      instance: process.instance,
       name: this.name,
       peerUrl: this.peerUrl,
       size: process.size,
@@ -119,7 +147,23 @@ export class Machine {
         appliedIndex: seat.logSize,
         members: configuration?.members ?? [],
         removed: configuration?.removed ?? [],
+        acknowledged: seat.group.leader === process ? seat.group.matches.get(askerId) : undefined,
       },
+      data: seat !== undefined && process.hasOpenedData ? this.#dataReport(seat, process) : undefined,
+    };
+  }
+
+  #dataReport({ group, memberId, logSize, term = 1, starts = [], supersededBy }: Seat, process: Process): DataReport {
+    const entry = group.log[logSize - 1];
+    const positionOf = (index: number) => ({ index, term: group.log[index - 1]?.term ?? 0 });
+    const isServing = process.hasLeaderUntilMs > 0 && this.#world.nowMs < process.hasLeaderUntilMs + SERVING_GRACE_MS;
+    return {
+      ...{ history: group.history, memberId, term, starts, supersededBy, appliedIndex: logSize, isChanging: false },
+      last: positionOf(logSize),
+      lastWrite: positionOf(entry === undefined ? 0 : group.lastWrite(logSize)),
+      revision: (entry?.writes.length ?? 0) + 1,
+      members: entry?.members ?? [],
+      state: process.isMember ? (isServing ? "serving" : "running") : process.finalHold ? "stopped" : "held",
     };
   }
 
@@ -131,10 +175,16 @@ export class Machine {
       // A kubelet updates the file in each pod at a different time.
       if (random.chance(0.3)) process.size = world.size;
       if (random.chance(0.3)) process.hasReadBackup = true;
-      if (this.disk.seat !== undefined) process.isMember = true;
+      if (this.disk.seat !== undefined) process.hasOpenedData = true;
       const sinceMs = world.nowMs;
       const view = yield* this.#look();
-      const decision = view.own.stage === "empty" ? decideEmpty(view) : decideMember(view);
+      const decide = { empty: decideEmpty, starting: judgeData, member: decideMember }[view.own.stage];
+      const decision = process.finalHold ?? decide(view);
+      if (decision === undefined) {
+        this.#admit(view.own.data!, sinceMs);
+        continue;
+      }
+      if (process.isMember) this.disk.seat!.starts = learnHistory(view).starts;
       if (decision.reason !== this.latest?.reason && decision.reason !== "") {
         world.tell(`${this.name} ${decision.kind}: ${decision.reason}`);
       }
@@ -143,16 +193,26 @@ export class Machine {
       // A member proposes in the same turn. An empty disk writes its decision first.
       if (view.own.stage === "empty" && random.chance(0.5)) yield;
       world.count(decision.kind);
-      this.#execute(decision);
+      this.#execute(decision, sinceMs);
       world.operator.afterAction(this, decision);
     }
   }
 
+  #admit(data: DataReport, sinceMs: number): void {
+    const world = this.#world, seat = this.disk.seat!;
+    world.checkers.admitting(this, sinceMs);
+    if (isOnlyVoter(data) && seat.logSize < seat.group.log.length) seat.group = seat.group.branch(seat.logSize);
+    seat.starts = startsAfter(data, world.newId());
+    seat.supersededBy = this.latest = undefined;
+    this.process!.isMember = true;
+    this.process!.admittedMs = world.nowMs;
+  }
+
   *#look(): Generator<void, View> {
-    const world = this.#world, { contacts } = this.process!;
-    const peers: Report[] = [], silent: Silence[] = [];
+    const world = this.#world, { contacts, names, isMember, admittedMs, hasReadBackup } = this.process!;
+    const peers: Report[] = [], silent: Silence[] = [], discovered = new Set<string>();
     const targets = world.resolve(this);
-    const known = this.report().cluster?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
+    const known = this.report().data?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
     for (
       const { address, machine } of [
         ...targets,
@@ -161,12 +221,17 @@ export class Machine {
     ) {
       if (world.random.chance(0.2)) yield;
       const peer = machine();
+      if (address !== undefined && peer?.process !== undefined && peer.side === this.side) {
+        discovered.add(peer.peerUrl);
+        names.set(address, peer.name);
+      }
       if (peer === this || peers.some(({ name }) => name === peer?.name)) continue;
-      if (peer?.process !== undefined && peer.side === this.side) peers.push(peer.report());
+      if (peer?.process !== undefined && peer.side === this.side) peers.push(peer.report(this.disk.seat?.memberId));
       else if (address !== undefined) silent.push({ address, reason: "no response" });
     }
     const own = this.report(), { nowMs } = world;
-    for (const { cluster, disk } of peers) {
+    for (const { cluster, disk, data } of peers) {
+      if (data !== undefined && cluster === undefined) continue;
       const contact = contacts.get(cluster?.memberId ?? disk);
       if (contact !== undefined) contact.seenMs = nowMs;
     }
@@ -174,7 +239,13 @@ export class Machine {
       own,
       peers,
       silent,
-      listed: world.setup.peers === "list" ? world.listed(own.size).map(({ peerUrl }) => peerUrl) : undefined,
+      listed: world.setup.peers === "list"
+        ? world.listed(own.size).map(({ name, peerUrl }) => ({ address: peerUrl, name: names.get(name) }))
+        : undefined,
+      discovered,
+      archived: hasReadBackup ? world.archived() : [],
+      removed: this.disk.seat?.group.log[this.disk.seat.logSize - 1]?.removed ?? [],
+      runningMs: isMember ? nowMs - admittedMs : 0,
       backupUrl: "s3://backup",
       learnersMax: 1,
       contacts: new Map(Array.from(contacts, ([id, { connectedSinceMs, seenMs }]): [string, Contact] => [id, {
@@ -185,7 +256,7 @@ export class Machine {
     };
   }
 
-  #execute(decision: Decision): void {
+  #execute(decision: Decision, sinceMs: number): void {
     const world = this.#world, { disk } = this;
     this.process!.joins = decision.kind === "apply" ? decision.clusterId : undefined;
     switch (decision.kind) {
@@ -203,7 +274,7 @@ export class Machine {
         disk.plan = undefined;
         return;
       case "found":
-        world.checkers.founding(this, decision.plan);
+        world.checkers.founding(this, decision.plan, sinceMs);
         disk.plan = decision.plan;
         disk.seat = {
           group: world.groupOf(decision.plan),
@@ -214,14 +285,21 @@ export class Machine {
       case "join":
         world.checkers.joining(this, decision.members);
         disk.plan = undefined;
-        disk.seat = { group: world.groups.get(decision.clusterId)!, memberId: disk.id, logSize: 0 };
+        disk.seat = { group: world.groupListing(decision.clusterId, disk.id), memberId: disk.id, logSize: 0 };
         return world.checkers.seated(this);
+      case "hold":
+        if (decision.lasts === "disk") disk.seat!.supersededBy = decision.reason;
+        if (!this.process!.isMember) {
+          return void (this.process!.finalHold = decision.lasts === "process" ? decision : undefined);
+        }
+        disk.seat!.starts = startsAfter(this.report().data!, world.newId());
+        return this.start();
       case "set_aside":
-        world.checkers.settingAside(this);
+        world.checkers.settingAside(this, sinceMs);
         this.disk = this.newDisk(disk.wasMember || disk.seat !== undefined);
         return this.start();
       default:
-        return world.consensus.change(this, decision);
+        return world.consensus.change(this, decision, sinceMs);
     }
   }
 }

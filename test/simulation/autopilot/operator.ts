@@ -4,10 +4,23 @@ import { type Decision, UNSTARTED_REMOVAL_MS } from "../../../src/cluster/autopi
 import { Violation } from "./checkers.ts";
 import { idOf } from "./consensus.ts";
 import { type Group, isQuorum } from "./group.ts";
-import type { Disk, Machine } from "./machine.ts";
+import type { Disk, Machine, Seat } from "./machine.ts";
 import type { World } from "./world.ts";
 
-const FAULT_WEIGHTS = { wipe: 4, kill: 3, move: 4, resize: 4, partition: 2, dns: 4, oldDisk: 1, repair: 3, wipeAll: 1 };
+const FAULT_WEIGHTS = {
+  wipe: 4,
+  kill: 3,
+  move: 4,
+  resize: 4,
+  partition: 2,
+  dns: 4,
+  oldDisk: 2,
+  revert: 3,
+  clone: 1,
+  recover: 1,
+  repair: 3,
+  wipeAll: 1,
+};
 export const FAULTS = Object.keys(FAULT_WEIGHTS) as (keyof typeof FAULT_WEIGHTS)[];
 
 const FAULTS_AT_ONCE_MAX = 5;
@@ -20,13 +33,12 @@ const ADDRESS_COUNT = 8;
 export class Operator {
   readonly #world: World;
   readonly #oldDisks = new Map<Machine, Disk>();
+  readonly #snapshots = new Map<Machine, Disk>();
   /** The chance of a kill right after an action. */
   #killChance = 0;
   lastFaultMs = 0;
   /** The sizes that a member may still have read. */
   sizesLately: number[] = [];
-  /** A disk has come back in this episode, so a view may have shown its machine as empty. */
-  hasRevivedDisk = false;
   /** No fault but a resize has happened in this episode. */
   isCalm = true;
 
@@ -38,11 +50,11 @@ export class Operator {
   playEpisode(): void {
     const world = this.#world, { random } = world;
     this.sizesLately = [world.size];
-    this.hasRevivedDisk = false;
     this.#killChance = random.pick([0, 0, 0.3]);
     this.isCalm = this.#killChance === 0;
     this.#startAll();
     for (let count = random.within(1, FAULTS_AT_ONCE_MAX); count > 0; count--) {
+      for (const machine of world.machines) if (random.chance(0.2)) this.#snapshots.set(machine, copyOf(machine.disk));
       this.#inject(random.weighted(FAULT_WEIGHTS));
       this.#runUntil(random.exponential(random.pick([500, 3000, 12_000])), () => false);
     }
@@ -96,6 +108,12 @@ export class Operator {
         return;
       case "oldDisk":
         return this.#revive(machine);
+      case "revert":
+        return this.#mount(machine, this.#snapshots.get(machine));
+      case "clone":
+        return this.#mount(machine, random.pick(machines.filter((other) => other !== machine)).disk);
+      case "recover":
+        return this.#recover(machine);
       case "repair":
         world.wrongDns.clear();
         for (const other of machines) other.side = 0;
@@ -118,11 +136,32 @@ export class Operator {
 
   #revive(machine: Machine): void {
     const disk = this.#oldDisks.get(machine);
-    if (disk === undefined) return;
     this.#oldDisks.delete(machine);
-    this.hasRevivedDisk = true;
-    machine.disk = disk;
+    this.#mount(machine, disk);
+  }
+
+  #mount(machine: Machine, disk: Disk | undefined): void {
+    if (disk?.seat === undefined) return;
+    machine.disk = { ...copyOf(disk), mountedMs: this.#world.nowMs };
     machine.start();
+  }
+
+  /** The other volumes may have failed to mount, and may return. */
+  #recover(survivor: Machine): void {
+    const world = this.#world, { name, peerUrl, disk: { seat } } = survivor;
+    if (!seat?.logSize) return;
+    for (const machine of world.machines) {
+      machine.process = undefined;
+      if (machine === survivor || world.random.chance(0.5)) continue;
+      this.#oldDisks.set(machine, machine.disk);
+      machine.disk = machine.newDisk(false);
+    }
+    const [clusterId, id] = [world.newId(), world.newId()];
+    const member = { id, name, peerUrls: [peerUrl], isLearner: false };
+    world.groups.set(clusterId, seat.group.restored(seat.logSize, clusterId, member, world.nowMs));
+    const group = world.groups.get(clusterId)!;
+    survivor.disk = { id, wasMember: false, mountedMs: world.nowMs, seat: { group, memberId: id, logSize: 1 } };
+    this.#startAll();
   }
 
   #wipeAll(): void {
@@ -131,6 +170,7 @@ export class Operator {
       machine.process = undefined;
     }
     this.#oldDisks.clear();
+    this.#snapshots.clear();
     this.#startAll();
   }
 
@@ -170,6 +210,7 @@ export class Operator {
     const obstacle = this.#obstacle();
     if (obstacle === undefined) throw new Violation("liveness", `not recovered after ${RECOVERY_MS_MAX} ms`);
     this.#runUntil(REFUSAL_MS, () => false);
+    world.checkers.reunited(world.listed(world.size));
     if (this.#obstacle() === undefined) return this.#expectRecovery();
     if (!world.machines.some(({ process, latest }) => process !== undefined && isRefusal(latest))) {
       throw new Violation("liveness", `${obstacle}, and no member says so`);
@@ -177,7 +218,7 @@ export class Operator {
     // The operator gives up the cluster, and a backup that is not restored automatically.
     world.count("refused");
     this.#fault("new start", obstacle);
-    if (world.setup.backup === "keep") world.hasBackup = false;
+    if (world.setup.backup === "keep") world.timelines.clear();
     this.#scale(world.size);
     this.#wipeAll();
     this.#expectRecovery();
@@ -187,7 +228,15 @@ export class Operator {
   #obstacle(): string | undefined {
     const world = this.#world, machines = world.listed(world.replicas);
     const groups = [...new Set(machines.flatMap(({ disk }) => disk.seat?.group ?? []))];
-    if (groups.length > 1) return "disks of two clusters";
+    const ids = machines.flatMap(({ disk }) => disk.seat?.memberId ?? []);
+    if (new Set(ids).size < ids.length || machines.some(({ process }) => process?.finalHold)) {
+      return "copies of one disk";
+    }
+    const heir = groups.find((group) => machines.every(({ disk: { seat } }) => !seat || this.#canJoin(seat, group)));
+    if (groups.length > 1) return heir !== undefined && this.#canCommit(heir) ? undefined : "disks of two histories";
+    if (heir && !world.consensus.leaderOf(heir) && machines.some(({ disk }) => disk.seat?.supersededBy)) {
+      return "a history that has been replaced";
+    }
     if (groups.length === 1) return this.#canCommit(groups[0]) ? undefined : "the quorum is lost";
     if (world.hasBackup && world.setup.backup === "keep") return "all disks are empty, and there is a backup";
     if (!world.hasBackup && machines.some(({ disk }) => disk.wasMember)) return "only data that was set aside is left";
@@ -196,13 +245,21 @@ export class Operator {
       : undefined;
   }
 
+  /** It belongs to the group, or to its parent, which does not serve and has given it all of this disk's writes. */
+  #canJoin({ group, logSize }: Seat, heir: Group): boolean {
+    if (group === heir) return true;
+    const [fork] = heir.history.ancestors;
+    return heir.parent === group && heir.id !== group.id && !this.#world.consensus.leaderOf(group) &&
+      (logSize === 0 || group.lastWrite(logSize) <= fork.index);
+  }
+
   #canCommit(group: Group): boolean {
     const machines = this.#world.listed(this.#world.replicas);
     const founders = machines.flatMap(({ disk: { plan } }) => plan?.token === group.id ? plan.founders : []);
     const holders = machines.filter(({ disk: { id, seat }, name }) =>
       seat === undefined
         ? founders.some(({ disk }) => disk === id) && group.member(`${group.id}-${name}`) !== undefined
-        : group.member(seat.memberId)?.isLearner === false
+        : seat.group === group && group.member(seat.memberId)?.isLearner === false
     );
     return isQuorum(holders.length, group.voters.length) &&
       holders.some(({ disk }) => (disk.seat?.logSize ?? 1) === group.log.length);
@@ -221,6 +278,11 @@ export class Operator {
   }
 }
 
+function copyOf(disk: Disk): Disk {
+  return { ...disk, ...disk.seat && { seat: { ...disk.seat } } };
+}
+
 function isRefusal(decision: Decision | undefined): boolean {
-  return decision?.kind === "wait" || (decision?.kind === "apply" && decision.reason.includes("keelson recover"));
+  return decision?.kind === "wait" || decision?.kind === "hold" ||
+    (decision?.kind === "apply" && decision.reason.includes("keelson recover"));
 }

@@ -1,6 +1,6 @@
 /** Five machines, their DNS and their backup, from one seed. */
 
-import type { Plan } from "../../../src/cluster/autopilot/mod.ts";
+import type { ArchivedHistory, Plan } from "../../../src/cluster/autopilot/mod.ts";
 import { Random } from "../world/random.ts";
 import { Checkers } from "./checkers.ts";
 import { Consensus } from "./consensus.ts";
@@ -8,7 +8,7 @@ import { Group } from "./group.ts";
 import { Machine } from "./machine.ts";
 import { Operator } from "./operator.ts";
 
-const TICK_MS = 100;
+export const TICK_MS = 100;
 const MACHINE_COUNT = 5;
 
 export interface Setup {
@@ -43,7 +43,8 @@ export class World {
   size: number;
   /** Machines with a lower index are meant to run. It differs from the size during a staged shrink. */
   replicas: number;
-  hasBackup = false;
+  /** The timelines of the backup, in the order in which they began. */
+  readonly timelines = new Map<Group, Omit<ArchivedHistory, "ageMs">>();
   #idCount = 0;
 
   constructor(seed: number) {
@@ -59,6 +60,25 @@ export class World {
     this.size = this.replicas = random.pick(this.sizes);
     this.machines = Array.from({ length: MACHINE_COUNT }, (_, index) => new Machine(this, index, random.below(3)));
     this.tell(`${JSON.stringify(this.setup)}, size ${this.size}`);
+  }
+
+  get hasBackup(): boolean {
+    return this.timelines.size > 0;
+  }
+
+  archived(): ArchivedHistory[] {
+    return Array.from(this.timelines.values(), (timeline) => ({ ...timeline, ageMs: this.nowMs - timeline.beganMs }));
+  }
+
+  backUp(group: Group): void {
+    const { beganMs = this.nowMs } = this.timelines.get(group) ?? {};
+    this.timelines.set(group, { history: group.history, lastIndex: group.log.length, beganMs, endMs: this.nowMs });
+  }
+
+  /** A branch has the cluster ID of the group that it has left. */
+  groupListing(clusterId: string, memberId: string): Group {
+    return this.machines.flatMap(({ disk }) => disk.seat?.group ?? [])
+      .find((group) => group.id === clusterId && group.member(memberId)) ?? this.groups.get(clusterId)!;
   }
 
   tick(): void {
@@ -83,7 +103,11 @@ export class World {
   groupOf({ token, founders, restores }: Plan): Group {
     const members = founders.slice(0, restores ? 1 : undefined)
       .map(({ name, peerUrl }) => ({ id: `${token}-${name}`, name, peerUrls: [peerUrl], isLearner: false }));
-    if (!this.groups.has(token)) this.groups.set(token, new Group(token, members));
+    if (!this.groups.has(token)) {
+      const [source, { lastIndex = 0 } = {}] = [...this.timelines].sort((a, b) => b[1].endMs - a[1].endMs)[0] ?? [];
+      const restored = restores ? source?.restored(lastIndex, token, members[0], this.nowMs) : undefined;
+      this.groups.set(token, restored ?? Group.found(token, members));
+    }
     return this.groups.get(token)!;
   }
 
