@@ -1,5 +1,6 @@
 /** After a request that got no response: the state of each endpoint, as far as it can be found out quickly and without a login. */
 
+import { CONFLICT_PREFIX } from "../cluster/membership/mod.ts";
 import { EtcdError } from "../client/mod.ts";
 import { Maintenance } from "../client/messages/mod.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
@@ -81,14 +82,24 @@ function leaderlessState(endpoint: string, page: Page | Unread): EndpointState {
   };
 }
 
+/** What a member that does not serve clients yet waits for; undefined for any other. */
+export async function waitingReasonOf(endpoint: string, settings: ClientSettings): Promise<string | undefined> {
+  return startupReasonIn(await readPage(settings, endpoint, QUICK_REPORT));
+}
+
+function startupReasonIn(page: Page | Unread | undefined): string | undefined {
+  const body = page !== undefined && "problem" in page ? page.body ?? "" : "";
+  return /^\[-\]startup failed: (.*)$/m.exec(body)?.[1];
+}
+
 /** Undefined unless the report is that of a member that does not serve clients yet. */
 function startingState(endpoint: string, page: Page | Unread | undefined): EndpointState | undefined {
-  const body = page !== undefined && "problem" in page ? page.body ?? "" : "";
-  const reason = /^\[-\]startup failed: (.*)$/m.exec(body)?.[1];
+  const reason = startupReasonIn(page);
   if (reason === undefined) return undefined;
   // Any other reason is the autopilot's, and says itself what to do.
   if (!/^waiting for a (?:quorum|leader)/.test(reason)) {
-    return { state: "leaderless", text: `${endpoint} has started, and is in no cluster yet: ${reason}.` };
+    const state = reason.includes(CONFLICT_PREFIX) ? "does not serve" : "is in no cluster yet";
+    return { state: "leaderless", text: `${endpoint} has started, and ${state}: ${reason}.` };
   }
   return {
     state: "leaderless",

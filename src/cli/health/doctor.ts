@@ -67,12 +67,13 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     ...one,
     measured: one.answer && await measure(one.answer.endpoint, settings, (text) => pages[index] = text),
   })));
-  const { text, isServing } = summaryOf(seen);
+  const whole = withAutopilots({ ...seen, members }, await readAutopilots(seen, settings));
+  const { text, isServing, hasConflict } = summaryOf(whole);
   const severity = text.startsWith("Healthy") ? "fine" : "warning";
-  const summary: Finding[] = isServing ? [{ severity, about: "cluster", text }] : [];
+  const summary: Finding[] = isServing && !hasConflict ? [{ severity, about: "cluster", text }] : [];
   return [
     ...summary,
-    ...findingsOf(withAutopilots({ ...seen, members }, await readAutopilots(seen, settings))),
+    ...findingsOf(whole),
     ...members.flatMap(({ member }, index) => memoryFindings(member.name, pages[index])),
   ];
 }

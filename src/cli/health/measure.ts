@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { quantileOf } from "../../base/histogram.ts";
 import { targetOf } from "../../client/grpc/mod.ts";
-import { clockOffsetOf, type Measurements } from "../../cluster/membership/mod.ts";
+import { clockOffsetOf, CONFLICT_PREFIX, type Measurements } from "../../cluster/membership/mod.ts";
 import { type ClientSettings, readPage } from "../../connection/mod.ts";
 import { isDerivedCaName } from "../../transport/tls/mod.ts";
 import type { Survey } from "../overview/mod.ts";
@@ -52,7 +52,11 @@ export async function withBackups(seen: Survey, settings: ClientSettings): Promi
 /** The state of the backup, the namespaces and the users file, from a page of Prometheus metrics. */
 export function featuresOf(page: string): Measurements {
   const usersFile = /^keelson_auth_users_file_failing 1$/m.test(page) ? { isUsersFileFailing: true } : {};
-  return { ...backupOf(page), ...namespacesOf(page), ...usersFile };
+  // The autopilot's own words replace this where the user may read them.
+  const conflict = /^keelson_autopilot_conflict 1$/m.test(page)
+    ? { autopilotRefusal: `${CONFLICT_PREFIX}see its log` }
+    : {};
+  return { ...backupOf(page), ...namespacesOf(page), ...usersFile, ...conflict };
 }
 
 /** From a page of Prometheus metrics. */

@@ -44,7 +44,8 @@ export async function showStatus(invocation: Invocation): Promise<number> {
     return ExitCode.ERROR;
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
-  return summaryOf(seen).isServing ? ExitCode.SUCCESS : ExitCode.ERROR;
+  const { isServing, hasConflict } = summaryOf(seen);
+  return isServing && !hasConflict ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
 async function statusOf(settings: ClientSettings): Promise<Survey> {

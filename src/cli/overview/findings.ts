@@ -5,6 +5,7 @@ import {
   DAMAGED_STATUS_TEXT,
   type Finding,
   findingsOf as findingsOfCluster,
+  type Summary,
   summaryOf as summaryOfCluster,
 } from "../../cluster/membership/mod.ts";
 import { ALARMS, type Survey } from "./survey.ts";
@@ -12,7 +13,7 @@ import { ALARMS, type Survey } from "./survey.ts";
 export type { Finding };
 
 /** One sentence about the whole cluster, and whether it serves. */
-export function summaryOf(survey: Survey): { readonly text: string; readonly isServing: boolean } {
+export function summaryOf(survey: Survey): Summary {
   return summaryOfCluster(healthOf(survey));
 }
 
@@ -27,8 +28,9 @@ export function unsurveyedFinding(explanation: string): Finding {
   return { severity: "problem", about: "cluster", text: lines.join(" "), remedy };
 }
 
-function healthOf({ members, alarms }: Survey): ClusterHealth {
+function healthOf({ members, alarms, strays }: Survey): ClusterHealth {
   return {
+    strays,
     members: members.map(({ member: { ID, name, isLearner }, answer, problem, measured }) => ({
       id: ID,
       name,

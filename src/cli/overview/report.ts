@@ -18,10 +18,11 @@ export function leaderlessJson(explanation: string): string {
 }
 
 export function reportJson(survey: Survey): string {
-  const { text, isServing } = summaryOf(survey);
+  const { text, isServing, hasConflict } = summaryOf(survey);
   return `${
     JSON.stringify({
       serving: isServing,
+      conflict: hasConflict,
       summary: text,
       clusterId: survey.clusterId.toString(16),
       members: survey.members.map(({ member, answer }) => ({

@@ -25,7 +25,7 @@ const AUTOPILOT_EVENTS_SHOWN = 10;
 const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "ENDPOINT"];
 
 export function screenOf(survey: Survey, style: Style): string {
-  const { text, isServing } = summaryOf(survey);
+  const { text, isServing, hasConflict } = summaryOf(survey);
   const newest = survey.members.reduce((most, { answer }) => max(most, answer?.status.raftIndex ?? 0n), 0n);
   const rows = [HEADER, ...survey.members.map((member) => rowOf(member, newest))];
   const widths = HEADER.map((_, column) => Math.max(...rows.map((row) => row[column].length)));
@@ -35,9 +35,9 @@ export function screenOf(survey: Survey, style: Style): string {
     return index === 0 ? style.bold(line) : isDown ? style.bad(line) : line;
   });
   const revision = survey.members.reduce((most, { answer }) => max(most, answer?.status.header?.revision ?? 0n), 0n);
-  const findings = findingsOf(survey).filter(({ about }) => about !== "cluster" || isServing);
+  const findings = findingsOf(survey).filter(({ about }) => about !== "cluster" || isServing || hasConflict);
   return [
-    `${isServing ? style.good(text) : style.bad(text)}.  Revision ${revision}, cluster ${
+    `${isServing && !hasConflict ? style.good(text) : style.bad(text)}.  Revision ${revision}, cluster ${
       survey.clusterId.toString(16)
     }`,
     "",

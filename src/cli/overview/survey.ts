@@ -9,8 +9,8 @@ import {
   type Member,
   type StatusResponse,
 } from "../../client/messages/mod.ts";
-import type { Measurements } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, explain, openCaller } from "../../connection/mod.ts";
+import { type ClusterHealth, CONFLICT_PREFIX, type Measurements } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, explain, openCaller, waitingReasonOf } from "../../connection/mod.ts";
 
 /** Milliseconds in which a member has to connect and respond twice, unless --command-timeout is given. */
 export const SURVEY_MS_MAX = 2500;
@@ -22,6 +22,12 @@ export interface Answer {
   readonly endpoint: string;
   readonly tookMs: number;
   readonly status: StatusResponse;
+}
+
+interface Failure {
+  readonly endpoint: string;
+  readonly problem: string;
+  readonly isTokenRefused?: boolean;
 }
 
 export interface SurveyedMember {
@@ -37,6 +43,7 @@ export interface Survey {
   readonly members: readonly SurveyedMember[];
   readonly alarms: readonly AlarmMember[];
   readonly clusterId: bigint;
+  readonly strays?: ClusterHealth["strays"];
   /** The newest first. Undefined: no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
 }
@@ -53,12 +60,22 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
     const token = (await caller.headers(deadline().signal))[0]?.[1];
     const login = token === undefined ? undefined : { kind: "token", token } as const;
     const endpoints = new Set([...settings.endpoints, ...members.flatMap((member) => member.clientURLs)]);
-    const answers = await Promise.all(
-      Array.from(endpoints, (endpoint) => ask({ ...settings, login, endpoints: [endpoint] })),
-    );
+    const clusterId = header!.cluster_id;
+    const answers = await Promise.all(Array.from(endpoints, async (endpoint): Promise<Answer | Failure> => {
+      let found = await ask({ ...settings, login, endpoints: [endpoint] });
+      // Another cluster does not know this one's token.
+      if ("problem" in found && found.isTokenRefused) found = await ask({ ...settings, endpoints: [endpoint] });
+      if ("problem" in found || found.status.header!.cluster_id === clusterId) return found;
+      const { cluster_id: other, revision } = found.status.header!;
+      return {
+        endpoint,
+        problem: `${CONFLICT_PREFIX}serves another cluster, ${other.toString(16)}, at revision ${revision}`,
+      };
+    }));
     return {
       alarms: alarmsOf(answers.flatMap((one) => "status" in one ? one.status.errors : [])),
-      clusterId: header!.cluster_id,
+      clusterId,
+      strays: straysOf(answers, members),
       members: members.toSorted((a, b) => a.name < b.name ? -1 : 1).map((member) => {
         const own = answers.flatMap((one) =>
           "status" in one && one.status.header?.member_id === member.ID ? [one] : []
@@ -76,6 +93,23 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
   }
 }
 
+/** An endpoint that fails may be another address of a member that fails too, and is then not reported twice. */
+function straysOf(answers: readonly (Answer | Failure)[], members: readonly Member[]): ClusterHealth["strays"] {
+  const ids = answers.flatMap((one) => "status" in one ? one.status.header!.member_id : []);
+  const isAnyDown = members.some(({ ID, name }) => name !== "" && !ids.includes(ID));
+  return answers.flatMap((one) => {
+    const { endpoint } = one;
+    if ("status" in one) {
+      const { member_id: id } = one.status.header!;
+      const problem = `${CONFLICT_PREFIX}serves as member ${id.toString(16)}, which this cluster does not list`;
+      return members.some(({ ID }) => ID === id) ? [] : { endpoint, problem };
+    }
+    const owner = members.find(({ clientURLs }) => clientURLs.includes(endpoint));
+    if (one.problem.includes(CONFLICT_PREFIX)) return owner === undefined || ids.includes(owner.ID) ? one : [];
+    return owner === undefined && !isAnyDown ? one : [];
+  });
+}
+
 /** A member's status lists the alarms as text. The Alarm RPC would need a quorum on etcd. */
 function alarmsOf(errors: readonly string[]): AlarmMember[] {
   const alarms = new Map<string, AlarmMember>();
@@ -88,10 +122,13 @@ function alarmsOf(errors: readonly string[]): AlarmMember[] {
 
 async function ask(
   settings: ClientSettings,
-): Promise<Answer | { readonly endpoint: string; readonly problem: string }> {
+): Promise<Answer | Failure> {
   const [endpoint] = settings.endpoints;
   const caller = openCaller({ ...settings, dialTimeoutMs: 0 });
   const signal = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
+  let waitsFor: string | undefined;
+  // A member that does not serve yet lets the calls below wait, and responds only to this.
+  void waitingReasonOf(endpoint, settings).then((reason) => waitsFor = reason);
   try {
     // The first answer waits for the connection too.
     await caller.call(Maintenance.status, {}, { signal });
@@ -100,12 +137,13 @@ async function ask(
     return { endpoint, status, tookMs: performance.now() - beganMs };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
+    if (waitsFor !== undefined) return { endpoint, problem: `does not serve: ${waitsFor}` };
     if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: "does not respond" };
     const reason = await explain(error, settings);
     const shown = reason.includes("refuses connections")
       ? "refuses connections"
       : reason.split("\n").slice(0, 2).at(-1)!;
-    return { endpoint, problem: shown };
+    return { endpoint, problem: shown, isTokenRefused: error.code === "etcdserver: invalid auth token" };
   } finally {
     caller.close();
   }

@@ -66,6 +66,16 @@ export interface ClusterHealth {
   readonly members: readonly MemberHealth[];
   /** By etcd's names: "NOSPACE", "CORRUPT". */
   readonly alarms: readonly { readonly memberId: bigint; readonly name: string }[];
+  /** Endpoints that the user has named, and at which no member of this cluster responds. */
+  readonly strays?: readonly { readonly endpoint: string; readonly problem: string }[];
+}
+
+export interface Summary {
+  readonly text: string;
+  /** It has a leader. */
+  readonly isServing: boolean;
+  /** There are two clusters, two leaders, or two disks with one identity. */
+  readonly hasConflict: boolean;
 }
 
 /** From here on a member is behind, and slow to answer. */
@@ -85,9 +95,12 @@ export const CONFLICT_PREFIX = "conflict: ";
 /** Ends the reason of an empty member that waits although nothing is wrong. */
 export const SPARE_TEXT = "this member is a spare";
 
+const CONFLICT_REMEDY = "delete nothing; run `status` against each member, and decide which data to keep";
+
 const ALARM_REMEDIES: Readonly<Record<string, string>> = {
   NOSPACE: "delete keys, run `compaction` (on etcd also `defrag`), then `alarm disarm`",
-  CORRUPT: "compare `endpoint hashkv --cluster`, replace the member that differs, then `alarm disarm`",
+  CORRUPT:
+    "compare `endpoint hashkv --cluster`, keep a copy of the data that differs, replace its member, then `alarm disarm`",
 };
 export const SLOW_DISK_REMEDY = "use a dedicated SSD, and check for other processes that load this disk";
 
@@ -100,8 +113,33 @@ function nameOf({ id, name }: MemberHealth): string {
   return name || id.toString(16);
 }
 
-/** One sentence about the whole cluster, and whether it has a leader. */
-export function summaryOf({ members, alarms }: ClusterHealth): { readonly text: string; readonly isServing: boolean } {
+/** One sentence about the whole cluster. */
+export function summaryOf(cluster: ClusterHealth): Summary {
+  const { members, strays = [] } = cluster;
+  const { text, isServing } = countMembers(cluster);
+  const leaders = members.filter(({ id, answer }) => answer?.leader === id).map(nameOf);
+  const reasons = [...members, ...strays].map(({ problem }) => problem)
+    .concat(members.map(({ measured }) => measured?.autopilotRefusal ?? ""));
+  if (leaders.length > 1) {
+    return { isServing, hasConflict: true, text: `Unhealthy: two leaders, ${leaders.join(" and ")}` };
+  }
+  if (reasons.some((reason) => reason.includes(CONFLICT_PREFIX))) {
+    const what = "two clusters, or two copies of a member, are in conflict";
+    return { isServing, hasConflict: true, text: isServing ? `Unhealthy: ${what}` : `${text}; ${what}` };
+  }
+  const idle = [
+    ...members.filter(({ isLearner, answer, name }) => isLearner && name !== "" && answer === undefined).map(nameOf),
+    ...strays.filter(({ problem }) => !problem.endsWith(SPARE_TEXT)).map(({ endpoint }) => endpoint),
+  ];
+  if (idle.length === 0 || !text.startsWith("Healthy")) return { isServing, hasConflict: false, text };
+  return {
+    isServing,
+    hasConflict: false,
+    text: `${text.replace("Healthy", "Degraded")}; ${idle.join(", ")} does not serve`,
+  };
+}
+
+function countMembers({ members, alarms }: ClusterHealth): Omit<Summary, "hasConflict"> {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const down = voters.filter(({ answer }) => answer === undefined);
   const upCount = voters.length - down.length;
@@ -131,12 +169,14 @@ export function summaryOf({ members, alarms }: ClusterHealth): { readonly text: 
 }
 
 export function findingsOf(cluster: ClusterHealth): Finding[] {
-  const { members, alarms } = cluster;
-  const { text, isServing } = summaryOf(cluster);
+  const { members, alarms, strays = [] } = cluster;
+  const summary = summaryOf(cluster);
+  const { text, isServing, hasConflict } = summary;
   const findings: Finding[] = [];
   const find = (severity: Finding["severity"], about: string, text: string, remedy?: string) =>
     void findings.push({ severity, about, text, remedy });
-  if (!isServing) {
+  if (hasConflict) find("problem", "cluster", text, CONFLICT_REMEDY);
+  else if (!isServing) {
     find(
       "problem",
       "cluster",
@@ -148,10 +188,14 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
   const newest = Math.max(0, ...members.map(({ answer }) => answer?.commitIndex ?? 0));
   const hasAutopilot = members.some(({ measured }) => measured?.hasAutopilot);
   for (const member of members) {
-    findings.push(...memberFindings(member, isServing, newest, hasAutopilot));
+    findings.push(...memberFindings(member, summary, newest, hasAutopilot));
     // Metrics outlive the removal of a peer.
     const peerRoundTrips = member.measured?.peerRoundTrips?.filter(({ id }) => members.some((one) => one.id === id));
     findings.push(...measuredFindings(nameOf(member), { ...member.measured, peerRoundTrips }, nameById));
+  }
+  for (const { endpoint, problem } of strays.filter(({ problem }) => !problem.endsWith(SPARE_TEXT))) {
+    if (problem.includes(CONFLICT_PREFIX)) find("problem", endpoint, problem);
+    else find("warning", endpoint, problem, "no member serves there: check its log, or remove it from --endpoints");
   }
   findings.push(...backupFindings(members), ...namespaceFindings(members));
   for (const { memberId, name } of alarms) {
@@ -175,16 +219,19 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
 }
 
 /** `newest` is the highest commit index of any member. */
-function memberFindings(member: MemberHealth, isServing: boolean, newest: number, hasAutopilot: boolean): Finding[] {
+function memberFindings(member: MemberHealth, summary: Summary, newest: number, hasAutopilot: boolean): Finding[] {
   const { answer, problem } = member;
+  const { isServing, hasConflict } = summary;
   const about = nameOf(member);
   const id = member.id.toString(16);
   if (answer === undefined) {
     // Without a leader no member can be removed.
-    const remedy = !isServing
+    const remedy = hasConflict
+      ? "keep its data directory: it may hold the newest writes"
+      : !isServing
       ? "check its log and restart it"
       : hasAutopilot
-      ? "check its log, and start it with the same flags and secret as the others; with an empty disk it rejoins by itself"
+      ? "check its log and its volume, and start it with the same flags and secret as the others"
       : member.name === ""
       ? `start it with the settings that \`member add\` printed, or run \`member remove ${id}\``
       : `restart it; if its disk is lost, replace it: \`member remove ${id}\``;
@@ -220,7 +267,9 @@ function measuredFindings(about: string, measured: Measurements, nameById: (id: 
   const findings: Finding[] = [];
   const warn = (text: string, remedy: string) => findings.push({ severity: "warning", about, text, remedy });
   const shown = (ms: number) => formatDuration(Math.round(ms * 10) / 10);
-  if (measured.autopilotRefusal !== undefined) {
+  if (measured.autopilotRefusal?.includes(CONFLICT_PREFIX)) {
+    findings.push({ severity: "problem", about, text: `autopilot: ${measured.autopilotRefusal}` });
+  } else if (measured.autopilotRefusal !== undefined) {
     warn(`autopilot: ${measured.autopilotRefusal}`, "remove the cause; the autopilot then continues by itself");
   }
   if (measured.isUsersFileFailing === true) {

@@ -48,9 +48,7 @@ export function isSameHistory(a: HistoryId, b: HistoryId): boolean {
 
 /** Where `descendant` left the history of `other`; undefined if it does not descend from it. */
 export function forkFrom(descendant: History, { history, members }: KnownHistory): Fork | undefined {
-  return descendant.ancestors.find((fork) =>
-    isSameFork(fork, { ...history, memberIds: members.map(({ id }) => id) })
-  );
+  return descendant.ancestors.find((fork) => isSameFork(fork, { ...history, memberIds: members.map(({ id }) => id) }));
 }
 
 /**

@@ -27,6 +27,7 @@ export {
   type Measurements,
   SLOW_DISK_REMEDY,
   SPARE_TEXT,
+  type Summary,
   summaryOf,
 } from "./health.ts";
 export {
