@@ -27,7 +27,9 @@ export async function summarizeTimelines(archive: Archive): Promise<TimelineSumm
     const [chunk, beat] = [chunks.toSorted((a, b) => a.last - b.last).at(-1), heartbeats.at(-1)];
     const head = chunk && await unlessDamaged(timeline.readHead(chunk));
     const heartbeat = beat && await unlessDamaged(timeline.readHeartbeat(beat));
-    const notes = [base?.current, head?.current, head?.notes.at(-1), heartbeat?.current].flatMap((note) => note ? [note] : []);
+    const notes = [base?.current, head?.current, head?.notes.at(-1), heartbeat?.current].flatMap((note) =>
+      note ? [note] : []
+    );
     summaries.push({
       history: ancestryOf(timeline, base),
       lastIndex: Math.max(base?.index ?? 0, chunk?.last ?? 0),

@@ -31,10 +31,20 @@ import { PatientObjects } from "./patient_objects.ts";
 export { recordRestoredFrom } from "./lineage.ts";
 
 /** `isPatient`: it waits for an object store that fails. Rejects with BackupError if there is no backup. */
-export async function openArchive(address: string, keyFile: string, console: Console, isPatient = true): Promise<Archive> {
+export async function openArchive(
+  address: string,
+  keyFile: string,
+  console: Console,
+  isPatient = true,
+): Promise<Archive> {
   const plain = openObjects(address, keyFile, console.environment);
   const objects = isPatient ? new PatientObjects(plain, console) : plain;
-  const archive = new Archive({ objects, crypto: systemCrypto, compression: systemCompression, log: await console.log() });
+  const archive = new Archive({
+    objects,
+    crypto: systemCrypto,
+    compression: systemCompression,
+    log: await console.log(),
+  });
   await archive.open();
   return archive;
 }

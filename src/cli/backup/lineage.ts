@@ -12,7 +12,10 @@ import { HistoryFile } from "../../member/mod.ts";
 
 /** Undefined for etcd, and where the archiver may not read the file: the timeline is then known by its cluster ID. */
 export async function historyOf(dataDirectory: string, cluster: string): Promise<History | undefined> {
-  const history = await HistoryFile.open(systemDisk, dataDirectory, cluster).then(({ record }) => record.history, () => {});
+  const history = await HistoryFile.open(systemDisk, dataDirectory, cluster).then(
+    ({ record }) => record.history,
+    () => {},
+  );
   return history && Object.keys(history.marks).length + history.ancestors.length > 0 ? history : undefined;
 }
 

@@ -1,6 +1,15 @@
 /** `backup list`: what can be restored. */
 
-import { type Archive, summarizeTimelines, type TimelineSummary, exactTimeText, type History, NoBackupError, type Origin, type Span } from "../../backup/mod.ts";
+import {
+  type Archive,
+  exactTimeText,
+  type History,
+  NoBackupError,
+  type Origin,
+  type Span,
+  summarizeTimelines,
+  type TimelineSummary,
+} from "../../backup/mod.ts";
 import { formatSize } from "../../base/size.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { asCommandError, historiesIn, openArchive } from "./clusters.ts";

@@ -2,9 +2,9 @@
 
 import { randomUUID } from "node:crypto";
 import {
+  ancestryOf,
   BackupError,
   caveatOf,
-  ancestryOf,
   latestHistory,
   parseMoment,
   type Replayed,

@@ -93,7 +93,8 @@ export type Decision = Action & { readonly reason: string };
 export const NOTHING: Decision = { kind: "none", reason: "" };
 
 /** `recover` refuses to run while other members are reachable, and an empty one counts. */
-export const RECOVERY_ADVICE = "stop all members, run keelson recover on the survivor with the newest data, and start them again";
+export const RECOVERY_ADVICE =
+  "stop all members, run keelson recover on the survivor with the newest data, and start them again";
 
 export function wait(reason: string): Decision {
   return { kind: "wait", reason };

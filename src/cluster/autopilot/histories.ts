@@ -12,7 +12,7 @@ import { judgeLoss } from "./losses.ts";
 /** "hold" or "set_aside"; undefined if nothing speaks against this data. */
 export function judgeData(view: View): Decision | undefined {
   const holders = holdersOf(view);
-  return judgeTwins(holders) ?? judgeRemoval(holders) ?? judgeRivals(holders) ?? judgeLoss(holders) ??
+  return judgeTwins(holders) ?? judgeLoss(holders) ?? judgeRivals(holders) ??
     judgeBackup(holders) ?? judgeRecord(holders);
 }
 
@@ -47,12 +47,8 @@ function compareTwins(a: Holder, b: Holder): number {
     Number(members.some(({ id, peerUrls }) => id === memberId && peerUrls.includes(peerUrl)));
   // The logs of running members change between two reports.
   const newer = a.state === "held" ? a.term - b.term || compareLogs(a.last, b.last) : 0;
-  return rank(a) - rank(b) || newer || isRecorded(a) - isRecorded(b) || byName({ name: b.peerUrl }, { name: a.peerUrl });
-}
-
-function judgeRemoval({ own, fellows }: Holders): Decision | undefined {
-  const isRemoved = fellows.some(({ cluster }) => cluster?.removed.includes(own.memberId));
-  return isRemoved ? setAside(own, "the cluster has removed this member") : undefined;
+  return rank(a) - rank(b) || newer || isRecorded(a) - isRecorded(b) ||
+    byName({ name: b.peerUrl }, { name: a.peerUrl });
 }
 
 /** The history that is serving continues. If neither or both are, the successor does. */
@@ -65,14 +61,17 @@ function judgeRivals({ own, rivals, isServed }: Holders): Decision | undefined {
     if (isServed) return [];
     const them = `${namesOf(kin)} (cluster ${rival.history.clusterId})`;
     if (isServing) {
-      const reason = `${them} serves ${successor === own ? "the history that this data was made from" : "other data"}. ` +
+      const reason =
+        `${them} serves ${successor === own ? "the history that this data was made from" : "other data"}. ` +
         `To serve this data instead, stop ${namesOf(kin)} and move their data directories away; ` +
         "to join them, move this one away";
       // Otherwise data from the past would take over while the others restart.
       if (successor === own || isFreshRestore(own)) return hold(reason, "round");
       return hold(`${them} has served other data in place of this. ${keepAdvice(own)}`, "disk");
     }
-    if (successor === own || kin.length < quorumOf(rival.members.filter(({ isLearner }) => !isLearner).length)) return [];
+    if (successor === own || kin.length < quorumOf(rival.members.filter(({ isLearner }) => !isLearner).length)) {
+      return [];
+    }
     return hold(
       `${them} holds other data, and neither is known to be newer. Move away the data directories of the one to give up`,
       "round",
@@ -82,13 +81,17 @@ function judgeRivals({ own, rivals, isServed }: Holders): Decision | undefined {
 }
 
 function supersededBy(rival: Holder, own: Holder, kin: readonly Holder[]): Decision {
-  const text = `${namesOf(kin)} (cluster ${rival.history.clusterId}) has replaced this history by a restore or a recovery`;
+  const text = `${
+    namesOf(kin)
+  } (cluster ${rival.history.clusterId}) has replaced this history by a restore or a recovery`;
   const fork = forkFrom(rival.history, own);
   // After two restores with one command line, the member IDs in a snapshot do not tell which history it was taken from.
   const isContained = fork !== undefined && forkFrom(own.history, rival) === undefined &&
     compareLogs(own.lastWrite, fork) <= 0 && own.revision <= fork.revision;
   if (!isContained) return hold(`${text}, and may lack writes that this member holds. ${keepAdvice(own)}`, "disk");
-  if (kin.some(({ state }) => state === "serving")) return setAside(own, `${text}, and has all of this member's writes`);
+  if (kin.some(({ state }) => state === "serving")) {
+    return setAside(own, `${text}, and has all of this member's writes`);
+  }
   return hold(`${text}; this member joins it once it serves`, "disk");
 }
 

@@ -1,4 +1,4 @@
-/** Disks that have gone back in time within one history: they lack entries that they had acknowledged. */
+/** Disks that their own history has left behind: they were removed, or lack entries that they had acknowledged. */
 
 import { quorumOf } from "../membership/mod.ts";
 import { byName, type Decision, hold, namesOf } from "./decision.ts";
@@ -7,7 +7,7 @@ import { type Holder, type Holders, isFreshRestore, keepAdvice, knowsStarts, set
 const REVERTED = "the disk of this member has lost entries that it had acknowledged";
 
 export function judgeLoss(holders: Holders): Decision | undefined {
-  return judgeBypassed(holders) ?? judgeByLeader(holders) ?? judgeRevertedQuorum(holders);
+  return judgeBypassed(holders) ?? judgeRemoval(holders) ?? judgeByLeader(holders) ?? judgeRevertedQuorum(holders);
 }
 
 /** The voters among `voterIds` that are known to lack the entry `index`. Undefined unless this member and a quorum do. */
@@ -23,7 +23,7 @@ function judgeBypassed(holders: Holders): Decision | undefined {
   const voters = votersOf(own);
   if (own.isChanging || voters.length > 2 || !voters.includes(own.memberId)) return undefined;
   const ahead = fellows.filter((fellow) =>
-    fellow.appliedIndex > own.last.index ||
+    fellow.appliedIndex > own.last.index || fellow.cluster?.removed.includes(own.memberId) ||
     votersOf(fellow).some((id) => !voters.includes(id) && !view.removed.includes(id))
   );
   if (ahead.length === 0) return undefined;
@@ -38,6 +38,11 @@ function judgeBypassed(holders: Holders): Decision | undefined {
   // One of two voters cannot serve alone, and the other may need its vote.
   if (!isAlone) return undefined;
   return isFreshRestore(own) ? setAside(own, text) : hold(`${text}; it joins them once they have a leader`, "disk");
+}
+
+function judgeRemoval({ own, fellows }: Holders): Decision | undefined {
+  const isRemoved = fellows.some(({ cluster }) => cluster?.removed.includes(own.memberId));
+  return isRemoved ? setAside(own, "the cluster has removed this member") : undefined;
 }
 
 /** A leader remembers how far each log matches its own. An earlier leader's knowledge may be out of date. */

@@ -21,10 +21,10 @@
 export {
   type Action,
   type ArchivedHistory,
+  combine,
   type Contact,
   type Decision,
   type Listing,
-  combine,
   type Silence,
   type View,
   wait,

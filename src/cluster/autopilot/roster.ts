@@ -38,7 +38,9 @@ export function rosterOf(view: View, cluster: ClusterReport): Roster {
     const isOwn = member.id === memberId;
     const claims = peers.filter(({ cluster, disk, data }) =>
       data === undefined
-        ? (cluster === undefined ? disk === member.id : cluster.clusterId === clusterId && cluster.memberId === member.id)
+        ? (cluster === undefined
+          ? disk === member.id
+          : cluster.clusterId === clusterId && cluster.memberId === member.id)
         : data.memberId === member.id && isSameHistory(data.history, history) && isTakingPart(data)
     );
     // Of two copies of one disk, the one at the recorded address counts.

@@ -24,7 +24,9 @@ function steer(view: View): Decision[] {
   const cluster = view.own.cluster!;
   const roster = rosterOf(view, cluster);
   if (!cluster.hasLeader) return [noteLostQuorum(roster) ?? wait("waiting for a leader")];
-  if (!cluster.isLeader) return cluster.isReady ? [] : [wait("not ready: catching up, in quarantine, or its disk stalls")];
+  if (!cluster.isLeader) {
+    return cluster.isReady ? [] : [wait("not ready: catching up, in quarantine, or its disk stalls")];
+  }
   if (!hasQuorum(roster.voters)) {
     const down = labelsOf(roster.voters.filter(({ isUp }) => !isUp));
     return [wait(`changing nothing: too few voters report that they are ready; waiting for ${down}`)];
@@ -86,7 +88,9 @@ function noteLostQuorum({ voters, view: { own: { size }, peers } }: Roster): Dec
   const start = `no quorum, so nothing is changed: ${needed} of ${voters.length} voters are needed`;
   if (voters.length - wiped.length < needed) {
     return wait(
-      `${start}, and ${labelsOf(wiped)} came back empty. Check that their volumes are mounted. If their data is lost, ${RECOVERY_ADVICE}`,
+      `${start}, and ${
+        labelsOf(wiped)
+      } came back empty. Check that their volumes are mounted. If their data is lost, ${RECOVERY_ADVICE}`,
     );
   }
   const stages = size < needed

@@ -11,7 +11,14 @@
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { type History, idText, isHistory, isSameHistory, type Membership, type OpenedData } from "../../cluster/membership/mod.ts";
+import {
+  type History,
+  idText,
+  isHistory,
+  isSameHistory,
+  type Membership,
+  type OpenedData,
+} from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import type { KvHashSettle } from "./kv_hash.ts";
 import type { Lineage } from "./lineage.ts";
@@ -91,7 +98,9 @@ export class FirstContact {
     const { lineage: { record: { unverified } }, membership, memberId, hasJoined, data } = this.#parts;
     // A member that was restored alone may have the ID of one that the old cluster still calls.
     const isStranger = membership.get(id) === undefined && data.file.record.history.ancestors.length > 0;
-    if (isStranger && membership.list().map(({ id }) => id).join() === String(memberId) && !data.standing().isChanging) {
+    if (
+      isStranger && membership.list().map(({ id }) => id).join() === String(memberId) && !data.standing().isChanging
+    ) {
       return false;
     }
     if (unverified.length === 0) return true;
@@ -159,7 +168,9 @@ export class FirstContact {
     const mark = theirs?.marks[idText(id)];
     try {
       if (mark !== undefined) {
-        await data.file.update(({ history }) => ({ history: { ...history, marks: { ...history.marks, [idText(id)]: mark } } }));
+        await data.file.update(({ history }) => ({
+          history: { ...history, marks: { ...history.marks, [idText(id)]: mark } },
+        }));
       }
       await lineage.update(({ unverified }) => ({ unverified: unverified.filter((other) => other !== id) }));
     } catch (error) {

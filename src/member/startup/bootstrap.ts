@@ -104,7 +104,9 @@ export async function bootstrap(options: MemberOptions, target: BootstrapTarget)
   });
   let started: Started | undefined;
   try {
-    started = directory.hasWal ? await restart(options, directory, target) : await initialize(options, directory, target);
+    started = directory.hasWal
+      ? await restart(options, directory, target)
+      : await initialize(options, directory, target);
     const data = await openData(options, { ...started, ...target, dataDirectory: directory.path });
     await options.admit?.(data);
     return { ...started, data };

@@ -1,6 +1,12 @@
 /** What a member's data shows of its history and its log, from before it contacts a peer until it stops. */
 import { hex } from "../../base/bytes.ts";
-import { idFromText, idText, type LogPosition, type Membership, type OpenedData } from "../../cluster/membership/mod.ts";
+import {
+  idFromText,
+  idText,
+  type LogPosition,
+  type Membership,
+  type OpenedData,
+} from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type Raft, type RaftLog } from "../../cluster/raft/mod.ts";
 import { readEntry } from "../../state/apply/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
@@ -35,7 +41,11 @@ export async function openData({ disk, entropy }: MemberOptions, parts: OpenedDa
   const file = await HistoryFile.open(disk, dataDirectory, idText(clusterId));
   // What an operator has left behind of a deleted member says nothing of the new one.
   if (!parts.isRestart) {
-    await file.update(({ history }) => ({ history: { ...history, marks: {}, ancestors: [] }, starts: [], supersededBy: undefined }));
+    await file.update(({ history }) => ({
+      history: { ...history, marks: {}, ancestors: [] },
+      starts: [],
+      supersededBy: undefined,
+    }));
   }
   const memberId = idText(raft.id);
   // Every cluster begins with entries of term 1, and its first election brings term 2.

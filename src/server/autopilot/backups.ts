@@ -40,7 +40,9 @@ export class BackupLookout {
 
   /** Starts a look in the background unless the last one ended within `intervalMs`. Resolves when none is running. */
   refresh(intervalMs: number): Promise<void> {
-    if (this.#settings !== undefined && this.#look === undefined && clock.monotonicMs() - this.#lookedMs >= intervalMs) {
+    if (
+      this.#settings !== undefined && this.#look === undefined && clock.monotonicMs() - this.#lookedMs >= intervalMs
+    ) {
       const controller = new AbortController();
       this.#look = { controller, done: this.#read(this.#settings, controller.signal) };
     }

@@ -70,7 +70,9 @@ const RecordSchema = v.object({
 });
 
 const TimelinesSchema = v.object({
-  timelines: v.array(v.object({ history: v.custom<History>(isHistory), lastIndex: Count, beganMs: Count, endMs: Count })),
+  timelines: v.array(
+    v.object({ history: v.custom<History>(isHistory), lastIndex: Count, beganMs: Count, endMs: Count }),
+  ),
 });
 
 export type DiskRecord = Omit<v.InferOutput<typeof RecordSchema>, "plan" | "joined"> & {

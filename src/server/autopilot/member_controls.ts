@@ -78,7 +78,8 @@ export class MemberControls {
     for (const member of members.filter(({ id }) => id !== ownId)) {
       const id = idText(member.id);
       const sinceMs = this.#transport.activeSinceMs(member.id);
-      const isSeen = sinceMs !== undefined || peers.some(({ disk, data, cluster }) => disk === id && (cluster || !data));
+      const isSeen = sinceMs !== undefined ||
+        peers.some(({ disk, data, cluster }) => disk === id && (cluster || !data));
       seenMs.set(id, isSeen ? nowMs : this.#seenMs.get(id) ?? nowMs);
       contacts.set(id, {
         connectedMs: sinceMs === undefined ? undefined : nowMs - sinceMs,

@@ -1,7 +1,18 @@
 /** The autopilot's loop: survey, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a member. */
 
 import { randomUUID } from "node:crypto";
-import { combine, decideEmpty, decideMember, decideWithoutWal, type Decision, isOnlyVoter, judgeData, type Report, type View, wait } from "../../cluster/autopilot/mod.ts";
+import {
+  combine,
+  decideEmpty,
+  decideMember,
+  decideWithoutWal,
+  type Decision,
+  isOnlyVoter,
+  judgeData,
+  type Report,
+  type View,
+  wait,
+} from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TlsClient } from "../../io/net.ts";
@@ -196,7 +207,10 @@ export class Pilot {
   #tell(decision: Decision, problem?: string): string {
     const problems = [this.#sizeProblem, problem].flatMap((text) => text ? wait(text) : []);
     const isWaiting = ["wait", "apply", "hold"].includes(decision.kind);
-    const told = combine([...decision.kind === "none" ? [] : [isWaiting ? wait(decision.reason) : decision], ...problems]);
+    const told = combine([
+      ...decision.kind === "none" ? [] : [isWaiting ? wait(decision.reason) : decision],
+      ...problems,
+    ]);
     this.#narrator.tell(told);
     return told.reason;
   }

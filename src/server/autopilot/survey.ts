@@ -131,7 +131,9 @@ export class Survey {
       this.#requests.set(url, request);
       return request;
     };
-    const request = this.#requests.get(url)?.then((earlier) => "text" in earlier ? this.#requests.get(url) ?? send() : earlier);
+    const request = this.#requests.get(url)?.then((earlier) =>
+      "text" in earlier ? this.#requests.get(url) ?? send() : earlier
+    );
     const response = await this.#within(patienceMs, request ?? send()) ?? { failure: "no response in time" };
     if ("text" in response) return parseReport(response.text) ?? "its response is not a report";
     return response.failure + tlsHint(response.failure, this.#parts.hasSecret);
