@@ -3,16 +3,16 @@
  * what every etcd since 3.5 provides, so it serves etcd as well. It knows nothing of processes, flags or particular stores.
  *
  * Invariants
- * 1. A timeline holds one history: only committed entries, each tied by a link to those before it.
+ * 1. A timeline holds one history: only committed entries, each tied by a link to those before it. Its manifests name
+ *    that history and its ancestors as the data directory does (membership/history.ts).
  * 2. An object is checked when it is stored and whenever it is read. A damaged one is named, and never used.
  * 3. A restore returns a state that the cluster had at the requested moment, or says what is available.
  * 4. An archiver may exit at any moment, and start anywhere: what it must remember is in the archive.
  * 5. The member's disk comes first: the backup accepts a gap rather than use the reserve.
  *
  * The archive: names, link, format, timeline, archive, format1, error.
- * Reading: walk, history, target, choice, database_file, replay, verify, survivor.
- * Writing: source, notes, space, held_log, observer, log_cursor, detour, forced_change, writer, resume, new_base, scrubber, retention,
- * standby, archiver.
+ * Reading: walk, history, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
+ * Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverFigures, type ArchiverOptions } from "./archiver.ts";

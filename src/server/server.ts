@@ -30,7 +30,7 @@ import {
   startTracing,
   type Tracing,
 } from "../observability/mod.ts";
-import { openPilot, type Pilot, type Start } from "./autopilot/mod.ts";
+import { openPilot, type Pilot, type Start, waitingPage } from "./autopilot/mod.ts";
 import { type BackupProcess, startBackup } from "./backup/mod.ts";
 import {
   type BackupSettings,
@@ -111,8 +111,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         transport: peers.transport,
       });
     const piloted = await pilot?.prepare((reason) => {
-      front!.reportWaiting(reason, true);
-      monitoring!.reportWaiting(reason);
+      front!.reportWaiting(reason, waitingPage(reason));
+      monitoring!.reportWaiting(reason, waitingPage(reason));
     });
     const { budget } = front;
     const expiries = () => [...security.client?.expiries() ?? [], ...security.peer.expiries()];
@@ -154,7 +154,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       failure.then((reason) => Promise.reject(reason)),
     ]);
     const watched = { clock: systemClock, log, member, peers: peers.transport.statistics };
-    await awaitQuorum(watched, ready, (reason) => front!.reportWaiting(reason, pilot !== undefined));
+    await awaitQuorum(watched, ready, (reason) => front!.reportWaiting(reason, pilot && waitingPage(reason)));
     if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
   } catch (error) {
     pilot?.stop();
@@ -305,6 +305,7 @@ function startMember(start: MemberStart): Promise<Member> {
       if ("initial" in origin) start.checkFounding();
       return origin;
     },
+    admit: piloted?.admit,
     forcesNewCluster: config.forceNewCluster,
     preVote: config.preVote,
     advancesInitialElection: config.initialElectionTickAdvance,

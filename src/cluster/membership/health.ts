@@ -231,7 +231,7 @@ function memberFindings(member: MemberHealth, summary: Summary, newest: number, 
       : !isServing
       ? "check its log and restart it"
       : hasAutopilot
-      ? "check its log and its volume, and start it with the same flags and secret as the others"
+      ? "check its log and its volume, and start it with the same flags and secret; if its disk is lost, it rejoins by itself"
       : member.name === ""
       ? `start it with the settings that \`member add\` printed, or run \`member remove ${id}\``
       : `restart it; if its disk is lost, replace it: \`member remove ${id}\``;

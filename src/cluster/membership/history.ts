@@ -55,7 +55,7 @@ export function forkFrom(descendant: History, { history, members }: KnownHistory
  * Which of two different histories replaces the other: a descendant its ancestor, and of two with a common ancestor the one
  * that was made later. Undefined if they are not known to be related.
  */
-export function successorOf<Known extends KnownHistory>(a: Known, b: Known): Known | undefined {
+export function successorOf(a: KnownHistory, b: KnownHistory): KnownHistory | undefined {
   const [descendsA, descendsB] = [forkFrom(a.history, b) !== undefined, forkFrom(b.history, a) !== undefined];
   if (descendsA !== descendsB) return descendsA ? a : b;
   const areRelated = descendsA || a.history.clusterId === b.history.clusterId ||

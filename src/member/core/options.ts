@@ -5,7 +5,7 @@ import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import type { PasswordHasher } from "../../io/passwords.ts";
 import type { ProviderTokens, SignedTokens } from "../../io/tokens.ts";
-import type { ClusterMember } from "../../cluster/membership/mod.ts";
+import type { ClusterMember, OpenedData } from "../../cluster/membership/mod.ts";
 import type { ValueDamage } from "../../state/mvcc/mod.ts";
 import type { Transport } from "../../cluster/peer/mod.ts";
 import type { ProcessFigures } from "./process_figures.ts";
@@ -86,6 +86,8 @@ export interface MemberOptions extends AccessOptions {
    * rejection ends the start. Default: this member begins a cluster of its own.
    */
   readonly origin?: () => Promise<ClusterOrigin>;
+  /** Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start. */
+  readonly admit?: (data: OpenedData) => Promise<void>;
   /** Whether this member gives up uncommitted entries and all other members, and goes on alone. */
   readonly forcesNewCluster?: boolean;
   /** Ask before an election whether it could be won. Default: true, as etcd's. */

@@ -4,7 +4,7 @@ import { isParked, type Report, type Silence, type View } from "../../cluster/au
 import { addressText, type AutopilotSettings } from "../../config/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Network, TlsClient } from "../../io/net.ts";
-import { ReportClient, type ReportResponse } from "../../cluster/peer/mod.ts";
+import { ReportClient } from "../../cluster/peer/mod.ts";
 import { parseReport } from "./formats.ts";
 
 /** A peer or a DNS server that takes longer counts as silent for this round. */
@@ -34,6 +34,8 @@ export interface Round {
   readonly isSearching: boolean;
   readonly patienceMs?: number;
 }
+
+type ReportResponse = Awaited<ReturnType<ReportClient["get"]>>;
 
 export type Findings = Pick<View, "peers" | "silent" | "listed" | "discovered">;
 

@@ -37,7 +37,7 @@ function told(survey: Survey): string[] {
 
 test("a cluster is not healthy while a member knows of damage", () => {
   const survey = cluster(member("a", {}), member("b", { errors: [DAMAGED_STATUS_TEXT] }), member("c", {}));
-  expect(summaryOf(survey)).toEqual({ isServing: true, text: "Unhealthy: damaged data on b, 3 of 3 members up" });
+  expect(summaryOf(survey)).toEqual({ isServing: true, hasConflict: false, text: "Unhealthy: damaged data on b, 3 of 3 members up" });
   expect(told(survey)).toEqual(["problem b: has damaged data"]);
 });
 
@@ -65,6 +65,28 @@ test("a cluster is not called healthy with an alarm, or on the word of a minorit
     "Degraded: 3 of 3 members up, no fault tolerance",
   );
   expect(summaryOf(cluster(a, b, c, member("d", {}), member("e", {}))).text).toEndWith("tolerates 2 failures");
+});
+
+test("two leaders, a second cluster or a stopped copy are a conflict, and no advice then deletes data", () => {
+  const [a, b, c] = [member("a", {}), member("b", {}), member("c", {})];
+  const conflicts: Survey[] = [
+    cluster(a, member("b", { leader: 98n }), member("c")),
+    cluster(a, b, { ...member("c"), problem: "conflict: serves another cluster" }),
+    cluster({ ...a, measured: { autopilotRefusal: "conflict: d has a copy" } }, b, c),
+    { ...cluster(a), strays: [{ endpoint: "d:2379", problem: "conflict: serves another cluster" }] },
+  ];
+  for (const survey of conflicts) {
+    expect(summaryOf(survey)).toMatchObject({ hasConflict: true, text: expect.stringMatching(/^Unhealthy: two /) });
+    expect(findingsOf(survey).map(({ remedy }) => remedy).join()).not.toMatch(/member remove|empty|recover/);
+  }
+});
+
+test("a cluster is not healthy while a learner or a named endpoint does not serve, unless that is a spare", () => {
+  const a = member("a", {});
+  const beside = (problem: string) => summaryOf({ ...cluster(a), strays: [{ endpoint: "d:2379", problem }] }).text;
+  expect(summaryOf(cluster(a, member("b", undefined, true))).text).toMatch(/^Degraded: .*; b does not serve$/);
+  expect(beside("refuses connections")).toMatch(/^Degraded: .*; d:2379 does not serve$/);
+  expect(beside("does not serve: this member is a spare")).toStartWith("Healthy");
 });
 
 test("a healthy cluster has no findings, and each ill has one with its remedy", () => {

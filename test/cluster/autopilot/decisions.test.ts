@@ -21,6 +21,10 @@ function viewOf([own, ...peers]: readonly Report[], more: Partial<View> = {}): V
     learnersMax: 1,
     contacts: new Map(),
     leadingMs: 0,
+    runningMs: 0,
+    archived: [],
+    removed: [],
+    discovered: new Set(peers.map(({ peerUrl }) => peerUrl)),
   };
   return { own, peers, ...rest, ...more };
 }

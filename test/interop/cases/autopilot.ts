@@ -2,73 +2,9 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
-import type { Case, Context } from "../context.ts";
-import { delay, execute, type Execution } from "../process.ts";
+import { Trio } from "../cluster/trio.ts";
+import type { Case } from "../context.ts";
 import { programPath } from "../tools.ts";
-
-const POLL_MS = 200;
-
-/** Three members on one machine, judged by etcdctl. */
-class Trio {
-  readonly #context: Context;
-  readonly #running: BackgroundProcess[] = [];
-  /** Each client port is the one below the peer port. */
-  readonly peerPorts: readonly number[];
-  readonly metricsPort: number;
-
-  constructor(context: Context) {
-    this.#context = context;
-    this.peerPorts = [0, 1, 2].map(() => [context.takePort(), context.takePort()][1]);
-    this.metricsPort = context.takePort();
-  }
-
-  directory(n: number): string {
-    return join(this.#context.directory, `m${n}`);
-  }
-
-  address(n: number): string {
-    return `127.0.0.1:${this.peerPorts[n]}`;
-  }
-
-  start(n: number, flags: readonly string[], command = this.#context.settings.subject.split(/\s+/)): void {
-    const all = [...command, "--name", `m${n}`, "--data-dir", this.directory(n), ...flags];
-    this.#running[n] = this.#context.adopt(new BackgroundProcess(all, `${this.directory(n)}.log`));
-  }
-
-  startPiloted(n: number, flags: readonly string[] = []): void {
-    const peers = [0, 1, 2].map((each) => this.address(each)).join(",");
-    this.start(n, ["--cluster-peers", peers, "--cluster-address", this.address(n), ...flags]);
-  }
-
-  stop(n: number, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    return this.#running[n].stop(signal);
-  }
-
-  etcdctl(n: number, ...words: string[]): Promise<Execution> {
-    return execute(programPath("etcdctl"), ["--endpoints", `127.0.0.1:${this.peerPorts[n] - 1}`, ...words]);
-  }
-
-  /** Waits until the voters are exactly these, and none has the ID `without`. Returns their IDs by name. */
-  async voters(names: string, without?: string): Promise<Record<string, string>> {
-    let rows: string[][] = [];
-    await until(async () => {
-      await delay(POLL_MS);
-      rows = (await this.etcdctl(0, "member", "list")).stdout.trim().split("\n").map((line) => line.split(", "));
-      return rows.map((row) => row[2]).sort().join() === names &&
-        rows.every((row) => row[5] === "false" && row[0] !== without);
-    }, `the voters ${names}`);
-    return Object.fromEntries(rows.map(([id, , name]) => [name, id]));
-  }
-
-  async put(): Promise<void> {
-    await until(async () => (await this.etcdctl(0, "put", "kept", "yes")).code === 0, "a put succeeds");
-  }
-
-  async hasKey(n: number): Promise<void> {
-    await until(async () => (await this.etcdctl(n, "get", "kept")).stdout === "kept\nyes\n", `m${n} serves the key`);
-  }
-}
 
 export const autopilot: Case = {
   name: "autopilot",

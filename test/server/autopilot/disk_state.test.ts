@@ -49,10 +49,13 @@ test("an empty disk stays empty until it decides something, so a restore can sti
   expect((await open(root)).record).toEqual(state.record);
 });
 
-test("an identity whose WAL is gone is not used again, and its database is kept", async () => {
+test("a database whose WAL is missing stays in place, and its identity ends only when it is set aside", async () => {
   const root = machineWith({ "d/autopilot.json": BEGUN, "d/member/snap/db": "keys" });
-  const { record, wasMember } = await open(root);
-  expect([record.stage, record.disk === "a1", wasMember]).toEqual(["empty", false, true]);
+  const state = await open(root);
+  expect([state.lacksWal, state.record.disk, dataIn(root)]).toEqual([true, "a1", ["d/member/snap/db"]]);
+  await state.setAside();
+  const { record, wasMember, lacksWal } = state;
+  expect([record.stage, record.disk === "a1", wasMember, lacksWal]).toEqual(["empty", false, true, false]);
   expect(dataIn(root)).toEqual([expect.stringMatching(/^d\/removed-a1-\w+\/member\/snap\/db$/)]);
 });
 

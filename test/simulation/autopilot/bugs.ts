@@ -26,8 +26,8 @@ export const BUGS: readonly Bug[] = [
   bug("change-without-a-quorum", "quorum", ["roster", ">= quorumOf(voters.length)", ">= 1"]),
   bug("change-as-a-follower", "quorum", [
     "steering",
-    "if (!cluster.isLeader) return",
-    "if (!cluster.hasLeader) return",
+    "if (!cluster.isLeader)",
+    "if (false)",
   ]),
   bug(
     "reuse-the-identity-of-a-wiped-disk",
@@ -41,10 +41,16 @@ export const BUGS: readonly Bug[] = [
     "if (voters.length <= size && !voters.some(({ isAway }) => isAway)) return undefined;",
   ]),
   bug("set-the-survivor-aside", "data", [
-    "steering",
-    "cluster?.clusterId === clusterId && cluster.removed.includes(memberId)",
-    "cluster === undefined && !view.own.cluster!.hasLeader",
+    "losses",
+    "fellows.some(({ cluster }) => cluster?.removed.includes(own.memberId))",
+    "fellows.length === 0 && own.cluster?.hasLeader === false",
   ]),
+  bug("drop-writes-beyond-the-fork", "data", ["histories", "if (!isContained)", "if (false)"]),
+  bug("drop-writes-of-a-reverted-founder", "data", ["losses", 'isAlone && (own.state !== "held"', "false && (false"]),
+  bug("serve-beside-another-history", "history", ["histories", "rivals.flatMap(", "rivals.slice(0, 0).flatMap("]),
+  bug("serve-alone-from-a-reverted-disk", "history", ["losses", "if (ahead.length === 0)", "if (true)"]),
+  bug("run-a-clone", "history", ["histories", "compareTwins(other, own) > 0", "false"]),
+  bug("keep-a-reverted-follower", "liveness", ["losses", "leader.cluster!.acknowledged ?? 0", "0"]),
   bug("shrink-at-the-wrong-end", "resizing", [
     "resizing",
     "const departing = last.filter((seat) => isDeparting(roster, seat));",

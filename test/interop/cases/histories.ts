@@ -1,0 +1,230 @@
+/** Disks that come back from the past, to members with --cluster-peers. */
+
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../../harness/until.ts";
+import { Trio } from "../cluster/trio.ts";
+import type { Case } from "../context.ts";
+import { delay } from "../process.ts";
+
+const ALL = [0, 1, 2];
+const NIGHTLY = "restarts members many times";
+const SINGLE = ["--cluster-size", "1"];
+
+async function succeeds(trio: Trio, ...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await trio.keelson(...words);
+  assert.equal(code, 0, stderr);
+  return stdout;
+}
+
+function hasSetAside(trio: Trio, n: number): boolean {
+  return readdirSync(trio.directory(n)).some((name) => name.startsWith("removed-"));
+}
+
+export const historiesRecover: Case = {
+  name: "histories_recover",
+  about: "after `recover` an old disk without later writes joins, and one with a later write stays stopped",
+  async run(context) {
+    const trio = new Trio(context);
+    for (const n of ALL) trio.startPiloted(n);
+    await trio.put("before");
+    for (const n of ALL) await trio.hasKey(n, "before");
+    await trio.stop(0, "SIGTERM");
+    await trio.stop(1, "SIGKILL");
+    trio.copy(trio.directory(1), `${trio.directory(1)}-volume`);
+    trio.startPiloted(1);
+    await trio.put("unrecovered", 2);
+    for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
+    trio.copy(`${trio.directory(1)}-volume`, trio.directory(1));
+
+    await succeeds(trio, "recover", "--data-dir", trio.directory(0), "--yes");
+    trio.startPiloted(0);
+    await trio.put("after");
+    for (const n of [1, 2]) trio.startPiloted(n);
+    await trio.hasKey(1, "after");
+    assert.ok(hasSetAside(trio, 1));
+    await trio.waitsFor(2, /m0.* has replaced this history.*may lack writes that this member holds/);
+    const { code, stdout } = await trio.keelson("status", "--endpoints", ALL.map((n) => trio.endpoint(n)).join());
+    assert.equal(code, 1, stdout);
+    assert.match(stdout, /^Unhealthy: two clusters[^]*delete nothing/);
+
+    // It remembers, and so does not take over while the others are down.
+    for (const n of ALL) await trio.stop(n, "SIGKILL");
+    trio.startPiloted(2);
+    await trio.waitsFor(2, /has replaced this history/);
+    assert.ok(!hasSetAside(trio, 2));
+
+    // The operator decides for its data, as the message advises.
+    await trio.stop(2, "SIGKILL");
+    await succeeds(trio, "recover", "--data-dir", trio.directory(2), "--yes");
+    trio.startPiloted(2);
+    await trio.hasKey(2, "unrecovered");
+  },
+};
+
+export const historiesRestore: Case = {
+  name: "histories_restore",
+  about: "a restored member waits beside the cluster that serves, and takes over once that is stopped",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const snapshot = join(context.directory, "snapshot.db");
+    for (const n of ALL) trio.startPiloted(n);
+    await trio.put("saved");
+    await succeeds(trio, "snapshot", "save", snapshot, "--endpoints", trio.endpoint(0));
+    await trio.stop(0, "SIGTERM");
+    await trio.put("later", 1);
+    rmSync(trio.directory(0), { recursive: true });
+    const url = `http://${trio.address(0)}`;
+    await succeeds(
+      trio,
+      ...["snapshot", "restore", snapshot, "--data-dir", trio.directory(0), "--name", "m0"],
+      ...["--initial-cluster", `m0=${url}`, "--initial-advertise-peer-urls", url],
+    );
+    trio.startPiloted(0);
+    await trio.waitsFor(0, /m1, m2 .* serves the history that this data was made from/);
+    await trio.hasKey(1, "later");
+
+    for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
+    await trio.hasKey(0, "saved");
+    for (const n of [1, 2]) trio.startPiloted(n);
+    for (const n of [1, 2]) await trio.waitsFor(n, /may lack writes that this member holds/);
+  },
+};
+
+export const historiesReverted: Case = {
+  name: "histories_reverted",
+  about: "a reverted follower and a founder from before the growth rejoin; one that has served alone stays stopped",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const [sizeFile, founder, follower] = ["size", "founder", "follower"].map((name) => join(context.directory, name));
+    const start = (n: number) => trio.startPiloted(n, ["--cluster-size-file", sizeFile, `--leader-priority=${n % 2}`]);
+    writeFileSync(sizeFile, "1");
+    ALL.forEach(start);
+    await trio.put("old");
+    await trio.stop(0, "SIGTERM");
+    trio.copy(trio.directory(0), founder);
+    start(0);
+    writeFileSync(sizeFile, "3");
+    await trio.voters("m0,m1,m2");
+    await until(async () => /^etcd_server_is_leader 1$/m.test(await trio.page(1, "/metrics")), "m1 leads");
+
+    await trio.stop(2, "SIGKILL");
+    trio.copy(trio.directory(2), follower);
+    start(2);
+    await trio.put("new", 2);
+    for (const [n, snapshot] of [[2, follower], [0, founder]] as const) {
+      const before = await trio.voters("m0,m1,m2");
+      await trio.stop(n, "SIGKILL");
+      trio.copy(snapshot, trio.directory(n));
+      start(n);
+      let value = "";
+      await until(async () => (value = (await trio.etcdctl(n, "get", "kept")).stdout) !== "", `m${n} serves`);
+      assert.equal(value, "kept\nnew\n");
+      await trio.voters("m0,m1,m2", before[`m${n}`]);
+    }
+
+    // With its peers out of reach it cannot know better.
+    for (const n of ALL) await trio.stop(n, "SIGKILL");
+    trio.copy(founder, trio.directory(0));
+    start(0);
+    await trio.put("alone");
+    [1, 2].forEach(start);
+    await trio.waitsFor(0, /has served alone since/);
+    await trio.hasKey(1, "new");
+    assert.ok(!hasSetAside(trio, 0));
+  },
+};
+
+export const historiesClone: Case = {
+  name: "histories_clone",
+  about: "a copy of a member's disk stays stopped, and the original keeps its identity and its address",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const start = (n: number) => trio.startPiloted(n, ["--cluster-size", "2"]);
+    ALL.forEach(start);
+    await trio.voters("m0,m1");
+    for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
+    trio.copy(trio.directory(1), trio.directory(2));
+    start(1);
+    await trio.put();
+    const members = (await trio.etcdctl(0, "member", "list")).stdout;
+    start(2);
+    await trio.waitsFor(2, /m1 .* has this member's ID/);
+    await until(async () => /^keelson_autopilot_conflict 1$/m.test(await trio.page(1, "/metrics")), "m1 reports it");
+    assert.equal((await trio.keelson("doctor", "--endpoints", trio.endpoint(0))).code, 1);
+
+    await trio.stop(1, "SIGKILL");
+    await delay(3000);
+    await trio.waitsFor(2, /has this member's ID/);
+    start(1);
+    await trio.hasKey(1);
+    assert.equal((await trio.etcdctl(0, "member", "list")).stdout, members);
+  },
+};
+
+export const historiesSingle: Case = {
+  name: "histories_single",
+  about: "a single member waits for its WAL volume, notices a reverted disk by its backup, and reuses no revision",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const [store, volume, past] = ["store", "volume", "past"].map((name) => join(context.directory, name));
+    const [data, wal, from] = [trio.directory(0), join(volume, "wal"), `file://${store}`];
+    const start = (...flags: string[]) =>
+      trio.start(0, [
+        ...["--cluster-peers", trio.address(0), ...SINGLE, "--wal-dir", wal],
+        ...["--backup-to", from, "--backup-interval", "200ms", ...flags],
+      ]);
+    /** Returns the revision, once the backup has it. */
+    const put = async (value: string): Promise<number> => {
+      await trio.put(value);
+      const { revision } = JSON.parse((await trio.etcdctl(0, "get", "kept", "-w", "json")).stdout).header;
+      await until(async () =>
+        (await trio.keelson("backup", "list", "--from", from)).stdout.includes(`to ${revision} `)
+      );
+      return revision;
+    };
+    mkdirSync(store);
+    start();
+    await put("first");
+    await trio.stop(0, "SIGTERM");
+    trio.copy(data, join(past, "data"));
+    renameSync(volume, `${volume}-unmounted`);
+    trio.copy(`${volume}-unmounted`, join(past, "volume"));
+    start();
+    await trio.waitsFor(0, /the WAL is missing/);
+    renameSync(`${volume}-unmounted`, volume);
+    await trio.hasKey(0, "first");
+    await put("second");
+
+    const revert = async () => {
+      await trio.stop(0, "SIGKILL");
+      trio.copy(join(past, "data"), data);
+      trio.copy(join(past, "volume"), volume);
+      start();
+    };
+    await revert();
+    await trio.waitsFor(0, /the backup holds writes that the disks of m0 have lost/);
+    await trio.stop(0, "SIGKILL");
+    await succeeds(trio, "recover", "--data-dir", data, "--wal-dir", wal, "--archive", from, "--yes");
+    start();
+    await trio.hasKey(0, "second");
+    const highest = await put("third");
+    await revert();
+    await trio.waitsFor(0, /the backup .* has replaced this history/);
+
+    const [, firstCluster] = /^cluster (\w+)/.exec(await succeeds(trio, "backup", "list", "--from", from))!;
+    const output = ["--cluster", firstCluster, "--output", join(past, "state.db")];
+    const said = await succeeds(trio, "backup", "restore", "--from", from, ...output);
+    assert.ok(Number(/continues at revision (\d+)/.exec(said)![1]) > highest + 999_999, said);
+
+    await trio.stop(0, "SIGKILL");
+    for (const path of [data, volume]) rmSync(path, { recursive: true });
+    start("--restore-if-empty");
+    await trio.hasKey(0, "third");
+  },
+};
