@@ -15,14 +15,14 @@
  * Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
-export { Archiver, type ArchiverFigures, type ArchiverOptions } from "./archiver.ts";
+export { Archiver, type ArchiverFigures, type ArchiverOptions } from "./archiver/archiver.ts";
 export type { LoadParts } from "./database_file.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
 export { latestHistory } from "./choice.ts";
 export { type End, type History, readHistories, type Span } from "./history.ts";
 export { caveatOf, type Replayed, stateAt } from "./replay.ts";
-export type { BackupSource, MemberStatus } from "./source.ts";
+export type { BackupSource, MemberStatus } from "./archiver/source.ts";
 export { ancestryOf, summarizeTimelines, type TimelineSummary } from "./summary.ts";
 export { completeLog, type StoppedLog } from "./survivor.ts";
 export { exactTimeText, parseMoment, type Target } from "./target.ts";

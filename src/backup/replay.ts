@@ -13,7 +13,7 @@ import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest, Note } from "./format.ts";
 import { RevisionCheck } from "./format1.ts";
 import type { History, Span } from "./history.ts";
-import { TIME_PRECISION_MS } from "./notes.ts";
+import { TIME_PRECISION_MS } from "./archiver/notes.ts";
 import type { Target } from "./target.ts";
 import { walkLog } from "./walk.ts";
 

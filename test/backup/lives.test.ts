@@ -1,7 +1,7 @@
 /** Random lives of a cluster. Every restore equals a state that the cluster had at that moment, or is refused. */
 import { expect, test } from "bun:test";
 import { BackupError, type Target } from "../../src/backup/mod.ts";
-import { TIME_PRECISION_MS } from "../../src/backup/notes.ts";
+import { TIME_PRECISION_MS } from "../../src/backup/archiver/notes.ts";
 import { seeds } from "../harness/seeds.ts";
 import {
   forceNewCluster,

@@ -4,12 +4,12 @@
  * short, all links are released: the backup then has a gap, and the member is unharmed.
  */
 
-import { formatSize } from "../base/size.ts";
-import { type Disk, DiskError } from "../io/disk.ts";
-import type { Logger } from "../io/log.ts";
-import { LogFollower, LogGoneError, parseSegmentName, SEGMENT_SIZE, WalError } from "../storage/wal/mod.ts";
-import { CHUNK_SIZE } from "./format.ts";
-import { LOOKBACK_ENTRIES } from "./log_cursor.ts";
+import { formatSize } from "../../base/size.ts";
+import { type Disk, DiskError } from "../../io/disk.ts";
+import type { Logger } from "../../io/log.ts";
+import { LogFollower, LogGoneError, parseSegmentName, SEGMENT_SIZE, WalError } from "../../storage/wal/mod.ts";
+import { CHUNK_SIZE } from "../format.ts";
+import { LOOKBACK_ENTRIES } from "../log_cursor.ts";
 import { holdReserve, type SpaceOf } from "./space.ts";
 
 const PREFIX = "log-";

@@ -3,11 +3,11 @@
  * Other damage shows only when an object is read, so each check also reads a few, in rotation, within a fixed budget.
  */
 
-import { DamagedObjectError } from "./error.ts";
-import type { Manifest } from "./format.ts";
-import { folderOf } from "./names.ts";
-import type { Timeline } from "./timeline.ts";
-import { pathFrom } from "./walk.ts";
+import { DamagedObjectError } from "../error.ts";
+import type { Manifest } from "../format.ts";
+import { folderOf } from "../names.ts";
+import type { Timeline } from "../timeline.ts";
+import { pathFrom } from "../walk.ts";
 
 /** One check reads at most this many objects, and on average this many bytes. */
 const READS_MAX = 8;

@@ -1,7 +1,7 @@
 /** How much of the member's disk the backup may use. A member whose disk is full exits, so the backup gives way first. */
 
-import type { DiskSpace } from "../io/disk.ts";
-import { SEGMENT_SIZE } from "../storage/wal/mod.ts";
+import type { DiskSpace } from "../../io/disk.ts";
+import { SEGMENT_SIZE } from "../../storage/wal/mod.ts";
 
 /** The space of the file system that contains a directory. Rejects with DiskError. */
 export type SpaceOf = (directory: string) => Promise<DiskSpace>;

@@ -1,5 +1,5 @@
-import { WireReader } from "../base/varint.ts";
-import { type Entry, EntryType } from "../cluster/raft/mod.ts";
+import { WireReader } from "../../base/varint.ts";
+import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 
 /** Tags of the fields ID and Type of raftpb.ConfChange, and the type ConfChangeRemoveNode. */
 const ID_TAG = 1 << 3;

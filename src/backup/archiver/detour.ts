@@ -1,4 +1,4 @@
-import type { Origin } from "./format.ts";
+import type { Origin } from "../format.ts";
 
 /**
  * The archiver cannot simply append to its timeline. This is not a failure.

@@ -1,17 +1,17 @@
 /** Finds the end of a timeline, and proves that a member's WAL is the same history before anything is appended. */
 
-import { idText } from "../cluster/membership/mod.ts";
-import type { WalPosition } from "../storage/wal/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { WalPosition } from "../../storage/wal/mod.ts";
 import { Detour } from "./detour.ts";
-import { BackupError, unlessDamaged } from "./error.ts";
-import { endOf, type Tools } from "./format.ts";
+import { BackupError, unlessDamaged } from "../error.ts";
+import { endOf, type Tools } from "../format.ts";
 import type { HeldLogParts } from "./held_log.ts";
-import { compareHistories, type Position } from "./link.ts";
-import { LogCursor } from "./log_cursor.ts";
+import { compareHistories, type Position } from "../link.ts";
+import { LogCursor } from "../log_cursor.ts";
 import type { Seen } from "./observer.ts";
 import type { MemberStatus } from "./source.ts";
-import type { Timeline } from "./timeline.ts";
-import { pathFrom } from "./walk.ts";
+import type { Timeline } from "../timeline.ts";
+import { pathFrom } from "../walk.ts";
 import { type TimelineEnd, Writer } from "./writer.ts";
 
 /** Chunks at the end of a timeline that are compared with the WAL. */

@@ -1,7 +1,7 @@
 /** Appends a member's committed entries to one timeline, and heartbeats while there are none. */
 
-import type { Entry } from "../cluster/raft/mod.ts";
-import type { WalPosition } from "../storage/wal/mod.ts";
+import type { Entry } from "../../cluster/raft/mod.ts";
+import type { WalPosition } from "../../storage/wal/mod.ts";
 import { Detour } from "./detour.ts";
 import { isForcedChange } from "./forced_change.ts";
 import {
@@ -12,13 +12,13 @@ import {
   type EncodedObject,
   encodeHeartbeat,
   type Manifest,
-} from "./format.ts";
-import { type Position, positionAfter } from "./link.ts";
-import type { LogCursor } from "./log_cursor.ts";
-import { type HeartbeatName, indexText } from "./names.ts";
+} from "../format.ts";
+import { type Position, positionAfter } from "../link.ts";
+import type { LogCursor } from "../log_cursor.ts";
+import { type HeartbeatName, indexText } from "../names.ts";
 import type { Vouched } from "./notes.ts";
 import type { MemberRun } from "./observer.ts";
-import type { Timeline } from "./timeline.ts";
+import type { Timeline } from "../timeline.ts";
 
 /** Bytes of a WAL record besides the entry's data, approximately. */
 const RECORD_OVERHEAD = 40;

@@ -1,10 +1,10 @@
 /** An archiver next to a follower watches the end of the archive, and takes over if it stops moving. */
 
-import type { Clock } from "../io/clock.ts";
-import type { Archive } from "./archive.ts";
-import { parseManifestName } from "./names.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Archive } from "../archive.ts";
+import { parseManifestName } from "../names.ts";
 import type { Seen } from "./observer.ts";
-import type { Timeline } from "./timeline.ts";
+import type { Timeline } from "../timeline.ts";
 
 /** How much longer than expected the archive may stand still. */
 export const TAKEOVER_MS = 60_000;

@@ -1,6 +1,6 @@
 /** What an archiver asks of the member whose WAL it reads. Every etcd since 3.5 provides it. */
 
-import type { File } from "../io/disk.ts";
+import type { File } from "../../io/disk.ts";
 
 export interface MemberStatus {
   readonly clusterId: bigint;

@@ -1,11 +1,11 @@
 /** Removes what no moment since a cutoff needs: the beginning of the live timeline, and timelines that have ended. */
 
-import { timeText } from "../base/time_text.ts";
-import type { StoredObject } from "../io/objects.ts";
-import type { Archive } from "./archive.ts";
-import { readTimeline } from "./history.ts";
-import { folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "./names.ts";
-import type { Timeline } from "./timeline.ts";
+import { timeText } from "../../base/time_text.ts";
+import type { StoredObject } from "../../io/objects.ts";
+import type { Archive } from "../archive.ts";
+import { readTimeline } from "../history.ts";
+import { folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "../names.ts";
+import type { Timeline } from "../timeline.ts";
 
 /** Call it after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError. */
 export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: number): Promise<void> {

@@ -3,8 +3,8 @@
  * can be restored only if it lies between two observations that are close together, or that saw the same entry.
  */
 
-import type { Clock } from "../io/clock.ts";
-import { type Break, CHUNK_NOTES_MAX, type Note } from "./format.ts";
+import type { Clock } from "../../io/clock.ts";
+import { type Break, CHUNK_NOTES_MAX, type Note } from "../format.ts";
 
 /** Changes between two observations that are further apart than this have no known time. */
 export const TIME_PRECISION_MS = 3000;

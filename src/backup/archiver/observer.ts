@@ -3,9 +3,9 @@
  * space. A member that restarts may come back with another history, so everything learned belongs to one `MemberRun`.
  */
 
-import type { Clock } from "../io/clock.ts";
-import { idText } from "../cluster/membership/mod.ts";
-import { peekFacts } from "./database_file.ts";
+import type { Clock } from "../../io/clock.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import { peekFacts } from "../database_file.ts";
 import { HeldLog, type HeldLogParts } from "./held_log.ts";
 import { Notes, type Vouched } from "./notes.ts";
 import type { BackupSource, MemberStatus } from "./source.ts";

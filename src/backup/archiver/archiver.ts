@@ -8,23 +8,23 @@
  * same history, and the timeline is intact. In every other case it begins a new timeline, with a base of its own.
  */
 
-import { hex } from "../base/bytes.ts";
-import { formatDuration } from "../base/duration.ts";
-import { BACKUP_LAG_WARNING_MS } from "../base/limits.ts";
-import type { Entropy } from "../io/entropy.ts";
-import { LogGoneError, WalError } from "../storage/wal/mod.ts";
-import { Archive } from "./archive.ts";
+import { hex } from "../../base/bytes.ts";
+import { formatDuration } from "../../base/duration.ts";
+import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
+import type { Entropy } from "../../io/entropy.ts";
+import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
+import { Archive } from "../archive.ts";
 import { Detour } from "./detour.ts";
-import { BackupError, isDamage } from "./error.ts";
-import { encodeManifest, type Origin } from "./format.ts";
-import { parseManifestName, timelineName } from "./names.ts";
+import { BackupError, isDamage } from "../error.ts";
+import { encodeManifest, type Origin } from "../format.ts";
+import { parseManifestName, timelineName } from "../names.ts";
 import { copyPathOf, DECISION_MS, type NewBase, requireCurrent, uploadBase } from "./new_base.ts";
 import { Observer, type ObserverParts, type Seen } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
-import { type ArchiveParts, Timeline } from "./timeline.ts";
+import { type ArchiveParts, Timeline } from "../timeline.ts";
 import { Writer } from "./writer.ts";
 
 /** The archive is checked, and an idle cluster gets a heartbeat, after this many intervals, or a minute if that is less. */

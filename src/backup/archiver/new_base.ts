@@ -1,15 +1,15 @@
 /** Copies the member's database to a local file, ties it to its place in the WAL, and uploads it. */
 
-import { formatSize } from "../base/size.ts";
-import { readFacts, storePieces } from "./database_file.ts";
-import { BackupError } from "./error.ts";
-import type { Manifest, Origin } from "./format.ts";
-import { NO_LINK } from "./link.ts";
-import { folderOf, manifestName } from "./names.ts";
+import { formatSize } from "../../base/size.ts";
+import { readFacts, storePieces } from "../database_file.ts";
+import { BackupError } from "../error.ts";
+import type { Manifest, Origin } from "../format.ts";
+import { NO_LINK } from "../link.ts";
+import { folderOf, manifestName } from "../names.ts";
 import type { Observer, ObserverParts, Seen } from "./observer.ts";
 import { appliedOf, openCursor, type WalParts } from "./resume.ts";
 import { baseReserve } from "./space.ts";
-import type { Timeline } from "./timeline.ts";
+import type { Timeline } from "../timeline.ts";
 
 /** How long the member may take to confirm that it is current, where a decision depends on it. */
 export const DECISION_MS = 10_000;
