@@ -37,7 +37,11 @@ function told(survey: Survey): string[] {
 
 test("a cluster is not healthy while a member knows of damage", () => {
   const survey = cluster(member("a", {}), member("b", { errors: [DAMAGED_STATUS_TEXT] }), member("c", {}));
-  expect(summaryOf(survey)).toEqual({ isServing: true, hasConflict: false, text: "Unhealthy: damaged data on b, 3 of 3 members up" });
+  expect(summaryOf(survey)).toEqual({
+    isServing: true,
+    hasConflict: false,
+    text: "Unhealthy: damaged data on b, 3 of 3 members up",
+  });
   expect(told(survey)).toEqual(["problem b: has damaged data"]);
 });
 

@@ -74,7 +74,11 @@ test.each<[string, Report[], string]>([
   ["no peer responds", [held("b")], "continue"],
   ["its own history serves", [held("b"), serving("a", BEYOND)], "continue"],
   ["a descendant serves that has all its writes", [held("b"), serving("a", HEIR)], "set_aside"],
-  ["only elections follow the fork", [held("b", { last: { term: 4, index: 12 }, lastWrite: FORK }), serving("a", HEIR)], "set_aside"],
+  [
+    "only elections follow the fork",
+    [held("b", { last: { term: 4, index: 12 }, lastWrite: FORK }), serving("a", HEIR)],
+    "set_aside",
+  ],
   ["a descendant serves that lacks a write", [held("b", BEYOND), serving("a", HEIR)], "hold disk"],
   ["a descendant has not begun to serve", [held("b"), held("a", HEIR)], "hold disk"],
   ["it descends from a history that does not serve", [held("a", HEIR), held("b"), held("c")], "continue"],
@@ -84,18 +88,49 @@ test.each<[string, Report[], string]>([
   ["it serves beside an ancestor", [serving("a", HEIR), serving("b")], "continue"],
   ["its successor is out of reach", [held("b", { supersededBy: "replaced" }), held("c")], "hold disk"],
   ["its own history serves after all", [held("b", { supersededBy: "replaced" }), serving("c")], "continue"],
-  ["a restore has repeated the cluster ID", [held("b", BEYOND), serving("a", { history: RESTORED_AGAIN })], "hold disk"],
-  ["it was restored, and the old cluster has removed its ID", [held("a", FRESH), serving("b", {}, { removed: ["a"] })], "hold round"],
+  [
+    "a restore has repeated the cluster ID",
+    [held("b", BEYOND), serving("a", { history: RESTORED_AGAIN })],
+    "hold disk",
+  ],
+  [
+    "it was restored, and the old cluster has removed its ID",
+    [held("a", FRESH), serving("b", {}, { removed: ["a"] })],
+    "hold round",
+  ],
   ["a cluster was founded in its place", [held("b"), serving("a", UNRELATED)], "hold disk"],
-  ["an unrelated cluster has other names", [held("b"), serving("z", { ...UNRELATED, members: listed("z") })], "continue"],
-  ["it has lost acknowledged entries", [held("c"), serving("a", BEYOND, { isLeader: true, acknowledged: 11 }), serving("b")], "set_aside"],
-  ["it has lost entries, and is needed for a quorum", [held("c"), serving("a", BEYOND, { isLeader: true, acknowledged: 11 })], "hold round"],
-  ["a later leader has cut its log", [held("c", { term: 3 }), serving("a", BEYOND, { isLeader: true, acknowledged: 11 }), serving("b")], "continue"],
+  [
+    "an unrelated cluster has other names",
+    [held("b"), serving("z", { ...UNRELATED, members: listed("z") })],
+    "continue",
+  ],
+  ["it has lost acknowledged entries", [
+    held("c"),
+    serving("a", BEYOND, { isLeader: true, acknowledged: 11 }),
+    serving("b"),
+  ], "set_aside"],
+  ["it has lost entries, and is needed for a quorum", [
+    held("c"),
+    serving("a", BEYOND, { isLeader: true, acknowledged: 11 }),
+  ], "hold round"],
+  ["a later leader has cut its log", [
+    held("c", { term: 3 }),
+    serving("a", BEYOND, { isLeader: true, acknowledged: 11 }),
+    serving("b"),
+  ], "continue"],
   ["the leader lacks what it has committed", [held("c", BEYOND), serving("a", {}, { isLeader: true })], "hold disk"],
   ["it is the first of a reverted quorum", [held("a"), held("b"), held("c", BEYOND)], "continue"],
   ["it completes a reverted quorum", [held("b"), held("a"), held("c", BEYOND)], "hold round"],
-  ["it is a founder from before the growth", [held("a", ALONE), serving("b", GROWN, { isLeader: true }), serving("c", GROWN)], "set_aside"],
-  ["such a founder has served alone since", [held("a", { ...ALONE, starts: ["s1", "own"] }), serving("b", GROWN, { isLeader: true, removed: ["a"] }), serving("c", GROWN)], "hold disk"],
+  ["it is a founder from before the growth", [
+    held("a", ALONE),
+    serving("b", GROWN, { isLeader: true }),
+    serving("c", GROWN),
+  ], "set_aside"],
+  ["such a founder has served alone since", [
+    held("a", { ...ALONE, starts: ["s1", "own"] }),
+    serving("b", GROWN, { isLeader: true, removed: ["a"] }),
+    serving("c", GROWN),
+  ], "hold disk"],
   ["such a founder serves", [serving("a", ALONE), serving("b", GROWN)], "hold disk"],
   ["it is a copy of a running member", [held("d", CLONE), serving("c")], "hold process"],
   ["its copy starts at the same time", [held("c"), held("d", CLONE)], "continue"],
@@ -114,9 +149,16 @@ test.each<[string, Report[], ArchivedHistory[], string]>([
   ["writes that the only voter lacks", [held("a", ALONE)], [timeline(OLD, 11, 0, 900)], "hold disk"],
   ["writes that one of three lacks", [held("a")], [timeline(OLD, 11, 0, 900)], "continue"],
   ["writes that two of three lack", [held("a"), held("b")], [timeline(OLD, 11, 0, 900)], "hold round"],
-  ["the cluster before a restore", [held("a", { ...ALONE, ...FRESH, history: RESTORED_AGAIN })], [timeline(OLD, 11, 0, 900)], "continue"],
+  ["the cluster before a restore", [held("a", { ...ALONE, ...FRESH, history: RESTORED_AGAIN })], [
+    timeline(OLD, 11, 0, 900),
+  ], "continue"],
   ["a successor", [held("b")], [timeline(OLD, 10, 0, 900), timeline(RECOVERED, 3, 1000, 2000)], "hold disk"],
-  ["a copy that ran beside it", [held("b")], [timeline(OLD, 10, 0, 9000), timeline(RECOVERED, 3, 1000, 2000)], "continue"],
+  [
+    "a copy that ran beside it",
+    [held("b")],
+    [timeline(OLD, 10, 0, 9000), timeline(RECOVERED, 3, 1000, 2000)],
+    "continue",
+  ],
 ])("a member's decision if the backup holds %s", (_, reports, archived, expected) => {
   expect(verdictOf(reports, { archived })).toBe(expected);
 });
@@ -128,7 +170,12 @@ test("a copy that begins to back up beside a serving cluster does not stop it", 
 });
 
 test("a leader keeps a cloned member at its address, and gives all its reasons", () => {
-  const reports = [serving("a", {}, { isLeader: true }), serving("d", CLONE), { ...serving("b"), size: 5 }, serving("c")];
+  const reports = [
+    serving("a", {}, { isLeader: true }),
+    serving("d", CLONE),
+    { ...serving("b"), size: 5 },
+    serving("c"),
+  ];
   const { kind, reason } = decideMember(viewOf([...reports, held("e", HEIR)]));
   expect(kind).toBe("wait");
   expect(reason).toMatch(/^conflict: e holds another history.*; members disagree on the cluster size/);

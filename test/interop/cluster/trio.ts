@@ -71,8 +71,14 @@ export class Trio {
 
   /** Waits until the member does not serve for that reason, and its metrics show it. */
   async waitsFor(n: number, reason: RegExp): Promise<void> {
-    await until(async () => reason.test(await this.page(n, "/readyz").finally(() => delay(POLL_MS))), `m${n}: ${reason}`);
-    await until(async () => /^keelson_autopilot_waiting 1$/m.test(await this.page(n, "/metrics")), `m${n} sets the gauge`);
+    await until(
+      async () => reason.test(await this.page(n, "/readyz").finally(() => delay(POLL_MS))),
+      `m${n}: ${reason}`,
+    );
+    await until(
+      async () => /^keelson_autopilot_waiting 1$/m.test(await this.page(n, "/metrics")),
+      `m${n} sets the gauge`,
+    );
   }
 
   /** Waits until the voters are exactly these, and none has the ID `without`. Returns their IDs by name. */
@@ -92,7 +98,9 @@ export class Trio {
   }
 
   async hasKey(n: number, value = "yes"): Promise<void> {
-    await until(async () => (await this.etcdctl(n, "get", "kept")).stdout === `kept\n${value}\n`, `m${n} serves the key`);
+    await until(
+      async () => (await this.etcdctl(n, "get", "kept")).stdout === `kept\n${value}\n`,
+      `m${n} serves the key`,
+    );
   }
 }
-

@@ -16,7 +16,13 @@ const CHECKS: CorruptionOptions = {
 };
 
 /** Replaces the disk of a stopped member. Without keys and without `hasRun` it stays empty. */
-async function restore(cluster: Cluster, machine: ClusterMember, keyCount: number, hasRun = false, seed = 1): Promise<void> {
+async function restore(
+  cluster: Cluster,
+  machine: ClusterMember,
+  keyCount: number,
+  hasRun = false,
+  seed = 1,
+): Promise<void> {
   cluster.wipe(machine);
   if (keyCount === 0 && !hasRun) return;
   const { name, disk } = machine;
@@ -75,21 +81,24 @@ describe("at first contact", () => {
     },
   );
 
-  test.each([5, 0])("a disk from an earlier start with the same command and %d keys overwrites nothing", async (count) => {
-    const { cluster, log } = await startWith([count, count, count]);
-    const [first, second, old] = cluster.machines;
-    for (let i = 0; i < 9; i++) expect(await put(cluster, await cluster.untilLeader(), "key", "old")).toBe("done");
-    await cluster.stopAll();
-    for (const machine of [first, second]) await restore(cluster, machine, count, false, 2);
-    for (const machine of [first, old, second]) {
-      await cluster.clock.run(cluster.begin(machine, { entropy: seededEntropy(cluster.machines.indexOf(machine)) }));
-    }
-    await cluster.clock.advance(10_000);
-    expect(haveLeader(cluster)).toEqual([true, true, false]);
-    expect([first, second, old].map(({ running }) => running.keyspace.store.revision - count)).toEqual([1, 1, 10]);
-    expect(log.with("started from different data").length).toBeGreaterThan(0);
-    await cluster.stopAll();
-  });
+  test.each([5, 0])(
+    "a disk from an earlier start with the same command and %d keys overwrites nothing",
+    async (count) => {
+      const { cluster, log } = await startWith([count, count, count]);
+      const [first, second, old] = cluster.machines;
+      for (let i = 0; i < 9; i++) expect(await put(cluster, await cluster.untilLeader(), "key", "old")).toBe("done");
+      await cluster.stopAll();
+      for (const machine of [first, second]) await restore(cluster, machine, count, false, 2);
+      for (const machine of [first, old, second]) {
+        await cluster.clock.run(cluster.begin(machine, { entropy: seededEntropy(cluster.machines.indexOf(machine)) }));
+      }
+      await cluster.clock.advance(10_000);
+      expect(haveLeader(cluster)).toEqual([true, true, false]);
+      expect([first, second, old].map(({ running }) => running.keyspace.store.revision - count)).toEqual([1, 1, 10]);
+      expect(log.with("started from different data").length).toBeGreaterThan(0);
+      await cluster.stopAll();
+    },
+  );
 
   test("an empty member stays apart from two restored ones, across their restarts, until it is restored too", async () => {
     const { cluster } = await startWith([5, 5, 0]);

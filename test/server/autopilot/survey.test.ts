@@ -12,7 +12,14 @@ const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (): Response =
 afterAll(() => server.stop(true));
 
 function reportOf(name: string): Report {
-  const flags = { size: 2, priority: 1, stage: "empty", wasMember: false, backup: "none", restoresIfEmpty: false } as const;
+  const flags = {
+    size: 2,
+    priority: 1,
+    stage: "empty",
+    wasMember: false,
+    backup: "none",
+    restoresIfEmpty: false,
+  } as const;
   return { disk: name, instance: name, name, peerUrl: `http://127.0.0.1:${server.port}`, ...flags };
 }
 
