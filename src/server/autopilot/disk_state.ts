@@ -13,7 +13,7 @@ import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { cleanPath, LOST_AND_FOUND, syncParent } from "../../storage/path.ts";
-import { Wal } from "../../storage/wal/mod.ts";
+import { LogFollower, Wal } from "../../storage/wal/mod.ts";
 import { type DiskRecord, parseRecord } from "./formats.ts";
 
 const RECORD_NAME = "autopilot.json";
@@ -57,7 +57,7 @@ export class DiskState {
     return this.#hasWal;
   }
 
-  /** It has a database, and the WAL that belongs to it is missing. */
+  /** It has had a WAL, and that is missing, or is hidden by the WAL of an earlier identity. */
   get lacksWal(): boolean {
     return this.#lacksWal;
   }
@@ -117,12 +117,31 @@ export class DiskState {
     const { disk, config: { dataDir, walDir } } = this.#parts;
     this.#record = await this.#read() ?? this.#record;
     if (this.#record.stage === "removed") return await this.setAside();
-    this.#hasWal = await Wal.exists(disk, walDir);
+    const hasDatabase = await disk.stat(`${dataDir}/${DATABASE_PATH}`) !== undefined;
+    const hasFiles = await Wal.exists(disk, walDir);
+    const formerId = hasFiles ? await this.#formerOwnerOfWal(hasDatabase) : undefined;
+    if (formerId !== undefined && this.#record.stage === "empty") this.#record = { disk: formerId, stage: "begun" };
+    this.#hasWal = hasFiles && formerId === undefined;
     const isWalExpected = !this.#hasWal && this.#record.stage !== "decided";
-    this.#lacksWal = isWalExpected && await disk.stat(`${dataDir}/${DATABASE_PATH}`) !== undefined;
+    this.#lacksWal = formerId !== undefined || (isWalExpected && hasDatabase);
     if (this.#lacksWal) await this.#refuseInUse();
     else if (isWalExpected && this.#record.stage === "begun") return await this.#forget();
-    await this.#lookForAside();
+    this.#wasMember = (await this.#listAsides()).length > 0;
+  }
+
+  /**
+   * A WAL volume may be mounted again after its member's database has been set aside. Its WAL then does not belong to the
+   * data directory. Returns that member's ID.
+   */
+  async #formerOwnerOfWal(hasDatabase: boolean): Promise<string | undefined> {
+    const { disk, config: { walDir, isWalDirDedicated } } = this.#parts;
+    const asides = isWalDirDedicated ? await this.#listAsides() : [];
+    if (asides.length === 0) return undefined;
+    const follower = await LogFollower.open(disk, [walDir], Infinity);
+    await follower.read(1).finally(() => follower.close());
+    const id = follower.metadata && idText(follower.metadata.memberId);
+    const isCurrent = hasDatabase && id === this.#record.disk;
+    return !isCurrent && asides.some((name) => name.startsWith(`removed-${id}-`)) ? id : undefined;
   }
 
   /** A second process on the directory, started with another `--wal-dir`, sees a database without a WAL. */
@@ -156,13 +175,13 @@ export class DiskState {
     await disk.syncDirectory(dataDir);
     this.#record = this.#fresh();
     this.#hasWal = this.#lacksWal = false;
-    await this.#lookForAside();
+    this.#wasMember = (await this.#listAsides()).length > 0;
   }
 
-  async #lookForAside(): Promise<void> {
+  async #listAsides(): Promise<string[]> {
     const { disk, config: { dataDir } } = this.#parts;
     const names = await disk.stat(dataDir) === undefined ? [] : await disk.list(dataDir);
-    this.#wasMember = names.some((name) => name.startsWith("removed-"));
+    return names.filter((name) => name.startsWith("removed-"));
   }
 
   /** File by file, since the directory may be a link or have an owner of its own. Returns undefined if it is empty. */

@@ -50,7 +50,7 @@ test("a restore goes into a directory or a file, above every revision that clien
   expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000);
   const data = join(directory, "new.etcd");
   expect((await backup("restore", ...from, "--data-dir", data)).code).toBe(0);
-  expect(readdirSync(join(data, "member")).sort()).toEqual(["snap", "wal"]);
+  expect(readdirSync(join(data, "member")).sort()).toEqual(["history", "snap", "wal"]);
   // Neither is written over, and nothing is left beside them.
   expect((await backup("restore", ...from, "--data-dir", data)).error).toContain("not empty");
   expect((await backup("restore", ...from, "--output", file)).error).toContain("exists");

@@ -166,6 +166,28 @@ export const historiesClone: Case = {
   },
 };
 
+export const historiesWalVolume: Case = {
+  name: "histories_wal_volume",
+  about: "a member of a cluster heals when its WAL volume fails to mount, and again when that returns",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const volume = join(context.directory, "volume");
+    const start = (n: number) => trio.startPiloted(n, n === 2 ? ["--wal-dir", join(volume, "wal")] : []);
+    ALL.forEach(start);
+    await trio.put();
+    const unmount = () => renameSync(volume, `${volume}-unmounted`);
+    for (const change of [unmount, () => trio.copy(`${volume}-unmounted`, volume)]) {
+      const before = await trio.voters("m0,m1,m2");
+      await trio.stop(2, "SIGTERM");
+      change();
+      start(2);
+      await trio.voters("m0,m1,m2", before.m2);
+      await trio.hasKey(2);
+    }
+  },
+};
+
 export const historiesSingle: Case = {
   name: "histories_single",
   about: "a single member waits for its WAL volume, notices a reverted disk by its backup, and reuses no revision",

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { commandOf } from "../../drill/site/programs.ts";
+import { until } from "../../harness/until.ts";
+import { Trio } from "../cluster/trio.ts";
+import type { Case } from "../context.ts";
+import { delay } from "../process.ts";
+
+const ALL = [0, 1, 2];
+const PUT_PAUSE_MS = 10;
+/** That each member acknowledges between two steps. */
+const PUTS_PER_STEP = 20;
+
+export const upgrade: Case = {
+  name: "upgrade",
+  about: "a self-managing cluster with a backup, founded by the last release, upgrades member by member under load",
+  nightly: "builds the last release from the repository's history",
+  async run(context) {
+    const released = [...commandOf("keelson-last-release", [])];
+    const trio = new Trio(context);
+    const from = `file://${join(context.directory, "store")}`;
+    const flags = ["--backup-to", from, "--backup-interval", "500ms"];
+    mkdirSync(join(context.directory, "store"));
+    for (const n of ALL) trio.startPiloted(n, flags, released);
+    const founders = await trio.voters("m0,m1,m2");
+
+    const acknowledged: string[][] = ALL.map(() => []);
+    let isOver = false;
+    const writers = ALL.map(async (n) => {
+      for (let count = 0; !isOver; count++, await delay(PUT_PAUSE_MS)) {
+        const key = `load/${n}/${count}`;
+        const request = { method: "POST", body: JSON.stringify({ key: btoa(key) }), signal: AbortSignal.timeout(5000) };
+        const isStored = await fetch(`http://${trio.endpoint(n)}/v3/kv/put`, request).then(({ ok }) => ok, () => false);
+        if (isStored) acknowledged[n].push(key);
+      }
+    });
+    const allServe = async (): Promise<void> => {
+      const before = acknowledged.map(({ length }) => length);
+      await until(() => ALL.every((n) => acknowledged[n].length > before[n] + PUTS_PER_STEP), "every member serves");
+    };
+    const restart = async (n: number, command?: string[]): Promise<void> => {
+      await trio.stop(n, "SIGTERM");
+      trio.startPiloted(n, flags, command);
+      await allServe();
+    };
+    try {
+      await allServe();
+      await restart(0);
+      await restart(0, released);
+      for (const n of [0, 1]) await restart(n);
+      assert.deepEqual(await trio.voters("m0,m1,m2"), founders);
+      // A mixed cluster still heals.
+      await trio.stop(1, "SIGKILL");
+      rmSync(trio.directory(1), { recursive: true });
+      trio.startPiloted(1, flags);
+      await trio.voters("m0,m1,m2", founders.m1);
+      await restart(2);
+    } finally {
+      isOver = true;
+      await Promise.all(writers);
+    }
+
+    for (const n of ALL) {
+      const stored = new Set((await trio.etcdctl(n, "get", "load/", "--prefix", "--keys-only")).stdout.split("\n"));
+      assert.deepEqual(acknowledged.flat().filter((key) => !stored.has(key)), []);
+      assert.doesNotMatch(readFileSync(`${trio.directory(n)}.log`, "utf8"), /conflict: /);
+    }
+    const { code, stdout } = await trio.keelson("backup", "verify", "--from", from);
+    assert.equal(code, 0, stdout);
+    return `${acknowledged.flat().length} acknowledged puts`;
+  },
+};
