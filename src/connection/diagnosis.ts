@@ -1,6 +1,5 @@
 /** After a request that got no response: the state of each endpoint, as far as it can be found out quickly and without a login. */
 
-import { CONFLICT_PREFIX } from "../cluster/membership/mod.ts";
 import { EtcdError } from "../client/mod.ts";
 import { Maintenance } from "../client/messages/mod.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
@@ -98,7 +97,7 @@ function startingState(endpoint: string, page: Page | Unread | undefined): Endpo
   if (reason === undefined) return undefined;
   // Any other reason is the autopilot's, and says itself what to do.
   if (!/^waiting for a (?:quorum|leader)/.test(reason)) {
-    const state = reason.includes(CONFLICT_PREFIX) ? "does not serve" : "is in no cluster yet";
+    const state = /conflict: |the WAL is missing/.test(reason) ? "does not serve" : "is in no cluster yet";
     return { state: "leaderless", text: `${endpoint} has started, and ${state}: ${reason}.` };
   }
   return {

@@ -90,10 +90,13 @@ describe("three members", () => {
   test("let a proposal wait for a leader", async () => {
     const cluster = await Cluster.start(3);
     const leader = await cluster.untilLeader();
-    const [other] = cluster.others(leader);
+    const [other, third] = cluster.others(leader);
     cluster.crash(leader);
-    await cluster.until(() => other.running.raftStatus.leader === 0n || other.running.isLeader);
-    expect(await put(cluster, other, "key", "value")).toBe("done");
+    cluster.isolate(third);
+    await cluster.until(() => other.running.raftStatus.leader === 0n);
+    const outcome = put(cluster, other, "key", "value");
+    cluster.network.heal();
+    expect(await outcome).toBe("done");
     await cluster.restart(leader);
     await cluster.stopAll();
   });

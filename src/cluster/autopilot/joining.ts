@@ -43,7 +43,8 @@ export function decideEmpty(view: View): Decision {
  */
 export function decideWithoutWal({ own, peers }: View): Decision {
   const leader = peers.find(({ cluster }) =>
-    cluster?.isLeader && (cluster.removed.includes(own.disk) || cluster.members.some(({ id }) => id === own.disk))
+    cluster?.isLeader &&
+    (cluster.removed.includes(own.disk) || cluster.members.some((member) => member.id === own.disk))
   );
   if (leader !== undefined) {
     return { kind: "set_aside", reason: `the WAL of this member is missing, and ${leader.name} leads its cluster` };

@@ -97,11 +97,9 @@ export class FirstContact {
   admits(id: bigint): boolean {
     const { lineage: { record: { unverified } }, membership, memberId, hasJoined, data } = this.#parts;
     // A member that was restored alone may have the ID of one that the old cluster still calls.
-    const isStranger = membership.get(id) === undefined && data.file.record.history.ancestors.length > 0;
-    if (
-      isStranger && membership.list().map(({ id }) => id).join() === String(memberId) && !data.standing().isChanging
-    ) {
-      return false;
+    if (membership.get(id) === undefined && data.file.record.history.ancestors.length > 0) {
+      const isAlone = membership.list().length === 1 && membership.get(memberId) !== undefined;
+      if (isAlone && !data.standing().isChanging) return false;
     }
     if (unverified.length === 0) return true;
     if (unverified.includes(id)) return false;
