@@ -264,6 +264,22 @@ groups:
           summary: "{{ $labels.instance }}: a disk write has been stalled for {{ $value | humanizeDuration }}"
           description: "A leader transfers leadership automatically. Check the disk or, for a network volume, the network."
 
+      - alert: KeelsonAutopilotWaiting
+        expr: keelson_autopilot_waiting == 1 unless keelson_autopilot_spare == 1 unless keelson_autopilot_conflict == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} waits, and may not be serving"
+          description: "`keelson status` against this member, and its server log, give the reasons."
+
+      - alert: KeelsonHistoryConflict
+        expr: keelson_autopilot_conflict == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} sees two histories of its cluster, or two disks with one identity"
+          description: "A disk was reverted or cloned, or has returned after a restore. Delete nothing: `keelson status` says what to decide."
+
       - alert: KeelsonQuarantine
         expr: keelson_quarantine > 0
         for: 5m

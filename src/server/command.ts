@@ -1,5 +1,4 @@
 import { readFileSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
 import { formatDuration } from "../base/duration.ts";
 import { hasRawBytes, rawText } from "../base/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
@@ -24,17 +23,15 @@ import {
   readFileSettings,
   reportIgnoredEnvironment,
   Settings,
-  UnplacedError,
   withoutSecrets,
 } from "../config/mod.ts";
 import { namesNear, NOT_UTF8 } from "../terminal/command_line/mod.ts";
 import { faultText, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
+import { awaitPlacement } from "./autopilot/mod.ts";
 import { defaultToDataVolume, withoutOverriddenDefaults } from "./container.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
-
-const PLACEMENT_RETRY_MS = 500;
 
 /**
  * Runs the command and returns the exit code of the process.
@@ -68,7 +65,11 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       return 0;
     }
     read = readSettings(settings, environment);
-    if (!isQuestion) await awaitPlacement(read.settings, environment);
+    if (!isQuestion) {
+      defaultToDataVolume(read.settings, environment);
+      const warn = (reason: string) => openEarlyLog("warn", read.settings).warn("autopilot is waiting", { reason });
+      await awaitPlacement(read.settings, warn);
+    }
     start = await configure(read, environment);
     if (isQuestion) {
       const log = openEarlyLog("warn", start.settings);
@@ -132,22 +133,6 @@ async function configure({ settings, notes }: ReadSettings, environment: Environ
   defaultToDataVolume(settings, environment);
   await placeMember(settings);
   return { settings, config: makeConfig(settings, await findDefaultHost()), notes };
-}
-
-/** With `--cluster-peers`, waits until one of them resolves to this machine. */
-async function awaitPlacement(settings: Settings, environment: Environment): Promise<void> {
-  defaultToDataVolume(settings, environment);
-  for (let said = "";; await delay(PLACEMENT_RETRY_MS)) {
-    try {
-      return await placeMember(settings);
-    } catch (error) {
-      if (!(error instanceof UnplacedError)) throw error;
-      if (error.message !== said) {
-        openEarlyLog("warn", settings).warn("autopilot is waiting", { reason: error.message });
-      }
-      said = error.message;
-    }
-  }
 }
 
 async function openConfiguredLog(config: Config, environment: Environment): Promise<ProcessLogger> {

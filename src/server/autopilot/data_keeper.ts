@@ -2,8 +2,9 @@
 
 import { randomUUID } from "node:crypto";
 import { type DataReport, type Decision, learnHistory, startsAfter, type View } from "../../cluster/autopilot/mod.ts";
-import type { OpenedData } from "../../cluster/membership/mod.ts";
+import type { HistoryRecord, OpenedData } from "../../cluster/membership/mod.ts";
 import type { Clock } from "../../io/clock.ts";
+import { DiskError } from "../../io/disk.ts";
 
 /** A history still serves during an election. Otherwise a waiting successor would take over at every failover. */
 const SERVING_GRACE_MS = 10_000;
@@ -11,11 +12,13 @@ const SERVING_GRACE_MS = 10_000;
 export class DataKeeper {
   readonly data: OpenedData;
   readonly #clock: Clock;
+  readonly #warn: (reason: string) => void;
   #admittedMs: number | undefined;
   #servedMs = -Infinity;
   #finalHold: Decision | undefined;
 
-  constructor(data: OpenedData, clock: Clock) {
+  constructor(data: OpenedData, clock: Clock, warn: (reason: string) => void) {
+    this.#warn = warn;
     this.data = data;
     this.#clock = clock;
   }
@@ -39,13 +42,13 @@ export class DataKeeper {
   }
 
   async admit(): Promise<void> {
-    await this.data.file.update(() => ({ starts: this.#nextStarts(), supersededBy: undefined }));
+    await this.#record(() => ({ starts: this.#nextStarts(), supersededBy: undefined }));
     this.#admittedMs = this.#clock.monotonicMs();
   }
 
   async hold(decision: Extract<Decision, { kind: "hold" }>): Promise<void> {
     if (decision.lasts === "process") this.#finalHold = decision;
-    await this.data.file.update(({ starts, supersededBy }) => ({
+    await this.#record(({ starts, supersededBy }) => ({
       supersededBy: decision.lasts === "disk" ? decision.reason : supersededBy,
       // A machine that was reverted together with its memory has served without a start.
       starts: this.#admittedMs === undefined ? starts : this.#nextStarts(),
@@ -53,7 +56,15 @@ export class DataKeeper {
   }
 
   learn(view: View): Promise<void> {
-    return this.data.file.update(() => learnHistory(view));
+    return this.#record(() => learnHistory(view));
+  }
+
+  /** A member whose disk is full must still start, so that clients can read and make space. */
+  async #record(change: (record: HistoryRecord) => Partial<HistoryRecord>): Promise<void> {
+    await this.data.file.update(change).catch((error) => {
+      if (!(error instanceof DiskError)) throw error;
+      this.#warn(`cannot record the history: ${error.message}`);
+    });
   }
 
   #nextStarts(): readonly string[] {

@@ -10,7 +10,7 @@
  *
  * 5. A member with data asks its peers and its backup before it takes part in Raft, and waits only briefly for either.
  *
- * Read: formats, disk_state, survey, cluster_size, backups, narrator, data_keeper, member_controls, pilot, rejoining, metrics.
+ * Read: formats, disk_state, survey, cluster_size, backups, narrator, data_keeper, member_controls, pilot, rejoining, unplaced, metrics.
  */
 
 import type { Config } from "../../config/mod.ts";
@@ -19,6 +19,7 @@ import type { RunningServer } from "../signals.ts";
 import type { Pilot, PilotParts } from "./pilot.ts";
 
 export { autopilotMetrics, waitingPage } from "./metrics.ts";
+export { awaitPlacement } from "./unplaced.ts";
 export type { Pilot };
 export type { Start } from "./pilot.ts";
 

@@ -128,7 +128,8 @@ export class Pilot {
       name: founder?.name ?? config.name,
       clusterToken: plan?.token ?? "",
       origin: () => this.#origin(),
-      admit: (data) => this.#admit(this.#keeper = new DataKeeper(data, clock), onWait),
+      admit: (data) =>
+        this.#admit(this.#keeper = new DataKeeper(data, clock, (text) => this.#narrator.warn(text)), onWait),
     };
   }
 
@@ -188,7 +189,7 @@ export class Pilot {
       }
       if (error === undefined) this.#tell(decision);
       else this.#narrator.tellFailure(decision, error);
-      await keeper.learn(view).catch(({ message }) => this.#narrator.warn(`cannot record the history: ${message}`));
+      await keeper.learn(view);
       if (view.own.cluster!.isLeader) void this.#backup.refresh(SERVING_LOOK_MS);
       // A refused change is logged by the member each time.
       await this.#pause(decision, error !== undefined);

@@ -71,6 +71,13 @@ const FRAGMENTED = "etcdDatabaseHighFragmentationRatio warning";
 /** A healthy cluster with other values stands beside each situation. */
 const HEALTHY: Values = { ...peers(3), [COMMITTED]: [90_000, 90_000, 90_000], [APPLIED]: [90_000, 90_000, 90_000] };
 const SITUATIONS: readonly Situation[] = [
+  { values: { keelson_autopilot_waiting: [1, 0, 0] }, firing: ["KeelsonAutopilotWaiting warning"], mixin: [] },
+  { values: { keelson_autopilot_waiting: [1, 0, 0], keelson_autopilot_spare: [1, 0, 0] }, firing: [] },
+  {
+    values: { keelson_autopilot_waiting: [1, 0, 0], keelson_autopilot_conflict: [1, 0, 0] },
+    firing: ["KeelsonHistoryConflict critical"],
+    mixin: [],
+  },
   { values: { ...peers(3), [COMMITTED]: [5, 5, 5], [APPLIED]: [5, 5, 5] }, firing: [] },
   // A removed peer keeps its series.
   { values: { ...peers(3), 'etcd_network_active_peers{Local="0",Remote="9",}': [0] }, firing: [] },

@@ -24,6 +24,7 @@ export const autopilot: Case = {
       "m0 names the missing peer",
     );
     await until(() => probe("/livez").then(({ ok }) => ok, () => false), "m0 is alive while it waits");
+    await trio.waitsFor(1, /a new cluster needs/);
 
     trio.startPiloted(2, flags);
     const founders = await trio.voters("m0,m1,m2");

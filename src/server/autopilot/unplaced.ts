@@ -1,0 +1,38 @@
+/** A member waits until one of `--cluster-peers` resolves to its machine. Until then it has no configuration. */
+
+import { parseUrls } from "../../cluster/membership/mod.ts";
+import { placeMember, type Settings, UnplacedError } from "../../config/mod.ts";
+import { OperationsServer } from "../../http/mod.ts";
+import { sleep } from "../../io/clock.ts";
+import { systemClock, systemNetwork } from "../../io/system/mod.ts";
+import { waitingPage } from "./metrics.ts";
+
+const RETRY_MS = 500;
+
+/** `onWait` hears each new reason. Meanwhile the cleartext `--listen-metrics-urls` serve probes and metrics. */
+export async function awaitPlacement(
+  settings: Settings,
+  onWait: (reason: string) => void,
+  place: typeof placeMember = placeMember,
+): Promise<void> {
+  let monitoring: OperationsServer | undefined;
+  try {
+    for (let said = "";; await sleep(systemClock, RETRY_MS)) {
+      try {
+        return await place(settings);
+      } catch (error) {
+        if (!(error instanceof UnplacedError)) throw error;
+        monitoring ??= await openMonitoring(settings);
+        monitoring.reportWaiting(error.message, waitingPage(error.message));
+        if (error.message !== said) onWait(said = error.message);
+      }
+    }
+  } finally {
+    await monitoring?.stop(0);
+  }
+}
+
+function openMonitoring(settings: Settings): Promise<OperationsServer> {
+  const texts = settings.list("listen-metrics-urls").filter((text) => /^(?:http|unix):/.test(text));
+  return OperationsServer.open({ network: systemNetwork, urls: texts.length === 0 ? [] : parseUrls(texts) });
+}
