@@ -6,7 +6,7 @@
 import { compareLogs, forkFrom, quorumOf, successorOf } from "../membership/mod.ts";
 import { judgeBackup } from "./archived.ts";
 import { byName, conflict, type Decision, hold, namesOf, type View } from "./decision.ts";
-import { type Holder, type Holders, holdersOf, isFreshRestore, keepAdvice, setAside } from "./holders.ts";
+import { GONE_ADVICE, type Holder, type Holders, holdersOf, isFreshRestore, keepAdvice, setAside } from "./holders.ts";
 import { judgeLoss } from "./losses.ts";
 
 /** "hold" or "set_aside"; undefined if nothing speaks against this data. */
@@ -92,7 +92,7 @@ function supersededBy(rival: Holder, own: Holder, kin: readonly Holder[]): Decis
   if (kin.some(({ state }) => state === "serving")) {
     return setAside(own, `${text}, and has all of this member's writes`);
   }
-  return hold(`${text}; this member joins it once it serves`, "disk");
+  return hold(`${text}; this member joins it once it serves. ${GONE_ADVICE}`, "disk");
 }
 
 function judgeRecord({ own, isServed }: Holders): Decision | undefined {

@@ -7,6 +7,8 @@ import type { DataReport, Report } from "./report.ts";
 /** Starts of an only voter that are remembered. */
 const STARTS_MAX = 32;
 
+export const GONE_ADVICE = "If that data is lost, stop all members and run keelson recover on this one";
+
 export interface Holder extends DataReport, Pick<Report, "name" | "peerUrl" | "cluster"> {}
 
 export interface Holders {

@@ -2,7 +2,16 @@
 
 import { quorumOf } from "../membership/mod.ts";
 import { byName, type Decision, hold, namesOf } from "./decision.ts";
-import { type Holder, type Holders, isFreshRestore, keepAdvice, knowsStarts, setAside, votersOf } from "./holders.ts";
+import {
+  GONE_ADVICE,
+  type Holder,
+  type Holders,
+  isFreshRestore,
+  keepAdvice,
+  knowsStarts,
+  setAside,
+  votersOf,
+} from "./holders.ts";
 
 const REVERTED = "the disk of this member has lost entries that it had acknowledged";
 
@@ -37,7 +46,9 @@ function judgeBypassed(holders: Holders): Decision | undefined {
   if (leader !== undefined && servesWithout(holders, leader)) return setAside(own, text);
   // One of two voters cannot serve alone, and the other may need its vote.
   if (!isAlone) return undefined;
-  return isFreshRestore(own) ? setAside(own, text) : hold(`${text}; it joins them once they have a leader`, "disk");
+  return isFreshRestore(own)
+    ? setAside(own, text)
+    : hold(`${text}; it joins them once they have a leader. ${GONE_ADVICE}`, "disk");
 }
 
 function judgeRemoval({ own, fellows }: Holders): Decision | undefined {

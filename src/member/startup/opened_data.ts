@@ -36,7 +36,7 @@ export interface OpenedDataParts {
 }
 
 /** An initial member draws its mark here, whichever program has founded or restored it. Rejects with DiskError. */
-export async function openData({ disk, entropy }: MemberOptions, parts: OpenedDataParts): Promise<OpenedData> {
+export async function openData({ disk, entropy, clock }: MemberOptions, parts: OpenedDataParts): Promise<OpenedData> {
   const { dataDirectory, clusterId, raft, keyspace, membership } = parts;
   const file = await HistoryFile.open(disk, dataDirectory, idText(clusterId));
   // What an operator has left behind of a deleted member says nothing of the new one.
@@ -51,7 +51,19 @@ export async function openData({ disk, entropy }: MemberOptions, parts: OpenedDa
   // Every cluster begins with entries of term 1, and its first election brings term 2.
   if (raft.log.lastTerm === 1 && raft.term === 1 && file.record.history.marks[memberId] === undefined) {
     const mark = hex(entropy.fill(new Uint8Array(MARK_SIZE)));
-    await file.update(({ history }) => ({ history: { ...history, marks: { ...history.marks, [memberId]: mark } } }));
+    const { revision } = keyspace.store;
+    const memberIds = membership.list().map(({ id }) => idText(id));
+    // etcdutl records no ancestor. A restore with its command line has these member IDs, and this one is the later.
+    const unrecorded = revision > 1
+      ? [{ clusterId: "", marks: {}, memberIds, term: 0, index: 0, revision: 0, ms: clock.wallMs() }]
+      : [];
+    await file.update(({ history: { clusterId, marks, ancestors } }) => ({
+      history: {
+        clusterId,
+        marks: { ...marks, [memberId]: mark },
+        ancestors: ancestors.length > 0 ? ancestors : unrecorded,
+      },
+    }));
   }
   return {
     file,

@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
-import { delay } from "../process.ts";
+import { delay, executeOrThrow } from "../process.ts";
+import { programPath } from "../tools.ts";
 
 const ALL = [0, 1, 2];
 const NIGHTLY = "restarts members many times";
@@ -90,6 +91,39 @@ export const historiesRestore: Case = {
     await trio.hasKey(0, "saved");
     for (const n of [1, 2]) trio.startPiloted(n);
     for (const n of [1, 2]) await trio.waitsFor(n, /may lack writes that this member holds/);
+  },
+};
+
+export const historiesEtcdutl: Case = {
+  name: "histories_etcdutl",
+  about: "a restore by etcdutl serves, although the backup holds an earlier restore with the same IDs and more entries",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context);
+    const [store, snapshot] = ["store", "snapshot.db"].map((name) => join(context.directory, name));
+    const [from, url] = [`file://${store}`, `http://${trio.address(0)}`];
+    const start = () =>
+      trio.start(0, ["--cluster-peers", trio.address(0), ...SINGLE, "--backup-to", from, "--backup-interval", "200ms"]);
+    const restore = [
+      ...["snapshot", "restore", snapshot, "--data-dir", trio.directory(0), "--name", "m0"],
+      ...["--initial-cluster", `m0=${url}`, "--initial-advertise-peer-urls", url],
+    ];
+    const restoreWith = async (tool: () => Promise<unknown>) => {
+      await trio.stop(0, "SIGTERM");
+      rmSync(trio.directory(0), { recursive: true });
+      await tool();
+      start();
+      await trio.hasKey(0, "saved");
+    };
+    mkdirSync(store);
+    start();
+    await trio.put("saved");
+    for (let count = 1; count <= 2; count++) {
+      await succeeds(trio, "snapshot", "save", snapshot, "--endpoints", trio.endpoint(0));
+      await restoreWith(() => succeeds(trio, ...restore));
+    }
+    await trio.put("later");
+    await restoreWith(() => executeOrThrow(programPath("etcdutl"), restore));
   },
 };
 
