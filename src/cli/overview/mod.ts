@@ -4,7 +4,7 @@
  * Knows nothing but what every client may ask, so it works with members of etcd as well.
  *
  * Invariants
- * 1. A member that does not answer is a finding, not an error.
+ * 1. A member that does not respond is a finding, not an error.
  * 2. Every finding but a good one says what to do.
  *
  * Read in this order: survey, findings, screen, report.

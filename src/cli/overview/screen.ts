@@ -12,13 +12,13 @@ export interface Style {
   readonly warn: (text: string) => string;
 }
 
-/** Colours where somebody looks, unless NO_COLOR is set. */
+/** Colors on a terminal, unless NO_COLOR is set. */
 export function styleOf(isColoured: boolean): Style {
   const code = (number: number) => (text: string) => isColoured ? `\x1b[${number}m${text}\x1b[0m` : text;
   return { bold: code(1), good: code(32), bad: code(31), warn: code(33) };
 }
 
-/** Members answer one after the other: so many entries between them say nothing. */
+/** Members respond one after the other: so many entries between them say nothing. */
 const ON_THEIR_WAY = 100n;
 /** `--write-out=json` has all that the members remember. */
 const AUTOPILOT_EVENTS_SHOWN = 10;

@@ -33,7 +33,7 @@ interface Failure {
 export interface SurveyedMember {
   readonly member: Member;
   readonly answer: Answer | undefined;
-  /** Why there is no answer, in a line. */
+  /** Why there is no response, in a line. */
   readonly problem: string;
   /** Only `doctor` takes the time for these. */
   readonly measured?: Measurements;
@@ -49,8 +49,8 @@ export interface Survey {
 }
 
 /**
- * Asks one endpoint who belongs to the cluster, and then everybody, at `--endpoints` and at the URLs that members advertise:
- * either may be out of reach from here. Rejects with an EtcdError where nobody answers.
+ * Asks one endpoint for the member list, and then every member, at `--endpoints` and at the URLs that members advertise:
+ * either may be out of reach from here. Rejects with an EtcdError if no endpoint responds.
  */
 export async function survey(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);
@@ -130,7 +130,7 @@ async function ask(
   // A member that does not serve yet lets the calls below wait, and responds only to this.
   void waitingReasonOf(endpoint, settings).then((reason) => waitsFor = reason);
   try {
-    // The first answer waits for the connection too.
+    // The first response waits for the connection too.
     await caller.call(Maintenance.status, {}, { signal });
     const beganMs = performance.now();
     const status = await caller.call(Maintenance.status, {}, { signal });

@@ -12,7 +12,7 @@ import { archives } from "../backup/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { writeLoneMember } from "../utl/mod.ts";
-import { whoAnswers } from "./others.ts";
+import { reachableOf } from "./others.ts";
 import { exchange, finishExchange, placesOf, walDirectoryAt } from "./places.ts";
 import { openStopped, readStopped, type StoppedMember } from "./stopped_member.ts";
 
@@ -78,16 +78,16 @@ async function recoverFrom(
   const self = ownEntry(stopped, members);
   const others = members.filter(({ id, isLearner }) => id !== self.id && !isLearner)
     .sort((a, b) => nameOf(a) < nameOf(b) ? -1 : 1);
-  const answering = await whoAnswers(others, systemNetwork);
+  const reachable = await reachableOf(others, systemNetwork);
   const { history, supersededBy } = (await HistoryFile.open(systemDisk, dataDirectory, cluster)).record;
   // Such a member does not serve as it is, or lacks writes, whatever quorum its member list shows.
   const isOutdated = supersededBy !== undefined || archivedCount > 0;
-  if (!isOutdated || answering.length > 0) refuseWithQuorum(self, others, answering);
+  if (!isOutdated || reachable.length > 0) refuseWithQuorum(self, others, reachable);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
 
   // The last entries of the WAL may change the membership, and the others may have committed them.
   const isComplete = !isOutdated && [members, state.members].every((list) => isInEveryQuorum(self, list));
-  console.out(describe({ stopped, self, others, answering, archived, archivedCount, state, isComplete }));
+  console.out(describe({ stopped, self, others, reachable, archived, archivedCount, state, isComplete }));
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const newest = Math.max(state.revision, opened === undefined ? 0 : await highestRevision(opened));
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
@@ -140,15 +140,15 @@ function isInEveryQuorum(self: ClusterMember, members: readonly ClusterMember[])
 function refuseWithQuorum(
   self: ClusterMember,
   others: readonly ClusterMember[],
-  answering: readonly ClusterMember[],
+  reachable: readonly ClusterMember[],
 ): void {
   const own = self.isLearner ? 0 : 1;
   const count = others.length + own;
-  if (answering.length + own < quorumOf(count)) return;
-  const names = answering.map(nameOf).join(" and ");
-  const who = answering.length === 0
+  if (reachable.length + own < quorumOf(count)) return;
+  const names = reachable.map(nameOf).join(" and ");
+  const who = reachable.length === 0
     ? `${self.name} is the only voter of its cluster`
-    : `${names} ${answering.length === 1 ? "is" : "are"} reachable, which makes a quorum with ${self.name}`;
+    : `${names} ${reachable.length === 1 ? "is" : "are"} reachable, which makes a quorum with ${self.name}`;
   throw new CommandError(
     ExitCode.ERROR,
     `nothing is lost: ${who}\nStart ${self.name} as before. (If another program listens on a member's peer URL, stop it first.)` +
@@ -160,7 +160,7 @@ interface Findings {
   readonly stopped: StoppedMember;
   readonly self: ClusterMember;
   readonly others: readonly ClusterMember[];
-  readonly answering: readonly ClusterMember[];
+  readonly reachable: readonly ClusterMember[];
   readonly archived: End | undefined;
   readonly archivedCount: number;
   readonly state: OfflineState;
@@ -169,7 +169,7 @@ interface Findings {
 }
 
 function describe(findings: Findings): string {
-  const { stopped: { last, timed }, self, others, answering, archived, archivedCount, state, isComplete } = findings;
+  const { stopped: { last, timed }, self, others, reachable, archived, archivedCount, state, isComplete } = findings;
   const rows = [
     [
       `Member ${self.name}`,
@@ -180,7 +180,7 @@ function describe(findings: Findings): string {
       : [["Archive", `${positionText(archived)}, revision ${archived.revision} of ${timeText(archived.ms)}`]],
     [
       "Others",
-      others.map((member) => `${nameOf(member)}: ${answering.includes(member) ? "reachable" : "unreachable"}`).join(
+      others.map((member) => `${nameOf(member)}: ${reachable.includes(member) ? "reachable" : "unreachable"}`).join(
         ", ",
       ),
     ],

@@ -17,7 +17,7 @@ export type ChangeError =
   | "peer_url_exists"
   | "member_not_learner"
   | "too_many_learners"
-  /** Nobody could decide anything any more. */
+  /** No voter would be left. */
   | "no_voter_left"
   /** The log holds what is no change. */
   | "invalid_change";

@@ -23,19 +23,19 @@ export interface MemberHealth {
   /** Empty: it has never been started. */
   readonly name: string;
   readonly isLearner: boolean;
-  /** Undefined: it does not answer, for the reason in `problem`. */
+  /** Undefined: it does not respond, for the reason in `problem`. */
   readonly answer: {
     /** 0n: it sees none. */
     readonly leader: bigint;
     readonly commitIndex: number;
     readonly appliedIndex: number;
     readonly version: string;
-    /** Bytes; a quota of 0: not known, or no bound. */
+    /** Bytes; a quota of 0: not known, or no limit. */
     readonly dataSize: number;
     readonly quotaSize: number;
     /** Its data is known to be damaged, or to differ from that of the others. */
     readonly isDamaged?: boolean;
-    /** How long the answer took. */
+    /** How long the response took. */
     readonly tookMs: number;
   } | undefined;
   readonly problem: string;
@@ -78,7 +78,7 @@ export interface Summary {
   readonly hasConflict: boolean;
 }
 
-/** From here on a member is behind, and slow to answer. */
+/** From here on a member is behind, and slow to respond. */
 const ENTRIES_BEHIND_MAX = 5000;
 const ANSWER_MS_MAX = 250;
 /** A tenth of the default election timeout. */

@@ -10,7 +10,7 @@ export function jsonString(text: string): string {
   });
 }
 
-/** A list of strings; an empty one is null, as a slice in Go that nobody made. */
+/** A list of strings; an empty one is null, as a nil slice in Go. */
 export function jsonStrings(texts: readonly string[]): string {
   return texts.length === 0 ? "null" : `[${texts.map(jsonString).join(",")}]`;
 }

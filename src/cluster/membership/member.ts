@@ -10,7 +10,7 @@ export interface ClusterMember {
   readonly isLearner: boolean;
 }
 
-/** SHA-1, handed in since this room has no cryptography of its own. */
+/** SHA-1, passed in since this module has no cryptography of its own. */
 export type Sha1 = (data: Uint8Array) => Uint8Array;
 
 /** The id of a member that bootstraps a cluster: a hash of its peer URLs and the cluster token (etcd's derivation, frozen). */
@@ -72,7 +72,7 @@ export function membersFromJson(json: string): ClusterMember[] {
   return values.map(memberFromValue);
 }
 
-/** Whoever wrote it may be anybody. */
+/** Its source is not trusted. */
 interface MemberValue {
   readonly id?: unknown;
   readonly name?: unknown;
@@ -98,7 +98,7 @@ function areTexts(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((text) => typeof text === "string");
 }
 
-/** Raft keeps the two largest numbers for itself, and 0 for nobody. */
+/** Raft keeps the two largest numbers for itself, and 0 for no member. */
 const MEMBER_ID_MAX = 0xffff_ffff_ffff_fffdn;
 
 export function isMemberId(id: bigint): boolean {

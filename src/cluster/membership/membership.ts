@@ -67,7 +67,7 @@ export class Membership {
     this.#version = version;
   }
 
-  /** Undefined as long as nobody ever asked for one. */
+  /** Undefined if none was ever requested. */
   get downgrade(): DowngradeInfo | undefined {
     return this.#downgrade;
   }

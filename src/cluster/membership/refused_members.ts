@@ -3,7 +3,7 @@
  *
  * Whether a committed request to add a learner takes effect depends on `--max-learners`, which is not in the WAL. A replay
  * with another value can refuse a learner that the cluster accepted. It can also accept one that the cluster refused, and
- * then refuse the member that later got the same peer URL. Later entries settle the question: only a real member publishes
+ * then refuse the member that later got the same peer URL. Later entries settle it: only a real member publishes
  * its name, and only a real learner is proposed for promotion.
  */
 

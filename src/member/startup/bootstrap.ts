@@ -67,7 +67,7 @@ interface Started {
   readonly directory: DataDirectory;
   /** The state that the database holds. */
   readonly checkpoint: CheckpointState;
-  /** A compaction that was scheduled and is still to be carried out. */
+  /** A compaction that was scheduled and is still to be executed. */
   readonly compaction: CompactionJob | undefined;
   /** Entries of the log that were executed again; 0 for a new member. */
   readonly replayedCount: number;
@@ -84,7 +84,7 @@ export interface BootstrapTarget {
   readonly applier: Applier;
   readonly keyspace: Keyspace;
   readonly membership: Membership;
-  /** Told of every write to the log. Default: nobody. */
+  /** Told of every write to the log. Default: none. */
   readonly walObserver?: WalObserver;
 }
 
@@ -123,7 +123,7 @@ async function initialize(
   directory: DataDirectory,
   target: BootstrapTarget,
 ): Promise<Started> {
-  // Before anything is written: whoever is refused leaves an empty directory.
+  // Before anything is written: a member that is refused leaves an empty directory.
   const origin = await originOf(options);
   const metadata = metadataOf(options, origin);
   const checkpoint = await createDatabase(options, directory, target);
@@ -253,7 +253,7 @@ async function restart(
 
 /**
  * The process ended before it knew that the first entries are durable, or before a leader reached it: nothing was
- * acknowledged and nobody was voted for, since the first election of a cluster brings term 2.
+ * acknowledged and no vote was cast, since the first election of a cluster brings term 2.
  */
 function isUnbegun({ hardState, tail }: OpenedWal): boolean {
   return hardState.commit === 0 && hardState.term <= 1 && tail.every(isInitial);
@@ -272,7 +272,7 @@ async function beginAgain(options: MemberOptions, state: Opened, { wal, metadata
   );
 }
 
-/** Goes on where the log ends, or, alone, where it is known to be committed. */
+/** Continues where the log ends, or, alone, where it is known to be committed. */
 async function resume(
   options: MemberOptions,
   state: Opened,
@@ -371,7 +371,7 @@ class Replay {
     this.#appliedIndex = checkpoint.index;
   }
 
-  /** See ReplayedState. It goes on when the member has started. */
+  /** See ReplayedState. It continues when the member has started. */
   get compaction(): CompactionJob | undefined {
     return this.#state.compaction;
   }
@@ -424,7 +424,7 @@ function makeRaft(
     applied,
     random: randomSource(options.entropy),
     electionTicks: options.electionTicks,
-    // Alone there is nobody to ask, and no quorum to lose.
+    // Alone there is no peer to ask, and no quorum to lose.
     preVote: options.transport !== undefined && (options.preVote ?? true),
     checkQuorum: options.transport !== undefined,
     committedSizeMax: COMMITTED_SIZE_MAX,

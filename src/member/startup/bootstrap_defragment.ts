@@ -4,7 +4,7 @@ import { sizeFields } from "../core/mod.ts";
 import type { MemberDatabase } from "../database/mod.ts";
 
 /**
- * Writes the database file anew, in the background, if that frees as many bytes as the operator asked for. 0: never. etcd
+ * Rewrites the database file, in the background, if that frees as many bytes as the operator asked for. 0: never. etcd
  * does it before it serves anybody.
  */
 export function defragmentAtStart(database: MemberDatabase, thresholdSize: number, log: Logger): void {

@@ -47,19 +47,25 @@ export class JoiningError extends Error {
   }
 }
 
-/** How long others are waited for, and whether to ask again whoever gave this answer. */
+/** How long others are waited for, and whether to ask again after this response. */
 interface Patience {
   readonly timeoutMs: number;
-  readonly asksAgain: (answer: Answer | undefined) => boolean;
+  readonly asksAgain: (response: Answer | undefined) => boolean;
 }
 
 /**
  * A member that begins a cluster can do nothing before the others are there, and they may just be starting too: it asks
- * until it hears from them, as long as etcd waits for an answer.
+ * until it hears from them, as long as etcd waits for a response.
  */
-const BEGINNING: Patience = { timeoutMs: 1000, asksAgain: (answer) => answer === undefined || isStarting(answer) };
-/** One that joins is told soon where nobody is. */
-const JOINING: Patience = { timeoutMs: 10_000, asksAgain: (answer) => answer !== undefined && isStarting(answer) };
+const BEGINNING: Patience = {
+  timeoutMs: 1000,
+  asksAgain: (response) => response === undefined || isStarting(response),
+};
+/** One that joins does not wait for an address at which no member listens. */
+const JOINING: Patience = {
+  timeoutMs: 10_000,
+  asksAgain: (response) => response !== undefined && isStarting(response),
+};
 const RETRY_MS = 100;
 
 /** The oldest cluster version that a member can join (etcd's). */
@@ -121,7 +127,7 @@ function otherUrls({ initial, name }: JoiningParts): string[] {
 
 type TellsCluster = Omit<ExistingCluster, "memberId">;
 
-/** Asks all others at once who belongs to the cluster, and returns the first useful answer. */
+/** Asks all others at once who belongs to the cluster, and returns the first useful response. */
 async function fetchCluster(parts: JoiningParts): Promise<TellsCluster> {
   const failures: string[] = [];
   const { promise, resolve } = Promise.withResolvers<TellsCluster | undefined>();
@@ -141,26 +147,26 @@ async function fetchCluster(parts: JoiningParts): Promise<TellsCluster> {
   );
 }
 
-/** A text: why there is no answer. */
+/** A text: why there is no response. */
 async function askForCluster(parts: JoiningParts, url: string, patience: Patience): Promise<TellsCluster | string> {
   const { ask, clock } = parts;
   const question = { method: "GET", path: "/members", contentType: "", body: EMPTY_BYTES } as const;
   const endMs = clock.monotonicMs() + patience.timeoutMs;
   for (let leftMs = patience.timeoutMs;; leftMs = endMs - clock.monotonicMs()) {
-    const answer = await ask(url, question, leftMs);
-    if (!patience.asksAgain(answer) || endMs - clock.monotonicMs() <= RETRY_MS) return clusterOf(answer);
+    const response = await ask(url, question, leftMs);
+    if (!patience.asksAgain(response) || endMs - clock.monotonicMs() <= RETRY_MS) return clusterOf(response);
     await sleep(clock, RETRY_MS);
   }
 }
 
-/** Whether the answer comes from a member that has not joined its cluster yet. */
+/** Whether the response comes from a member that has not joined its cluster yet. */
 function isStarting({ status }: Answer): boolean {
   return status === 503;
 }
 
-function clusterOf(answer: Answer | undefined): TellsCluster | string {
-  if (answer === undefined) return "no answer";
-  const { status, clusterId, body } = answer;
+function clusterOf(response: Answer | undefined): TellsCluster | string {
+  if (response === undefined) return "no answer";
+  const { status, clusterId, body } = response;
   if (status !== 200) return `status ${status}`;
   if (clusterId === undefined) return "the response has no cluster ID";
   try {
@@ -171,7 +177,7 @@ function clusterOf(answer: Answer | undefined): TellsCluster | string {
   }
 }
 
-/** Matches the members of both sides by their peer URLs: each that is there must be named, and nobody else. */
+/** Matches the members of both sides by their peer URLs: each that is there must be named, and no other. */
 async function findOwnId(
   parts: JoiningParts,
   clusterId: bigint,
@@ -269,7 +275,7 @@ async function clusterVersionOf(parts: AskingParts, { name, peerUrls }: InitialM
       const { etcdcluster } = JSON.parse(text) as { etcdcluster?: unknown };
       if (typeof etcdcluster === "string") return etcdcluster;
     } catch {
-      // The body cannot be read, so it counts as no answer.
+      // The body cannot be read, so it counts as no response.
     }
   }
   parts.log.warn("failed to get version", { "remote-member-name": name });
@@ -292,8 +298,8 @@ async function get(
   url: string,
   path: string,
 ): Promise<string | undefined> {
-  const answer = await ask(url, { method: "GET", path, contentType: "", body: EMPTY_BYTES }, requestTimeoutMs);
-  if (answer?.status === 200) return utf8Text(answer.body);
-  log.warn("failed to reach the peer URL", { "address": url + path, ...(answer && { "status": answer.status }) });
+  const response = await ask(url, { method: "GET", path, contentType: "", body: EMPTY_BYTES }, requestTimeoutMs);
+  if (response?.status === 200) return utf8Text(response.body);
+  log.warn("failed to reach the peer URL", { "address": url + path, ...(response && { "status": response.status }) });
   return undefined;
 }

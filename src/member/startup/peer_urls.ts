@@ -9,7 +9,7 @@ export interface PeerUrlParts {
   readonly network: Pick<Network, "resolve">;
 }
 
-/** Names that cannot be resolved yet are tried again for so long by default, and so often (etcd's figures). */
+/** Names that cannot be resolved yet are tried again for so long by default, and so often (etcd's values). */
 const RESOLVE_MS_MAX = 30_000;
 const RESOLVE_RETRY_MS = 1000;
 
