@@ -124,7 +124,14 @@ export function namespacesService(facade: StateFacade): ServiceMethod[] {
       async ({ prefix, after }, { caller }) => {
         const visible = await namespaces.visibleTo(caller, prefix);
         const [tenants, hasMore] = pageOf(visible, namespaces.measures(), after, 0);
-        return { tenants, hasMore, mayMaintain: facade.access.checkAdmin(caller) === undefined };
+        const { quotaLimit, quotaUsed } = facade.usage;
+        return {
+          tenants,
+          hasMore,
+          quotaBytes: BigInt(Math.max(0, quotaLimit)),
+          quotaUsedBytes: BigInt(quotaUsed),
+          mayMaintain: facade.access.checkAdmin(caller) === undefined,
+        };
       },
       "user",
     ),

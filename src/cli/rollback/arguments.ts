@@ -2,6 +2,7 @@
 
 import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
 import { keyBytes, keyText, shellWord } from "../../base/key_text.ts";
+import type { LeasePolicy } from "../../client/rollback/mod.ts";
 import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 
@@ -42,6 +43,27 @@ export function readTarget(flags: FlagValues): Target {
   } catch (error) {
     throw error instanceof BackupError ? badArguments(`--to-time: ${error.message}`) : error;
   }
+}
+
+export interface WriteOptions {
+  readonly leases: LeasePolicy;
+  readonly baseRevision: number | undefined;
+}
+
+export function readWriteOptions(flags: FlagValues): WriteOptions {
+  readChoice(flags, "write-out", ["simple", "json"]);
+  if (flags.isSet("plan-file") && flags.string("plan-file") === "") throw badArguments("--plan-file is empty");
+  const live = readChoice(flags, "live-leases", ["skip", "attach", "detach"]);
+  const expired = readChoice(flags, "expired-leases", ["skip", "detach"]);
+  return { leases: { live, expired }, baseRevision: readRevision(flags, "base-revision") };
+}
+
+function readChoice<const Choice extends string>(flags: FlagValues, name: string, choices: readonly Choice[]): Choice {
+  const text = flags.string(name), choice = choices.find((one) => one === text);
+  if (choice !== undefined) return choice;
+  throw badArguments(
+    `--${name} takes ${choices.slice(0, -1).join(", ")} or ${choices.at(-1)}, not ${JSON.stringify(text)}`,
+  );
 }
 
 export function prefixWords(prefix: Uint8Array): string[] {

@@ -33,6 +33,32 @@ const WRITE_FLAGS: readonly Flag[] = [
   { name: "dry-run", kind: "bool", defaultValue: false, usage: "list every difference, and write nothing" },
   { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask for confirmation" },
   {
+    name: "force",
+    kind: "bool",
+    defaultValue: false,
+    usage: "accept arguments that look like a mistake, such as a prefix that covers several tenants",
+  },
+  {
+    name: "skip-checks",
+    kind: "bool",
+    defaultValue: false,
+    usage: "begin even if quotas, alarms or permissions seem to prevent the end",
+  },
+  {
+    name: "plan-file",
+    kind: "string",
+    defaultValue: "",
+    usage: "new file for the old and new values, which continuing and undoing need (default: in $TMPDIR or /var/tmp)",
+    completes: "file",
+  },
+  {
+    name: "live-leases",
+    kind: "string",
+    defaultValue: "skip",
+    usage: "for keys that are not on their lease, which still exists: skip them, attach them to it, or detach them",
+    completes: ["skip", "attach", "detach"],
+  },
+  {
     name: "expired-leases",
     kind: "string",
     defaultValue: "skip",
@@ -43,7 +69,7 @@ const WRITE_FLAGS: readonly Flag[] = [
     name: "base-revision",
     kind: "uint64",
     defaultValue: 0n,
-    usage: "leave keys alone that changed after this revision; continues an interrupted run (default: the current one)",
+    usage: "leave keys alone that changed after this revision (default: the current one)",
   },
 ];
 
@@ -56,6 +82,7 @@ const ROLLBACK: Command = {
     "rollback --prefix /acme/ --to-revision 81234 --dry-run",
     'rollback --prefix /acme/ --to-time "2d ago" --from s3://bucket/prod',
     "rollback --prefix /acme/ --from snapshot.db",
+    "rollback --undo /var/tmp/keelson-81240-3f2a9c1e.plan",
   ],
   description:
     "Restores the keys of a prefix to an earlier state, from the cluster's history, a backup or a snapshot.\n" +
@@ -63,7 +90,24 @@ const ROLLBACK: Command = {
     "and a key that changes meanwhile is left alone and reported. It prints the command that undoes it.",
   completes: [],
   argumentCount: 0,
-  flags: [...SELECTION_FLAGS, ...WRITE_FLAGS],
+  flags: [...SELECTION_FLAGS, ...WRITE_FLAGS, {
+    name: "continue",
+    kind: "string",
+    defaultValue: "",
+    usage: "finish the rollback or import of this plan file",
+    completes: "file",
+  }, {
+    name: "undo",
+    kind: "string",
+    defaultValue: "",
+    usage: "undo the rollback or import of this plan file",
+    completes: "file",
+  }, {
+    name: "overwrite",
+    kind: "bool",
+    defaultValue: false,
+    usage: "with --continue or --undo: also write the keys that other clients have changed",
+  }],
   run: async (invocation) => (await import("./rollback.ts")).rollBack(invocation),
 };
 

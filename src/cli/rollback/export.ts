@@ -77,8 +77,7 @@ async function save({ console, arguments: [path] }: Invocation, prefix: Uint8Arr
     if (readCount > keyCount) console.out(`Left out ${keyCountText(readCount - keyCount)} of Keelson's own.\n`);
     if (leasedCount > 0) {
       console.out(
-        `With a lease: ${keyCountText(leasedCount)}. Where the lease does not exist, import skips them unless ` +
-          "--expired-leases is detach.\n",
+        `With a lease: ${keyCountText(leasedCount)}. Import skips them without --live-leases or --expired-leases.\n`,
       );
     }
     return ExitCode.SUCCESS;

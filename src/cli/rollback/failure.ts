@@ -12,10 +12,11 @@ const BY_REVISION = "Use --to-revision (`keelson watch --prefix PREFIX --rev R -
 
 const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {
   compacted: "The history no longer has that state. Read it with --from from a backup URL or a snapshot file.",
-  base_compacted: "Run the command again without --base-revision, to compare with the current state.",
+  base_compacted: "Nothing was changed. Run the command again, without --base-revision.",
   future: "`keelson status` shows the current revision, and warns of clocks that differ.",
   no_times: `${BY_REVISION} \`keelson backup run\` records times for etcd too.`,
-  unknown_time: `Another member may have a record: list it in --endpoints. ${BY_REVISION}`,
+  unknown_time: BY_REVISION,
+  memory: "Select a smaller prefix.",
   permission: "Use root, or grant a role: keelson role grant-permission ROLE --prefix readwrite PREFIX",
   quota:
     "Raise the quota, or free space. `keelson status` shows the cluster's, `keelson namespace list` a namespace's.",

@@ -1,25 +1,26 @@
 /** `keelson import`. */
 
 import { existsSync, statSync } from "node:fs";
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes, latin1 } from "../../base/bytes.ts";
 import { abortError } from "../../client/mod.ts";
 import type { File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { Source } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import type { Invocation } from "../../terminal/command_line/mod.ts";
-import { badArguments, prefixName, prefixWords, readPrefix } from "./arguments.ts";
+import { badArguments, prefixName, readPrefix, readWriteOptions } from "./arguments.ts";
 import { readExport, readExportHead } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
 import { openCluster } from "./origin.ts";
-import { readWriteOptions, reconcile } from "./reconcile.ts";
+import { reconcile } from "./reconcile.ts";
+import { sourceTask } from "./tasks.ts";
 
 export async function importFile(invocation: Invocation): Promise<number> {
   const { flags, arguments: [path] } = invocation;
-  const options = readWriteOptions(invocation);
+  const options = readWriteOptions(flags);
   const newPrefix = flags.isSet("prefix") ? readPrefix(flags, "Omit it to keep the exported prefix.") : undefined;
   if (path === "-" || (existsSync(path) && !statSync(path).isFile())) {
-    throw badArguments(`${path} is not a regular file: import checks the whole file first, and then reads it again`);
+    throw badArguments(`${path} is not a regular file: import checks the whole file before it writes`);
   }
   let file: File | undefined;
   let session: Session | undefined;
@@ -27,26 +28,37 @@ export async function importFile(invocation: Invocation): Promise<number> {
     file = await systemDisk.open(path);
     const head = await readExportHead(file);
     const prefix = newPrefix ?? head.prefix;
-    const isPruned = flags.boolean("prune");
     session = await openCluster(invocation);
-    return await reconcile(invocation, session, {
-      ...options,
-      title: `Import of ${path} (${prefixName(head.prefix)} at revision ${head.revision})` +
-        (newPrefix === undefined ? "" : ` into ${prefixName(newPrefix)}`),
-      prefix,
-      source: fileSource(file, head.prefix.length, prefix),
-      keepsOtherKeys: !isPruned,
-      words: [
-        ...["import", path.startsWith("-") ? `./${path}` : path],
-        ...newPrefix === undefined ? [] : prefixWords(newPrefix),
-        ...isPruned ? ["--prune"] : [],
-      ],
-    });
+    return await reconcile(
+      invocation,
+      session,
+      sourceTask(session, {
+        ...options,
+        title: `Import of ${path} (${prefixName(head.prefix)} at revision ${head.revision})` +
+          (newPrefix === undefined ? "" : ` into ${prefixName(newPrefix)}`),
+        prefix,
+        source: fileSource(file, head.prefix.length, prefix),
+        keepsOtherKeys: !flags.boolean("prune"),
+        isFile: true,
+        doubts: newPrefix === undefined ? [] : doubtsOf(head.prefix, newPrefix),
+      }),
+    );
   } catch (error) {
     throw await asCommandError(error, session?.settings);
   } finally {
     await file?.close();
   }
+}
+
+function doubtsOf(exported: Uint8Array, prefix: Uint8Array): string[] {
+  const [old, wanted] = [exported, prefix].map(latin1), text = prefixName(prefix);
+  if (old !== "" && old.endsWith("/") !== wanted.endsWith("/")) {
+    return [
+      `Only one of the prefixes ${prefixName(exported)} and ${text} ends in "/", so the keys would get other names.`,
+    ];
+  }
+  const isUnset = (name: string): boolean => name === "/" || name.includes("//");
+  return isUnset(wanted) && !isUnset(old) ? [`The prefix ${text} looks like that of an unset shell variable.`] : [];
 }
 
 function fileSource(file: File, oldPrefixSize: number, prefix: Uint8Array): Source {

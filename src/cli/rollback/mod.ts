@@ -3,11 +3,11 @@
  * and written into a running cluster by `src/client/rollback`, or into a file.
  *
  * Invariants
- * 1. Nothing is written to a cluster before the difference is shown and confirmed, and the command to undo it is printed.
+ * 1. Nothing is written to a cluster before the difference is shown, checked, confirmed and durable in a plan file.
  * 2. An export file appears complete and durable, or not at all.
  * 3. A printed command holds no password or token.
  *
- * Read: commands; arguments, failure, export_file, offline_origin, origin, report, reconcile; rollback, export, import.
+ * Read: commands, rollback, tasks, reconcile; frames, export_file, plan_file.
  */
 
 export { ROLLBACK_COMMANDS } from "./commands.ts";

@@ -9,6 +9,7 @@ import {
   keyCountText,
   type Outcome,
   planNotes,
+  type Skipped,
   type Summary,
 } from "../../client/rollback/mod.ts";
 
@@ -19,8 +20,8 @@ export function changeLine({ key, before, after }: Change): string {
   return `  ~ ${keyText(key)} (${equalBytes(before.value, after.value) ? "lease only" : `${old} -> ${wanted}`})\n`;
 }
 
-export function skippedLine({ key }: Change): string {
-  return `  ! ${keyText(key)} (skipped: its lease has expired)\n`;
+export function skippedLine({ key, isLeaseAlive }: Skipped): string {
+  return `  ! ${keyText(key)} (skipped: ${isLeaseAlive ? "it is not on its lease" : "its lease has expired"})\n`;
 }
 
 export function summaryText(summary: Summary): string {
@@ -28,18 +29,22 @@ export function summaryText(summary: Summary): string {
   const lines = [
     `${create} to create, ${update} to update, ${summary.delete} to delete, ${unchanged} unchanged; ` +
     `${formatSize(writeSize)} to write.`,
-    ...planNotes(summary, "--expired-leases detach restores such keys without a lease."),
+    ...planNotes(summary, {
+      expired: "--expired-leases detach restores such keys without a lease.",
+      live: "--live-leases attach or detach restores such keys.",
+    }),
   ];
   return `${lines.join("\n")}\n`;
 }
 
-export function noChangeText({ sourceCount, unchanged, reserved }: Summary): string {
-  return sourceCount + unchanged + reserved === 0
+export function noChangeText({ sourceCount, unchanged, reserved, alreadyDone, conflicts }: Summary): string {
+  return sourceCount + unchanged + reserved + alreadyDone + conflicts === 0
     ? "Nothing to change: no key has this prefix, now or in that state.\n"
     : "Nothing to change.\n";
 }
 
-export function conflictLine({ key, revision, isOverwritten }: Conflict): string {
+export function conflictLine({ key, revision, isOverwritten, isUncertain }: Conflict): string {
+  if (isUncertain) return `Conflict: ${keyText(key)} may have been deleted by another client, and is left alone\n`;
   const what = revision === 0 ? "deleted by another client" : `written by another client at revision ${revision}`;
   return `Conflict: ${keyText(key)} was ${what}, and ${isOverwritten ? "has been OVERWRITTEN" : "is left alone"}\n`;
 }

@@ -1,37 +1,62 @@
 /** `keelson rollback`. */
 
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
+import type { Session } from "../../connection/mod.ts";
 import type { Invocation } from "../../terminal/command_line/mod.ts";
-import { badArguments, prefixName, prefixWords, readSelection, readTarget } from "./arguments.ts";
+import { badArguments, prefixName, prefixWords, readSelection, readTarget, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
 import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
-import { readWriteOptions, reconcile } from "./reconcile.ts";
+import { reconcile } from "./reconcile.ts";
+import { fileTask, sourceTask } from "./tasks.ts";
+
+/** A plan file says all that. */
+const SELECTING_FLAGS = ["prefix", "all", "to-revision", "to-time", "from", "base-revision"];
 
 export async function rollBack(invocation: Invocation): Promise<number> {
+  const action = (["continue", "undo"] as const).find((name) => invocation.flags.isSet(name));
+  const run = action === undefined ? fromSource(invocation) : fromPlanFile(invocation, action);
+  const session = await openCluster(invocation);
+  try {
+    return await run(session);
+  } catch (error) {
+    throw await asCommandError(error, session.settings);
+  }
+}
+
+/** Both throw a CommandError for bad flags, before a connection is made. */
+function fromSource(invocation: Invocation): (session: Session) => Promise<number> {
   const { flags, console } = invocation;
-  const prefix = readSelection(flags);
-  const target = readTarget(flags);
-  const kind = originKind(flags);
+  const prefix = readSelection(flags), target = readTarget(flags), kind = originKind(flags);
   if (target.kind === "newest" && kind !== "snapshot") {
     throw badArguments('--to-time or --to-revision is required, for example --to-time "10m ago"');
   }
-  const options = readWriteOptions(invocation);
-  const session = await openCluster(invocation);
-  try {
+  if (flags.boolean("overwrite")) throw badArguments("--overwrite needs --continue or --undo");
+  const options = readWriteOptions(flags);
+  return async (session) => {
     const { source, description, words, caveat, close } = kind === "history"
       ? await historyOrigin(session, prefix, target)
       : await offlineOrigin(invocation, prefix, target);
     if (caveat !== undefined) console.error(`Warning: ${caveat}\n`);
-    return await reconcile(invocation, session, {
+    const task = sourceTask(session, {
       ...options,
       title: `Rollback of ${prefixName(prefix)} to ${description}`,
       prefix,
       source,
       keepsOtherKeys: false,
-      words: ["rollback", ...prefixWords(prefix), ...words],
+      isFile: kind !== "history",
       reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...words],
-    }).finally(close);
-  } catch (error) {
-    throw await asCommandError(error, session.settings);
-  }
+    });
+    return await reconcile(invocation, session, task).finally(close);
+  };
+}
+
+function fromPlanFile(invocation: Invocation, action: "continue" | "undo"): (session: Session) => Promise<number> {
+  const { flags } = invocation;
+  const path = flags.string(action);
+  if (path === "") throw badArguments(`--${action} is empty\nName the plan file that the rollback or import printed.`);
+  const excluded = [...SELECTING_FLAGS, ...action === "continue" ? ["undo", "live-leases", "expired-leases"] : []];
+  const stray = excluded.find((name) => flags.isSet(name));
+  if (stray !== undefined) throw badArguments(`--${action} and --${stray} are mutually exclusive`);
+  const task = { action, path, overwrites: flags.boolean("overwrite"), leases: readWriteOptions(flags).leases };
+  return (session) => reconcile(invocation, session, fileTask(session, task));
 }

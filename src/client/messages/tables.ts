@@ -947,6 +947,8 @@ export const NamespaceUsageResponse = schema("NamespaceUsageResponse", () => ({
   tenants: repeated(message(2, () => NamespaceChild)),
   has_more: bool(3),
   may_maintain: bool(4),
+  quota_bytes: uint64(5),
+  quota_used_bytes: uint64(6),
 }));
 export type NamespaceUsageResponse = Of<typeof NamespaceUsageResponse>;
 

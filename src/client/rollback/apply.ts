@@ -1,8 +1,8 @@
 /** Executes a plan: first what frees space, then what needs it, each with several transactions in flight. */
 
 import { abortError } from "../mod.ts";
-import { type Change, growthOf } from "./difference.ts";
-import { copyOf, type Plan } from "./plan.ts";
+import { type Change, copyOf, growthOf } from "./difference.ts";
+import type { Plan } from "./plan.ts";
 import type { Cluster } from "./requests.ts";
 import { type Conflict, type Outcome, requestSizeOf, Writer } from "./writer.ts";
 
@@ -17,16 +17,16 @@ export interface ApplyOptions {
   readonly onProgress?: (outcome: Readonly<Outcome>) => void;
 }
 
-/** Rejects with RollbackError, EtcdError, and what the source throws. No request is in flight when it settles. */
+/** Rejects with RollbackError, EtcdError, and what the spool throws. No request is in flight when it settles. */
 export async function applyPlan(cluster: Cluster, plan: Plan, options: ApplyOptions = {}): Promise<Outcome> {
   const failure = new AbortController();
   const signal = AbortSignal.any([failure.signal, ...options.signal ? [options.signal] : []]);
   const { onConflict = () => {}, onProgress } = options;
-  const writer = new Writer(cluster, { expiredLeases: plan.expiredLeases, signal, onConflict });
+  const writer = new Writer(cluster, { plan, signal, onConflict });
   const inFlight = new Set<Promise<void>>();
   const writeAll = async (isSelected: (change: Change) => boolean) => {
     try {
-      for await (const batch of batches(plan.changes(signal), isSelected, writer)) {
+      for await (const batch of batches(plan.spool.read(), isSelected, writer)) {
         if (inFlight.size === IN_FLIGHT_MAX) await Promise.race(inFlight);
         if (signal.aborted) throw abortError(signal);
         const writing = writer.write(batch).catch((error) => failure.abort(error)).then(() => {
@@ -47,7 +47,7 @@ export async function applyPlan(cluster: Cluster, plan: Plan, options: ApplyOpti
 }
 
 async function* batches(
-  pages: ReturnType<Plan["changes"]>,
+  pages: ReturnType<Plan["spool"]["read"]>,
   isSelected: (change: Change) => boolean,
   writer: Writer,
 ): AsyncGenerator<Change[]> {

@@ -10,6 +10,8 @@ export interface Change {
   /** At the plan's base revision. */
   readonly before: Versioned | undefined;
   readonly after: Stored | undefined;
+  /** Its position in a spool. */
+  readonly index?: number | undefined;
 }
 
 export type Kind = "create" | "update" | "delete";
@@ -32,16 +34,20 @@ export function isManaged(prefix: Uint8Array, key: Uint8Array): boolean {
   return !startsWith(key, RESERVED_PREFIX) || startsWith(prefix, RESERVED_PREFIX);
 }
 
+interface Pair<Item> extends Pick<Change, "key" | "before"> {
+  readonly after: Item | undefined;
+}
+
 /** Yields every key of either stream with both of its states, equal ones too. */
-export async function* pairs(
+export async function* pairs<Item extends { readonly key: Uint8Array }>(
   current: AsyncIterable<readonly Versioned[]>,
-  wanted: AsyncIterable<readonly Stored[]>,
-): AsyncGenerator<Change[], void, undefined> {
+  wanted: AsyncIterable<readonly Item[]>,
+): AsyncGenerator<Pair<Item>[], void, undefined> {
   const [left, right] = [new Cursor(current), new Cursor(wanted)];
   try {
     for (;;) {
       await Promise.all([left.fill(), right.fill()]);
-      const page: Change[] = [];
+      const page: Pair<Item>[] = [];
       while (!left.needsPage && !right.needsPage) {
         const [before, after] = [left.item, right.item];
         if (before === undefined && after === undefined) break;
@@ -95,4 +101,17 @@ class Cursor<Item> {
   async close(): Promise<void> {
     await this.#pages.return?.();
   }
+}
+
+/** A change that does not keep the pages of its bytes in memory. */
+export function copyOf(change: Change): Change {
+  const key = new Uint8Array(change.key);
+  const copy = ({ value, lease }: Stored) => ({ key, value: new Uint8Array(value), lease });
+  const { before, after, index } = change;
+  return {
+    key,
+    index,
+    before: before && { ...copy(before), mod_revision: before.mod_revision },
+    after: after && copy(after),
+  };
 }

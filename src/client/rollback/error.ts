@@ -10,6 +10,8 @@ export type RollbackErrorKind =
   | "no_times"
   /** The member cannot tell the revision of that time. */
   | "unknown_time"
+  /** Without a file, the changes do not fit in memory. */
+  | "memory"
   | "permission"
   | "quota"
   /** One key with its value exceeds the server's request limit. */

@@ -2,18 +2,23 @@
 
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { keyText } from "../../base/key_text.ts";
+import type { LeasePolicy } from "./leases.ts";
 import type { Summary } from "./plan.ts";
 
 export function keyCountText(count: number): string {
   return `${count} ${count === 1 ? "key" : "keys"}`;
 }
 
-/** One sentence each. `detachAdvice` says how to restore keys whose lease has expired. */
-export function planNotes(summary: Summary, detachAdvice: string): string[] {
+/** One sentence each. `advice` says how to restore the keys that the lease rule skips. */
+export function planNotes(summary: Summary, advice: Readonly<Record<keyof LeasePolicy, string>>): string[] {
   const notes: readonly (readonly [count: number, text: string])[] = [
     [summary.leaseKept, "will be attached to the original lease, which still exists."],
-    [summary.leaseSkipped, `will be skipped, because the lease has expired. ${detachAdvice}`],
-    [summary.leaseDetached, "will be written without the expired lease, and will never expire."],
+    [summary.leaseSkipped, `will be skipped, because the lease has expired. ${advice.expired}`],
+    [
+      summary.liveLeaseSkipped,
+      `will be skipped, because the holder of the lease may have given the key up. ${advice.live}`,
+    ],
+    [summary.leaseDetached, "will be written without the lease, and will never expire."],
     [summary.leaseTaken, "will be deleted or detached from a live lease, which a running client may hold."],
     [
       summary.reserved,

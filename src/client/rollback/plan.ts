@@ -2,31 +2,27 @@
 
 import { type Change, growthOf, isManaged, isSame, kindOf, pairs } from "./difference.ts";
 import { RollbackError } from "./error.ts";
-import { type ExpiredLeases, Leases, type Resolved } from "./leases.ts";
+import { type LeasePolicy, Leases, type Resolved, SKIP_LEASED, type Skipped } from "./leases.ts";
 import type { Cluster } from "./requests.ts";
 import { currentRevision, historySource, sizeOf, type Source, type Stored, type Versioned } from "./source.ts";
-
-/** Bytes of changes that a plan keeps. A larger difference is computed again when it is applied. */
-const KEPT_SIZE_MAX = 32 * 1024 * 1024;
-/** Estimated memory of a kept change besides its bytes. */
-const CHANGE_OVERHEAD = 512;
+import { MemorySpool, type Spool } from "./spool.ts";
 
 export interface PlanOptions {
   /** Empty: all keys. */
   readonly prefix: Uint8Array;
-  /** Default: "skip". */
-  readonly expiredLeases?: ExpiredLeases;
+  /** Default: SKIP_LEASED. */
+  readonly leases?: LeasePolicy;
   /** Keys that the source lacks are kept. Default: they are deleted. */
   readonly keepsOtherKeys?: boolean;
-  /** Keys that changed after it are not written. Default: the current revision. An earlier plan's continues that plan. */
+  /** Keys that changed after it are not written. Default: the current revision. */
   readonly baseRevision?: number | undefined;
-  /** Default: KEPT_SIZE_MAX. */
-  readonly keptSizeMax?: number;
+  /** An empty one. Default: in memory. */
+  readonly spool?: Spool;
   readonly signal?: AbortSignal;
   /** Called in key order. The bytes are views of a whole page: copy what is kept. */
   readonly onChange?: (change: Change) => void;
-  /** Called for a key that is left alone because its lease has expired. */
-  readonly onSkipped?: (change: Change) => void;
+  /** Called for a key that is left alone because of its lease. */
+  readonly onSkipped?: (change: Skipped) => void;
   readonly onProgress?: (summary: Readonly<Summary>) => void;
 }
 
@@ -41,66 +37,76 @@ export interface Summary {
   /** Bytes of keys and values to write, and by how much the live data grows (negative: shrinks). */
   writeSize: number;
   growthSize: number;
-  /** Written with their lease, which still exists. */
+  /** Put on their live lease again, as the user has asked. */
   leaseKept: number;
-  /** Their lease has expired: left alone, or written without one. */
+  /** Left alone, because they are not on their lease: it has expired, or it is alive. */
   leaseSkipped: number;
+  liveLeaseSkipped: number;
+  /** Written without their lease, as the user has asked. */
   leaseDetached: number;
   /** Now attached to a lease, and deleted or taken off it: locks and registrations of running clients. */
   leaseTaken: number;
   /** Keelson's own keys that differ, and are left alone. */
   reserved: number;
+  /** Of an earlier plan that is continued or undone: in the wanted state, or changed by other clients and left alone. */
+  alreadyDone: number;
+  conflicts: number;
 }
 
 export interface Plan {
-  /** The state that was compared. Rolling back to it undoes the plan. */
+  readonly prefix: Uint8Array;
+  /** The state that was compared. */
   readonly baseRevision: number;
   readonly summary: Readonly<Summary>;
   /** Keys to create, update or delete, and how many of them add data. */
   readonly changeCount: number;
   readonly growingCount: number;
-  readonly expiredLeases: ExpiredLeases;
-  /** The changes in key order. */
-  changes(signal?: AbortSignal): AsyncIterable<readonly Change[]> | Iterable<readonly Change[]>;
+  readonly leases: LeasePolicy;
+  readonly spool: Spool;
 }
 
-/** Rejects with RollbackError, EtcdError, and what the source throws. */
+/** Rejects with RollbackError, EtcdError, and what the source and the spool throw. */
 export async function planRollback(cluster: Cluster, source: Source, options: PlanOptions): Promise<Plan> {
-  const { prefix, expiredLeases = "skip", keptSizeMax = KEPT_SIZE_MAX } = options;
+  const { prefix, signal } = options;
   const baseRevision = options.baseRevision ?? await currentRevision(cluster, prefix);
-  const leases = new Leases(cluster, expiredLeases);
-  async function* compare(summary: Summary, signal?: AbortSignal): AsyncGenerator<Resolved> {
+  return await planOf(cluster, { ...options, baseRevision }, async function* (summary) {
     for await (const page of pairs(baseState(cluster, prefix, baseRevision, signal), source(signal))) {
-      const different = page.filter((pair) => isToChange(pair, options, summary));
-      const resolved = await leases.resolve(different, signal);
-      summary.unchanged += different.length - resolved.changes.length - resolved.skipped.length;
-      count(resolved, summary);
-      yield resolved;
+      yield page.filter((pair) => isToChange(pair, options, summary));
     }
-  }
+  });
+}
 
-  const summary = emptySummary();
-  let kept: Change[] | undefined = [];
-  let keptSize = 0, growingCount = 0;
-  for await (const { changes, skipped } of compare(summary, options.signal)) {
-    for (const change of changes) {
-      options.onChange?.(change);
-      if (growthOf(change) > 0) growingCount++;
-      keptSize += sizeOf(change.before) + sizeOf(change.after) + CHANGE_OVERHEAD;
-      if (keptSize > keptSizeMax) kept = undefined;
-      kept?.push(copyOf(change));
-    }
+/** Creates those of the keys that are absent when it is applied; the others count as conflicts or as done. */
+export function planCreation(cluster: Cluster, keys: readonly Stored[], leases: LeasePolicy): Promise<Plan> {
+  return planOf(cluster, { prefix: new Uint8Array(0), baseRevision: 0, leases }, async function* () {
+    yield keys.map((after) => ({ key: after.key, before: undefined, after }));
+  });
+}
+
+/** Applies the lease rule to the changes that `differences` yields in key order, and counts and spools the rest. */
+export async function planOf(
+  cluster: Cluster,
+  options: PlanOptions & { readonly baseRevision: number },
+  differences: (summary: Summary) => AsyncIterable<readonly Change[]>,
+): Promise<Plan> {
+  const { prefix, baseRevision, leases = SKIP_LEASED, spool = new MemorySpool() } = options;
+  const rule = new Leases(cluster, leases), summary = emptySummary();
+  let growingCount = 0;
+  for await (const different of differences(summary)) {
+    const resolved = await rule.resolve(different, options.signal), { changes, skipped } = resolved;
+    summary.unchanged += different.length - changes.length - skipped.length;
+    count(resolved, summary);
+    growingCount += changes.filter((change) => growthOf(change) > 0).length;
+    await spool.append(changes);
+    for (const change of changes) options.onChange?.(change);
     for (const change of skipped) options.onSkipped?.(change);
     options.onProgress?.(summary);
   }
-  async function* again(signal?: AbortSignal): AsyncGenerator<Change[]> {
-    for await (const { changes } of compare(emptySummary(), signal)) yield changes;
-  }
   const changeCount = summary.create + summary.update + summary.delete;
-  return { baseRevision, summary, changeCount, growingCount, expiredLeases, changes: kept ? () => [kept] : again };
+  return { prefix, baseRevision, summary, changeCount, growingCount, leases, spool };
 }
 
-async function* baseState(
+export async function* baseState(
   cluster: Cluster,
   prefix: Uint8Array,
   revision: number,
@@ -127,14 +133,14 @@ function isToChange({ key, before, after }: Change, options: PlanOptions, summar
 }
 
 function count({ changes, skipped, detachedCount }: Resolved, summary: Summary): void {
-  summary.leaseSkipped += skipped.length;
+  for (const { isLeaseAlive } of skipped) summary[isLeaseAlive ? "liveLeaseSkipped" : "leaseSkipped"]++;
   summary.leaseDetached += detachedCount;
   for (const change of changes) {
     const [oldLease, newLease] = [change.before?.lease ?? 0n, change.after?.lease ?? 0n];
     summary[kindOf(change)]++;
     summary.writeSize += sizeOf(change.after);
     summary.growthSize += growthOf(change);
-    if (newLease !== 0n) summary.leaseKept++;
+    if (newLease !== 0n && newLease !== oldLease) summary.leaseKept++;
     if (oldLease !== 0n && oldLease !== newLease) summary.leaseTaken++;
   }
 }
@@ -150,16 +156,11 @@ function emptySummary(): Summary {
     growthSize: 0,
     leaseKept: 0,
     leaseSkipped: 0,
+    liveLeaseSkipped: 0,
     leaseDetached: 0,
     leaseTaken: 0,
     reserved: 0,
+    alreadyDone: 0,
+    conflicts: 0,
   };
-}
-
-/** A change that does not keep the pages of its bytes in memory. */
-export function copyOf(change: Change): Change {
-  const key = new Uint8Array(change.key);
-  const copy = ({ value, lease }: Stored) => ({ key, value: new Uint8Array(value), lease });
-  const { before, after } = change;
-  return { key, before: before && { ...copy(before), mod_revision: before.mod_revision }, after: after && copy(after) };
 }

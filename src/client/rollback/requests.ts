@@ -20,7 +20,7 @@ export function callOnce<Request, Response>(
   method: Method<Request, Response>,
   request: Init<Request>,
 ): Promise<Response> {
-  return cluster.call(method, request, { signal: AbortSignal.timeout(REQUEST_MS_MAX) });
+  return cluster.call(method, request, { signal: AbortSignal.timeout(REQUEST_MS_MAX), isMaintenance: true });
 }
 
 /** Only for requests that may be executed twice. `signal` prevents further attempts, and lets the current one finish. */
@@ -62,7 +62,12 @@ export async function withRetries<Result>(
 function patienceMs(error: unknown, unavailableMsMax: number): number {
   if (!(error instanceof EtcdError)) return 0;
   if (isThrottled(error)) return THROTTLED_MS_MAX;
-  return error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED" ? unavailableMsMax : 0;
+  return isUndecided(error) ? unavailableMsMax : 0;
+}
+
+/** The request may have been executed, or may still be. */
+export function isUndecided(error: unknown): boolean {
+  return error instanceof EtcdError && (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED");
 }
 
 export function hasCode(error: unknown, code: ErrorCode): boolean {
@@ -75,10 +80,10 @@ function isThrottled(error: EtcdError): boolean {
     (error.status === "RESOURCE_EXHAUSTED" && !isOverQuota(error) && !isTooLarge(error));
 }
 
-/** The cluster's quota, or a namespace's. */
+/** The cluster's quota, a namespace's quota or share, or the member's memory: waiting does not help. */
 export function isOverQuota(error: unknown): error is EtcdError {
   return hasCode(error, "etcdserver: mvcc: database space exceeded") ||
-    (error instanceof EtcdError && error.message.startsWith("keelson: namespace quota exceeded"));
+    (error instanceof EtcdError && /^keelson: (namespace (quota|share) exceeded|keys and history)/.test(error.message));
 }
 
 /** The request or its response exceeds a size limit of the server or the client. */

@@ -2,7 +2,7 @@
 
 import { successor } from "../../base/bytes.ts";
 import { prefixRange } from "../mod.ts";
-import { KV, type RangeResponse } from "../messages/mod.ts";
+import { KV, type RangeResponse, type ResponseHeader } from "../messages/mod.ts";
 import { RollbackError } from "./error.ts";
 import { callFirst, callOnce, type Cluster, hasCode, isOutOfBuffers, isTooLarge, withRetries } from "./requests.ts";
 
@@ -27,13 +27,17 @@ const PAGE_KEYS_MAX = 10_000;
 const PAGE_GROWTH_MAX = 8;
 
 /** By a linearizable read, which needs permission for the whole prefix. Rejects with RollbackError and EtcdError. */
-export async function currentRevision(cluster: Cluster, prefix: Uint8Array): Promise<number> {
+export async function currentHeader(cluster: Cluster, prefix: Uint8Array): Promise<ResponseHeader> {
   const request = { ...prefixRange(prefix), limit: 1n, keys_only: true };
   try {
-    return Number((await callFirst(cluster, KV.range, request)).header!.revision);
+    return (await callFirst(cluster, KV.range, request)).header!;
   } catch (error) {
     throw readError(error, 0);
   }
+}
+
+export async function currentRevision(cluster: Cluster, prefix: Uint8Array): Promise<number> {
+  return Number((await currentHeader(cluster, prefix)).revision);
 }
 
 /** The keys of `prefix` at `revision`, from the cluster's history. */

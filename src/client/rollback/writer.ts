@@ -3,8 +3,18 @@
 import { type Compare, type Init, KV, type RequestOp } from "../messages/mod.ts";
 import { type Change, isSame, kindOf } from "./difference.ts";
 import { RollbackError } from "./error.ts";
-import { type ExpiredLeases, Leases } from "./leases.ts";
-import { callOnce, callPatiently, type Cluster, hasCode, isOverQuota, isTooLarge, withRetries } from "./requests.ts";
+import { Leases } from "./leases.ts";
+import type { Plan } from "./plan.ts";
+import {
+  callOnce,
+  callPatiently,
+  type Cluster,
+  hasCode,
+  isOverQuota,
+  isTooLarge,
+  isUndecided,
+  withRetries,
+} from "./requests.ts";
 import { sizeOf, type Versioned } from "./source.ts";
 
 /** etcd's default --max-txn-ops, and a third of its --max-request-bytes. A server with lower limits lowers them. */
@@ -12,6 +22,8 @@ const BATCH_KEYS_MAX = 128;
 const BATCH_SIZE_MAX = 512 * 1024;
 /** Upper estimate of the encoding around one key's comparison and operation. */
 const OPERATION_OVERHEAD = 64;
+
+const TOO_MANY_OPERATIONS = "etcdserver: too many operations in txn request";
 
 /** Compare.target (frozen: on the wire). */
 const MOD_REVISION = 2;
@@ -36,10 +48,12 @@ export interface Conflict {
   readonly revision: number;
   /** False: the key was left alone. True only for a value that fits into no transaction. */
   readonly isOverwritten: boolean;
+  /** It is absent, and the history no longer says whether it was deleted or never written. */
+  readonly isUncertain?: boolean;
 }
 
 export interface WriterOptions {
-  readonly expiredLeases: ExpiredLeases;
+  readonly plan: Plan;
   readonly signal: AbortSignal;
   readonly onConflict: (conflict: Conflict) => void;
 }
@@ -49,15 +63,7 @@ export function requestSizeOf({ key, after }: Change): number {
 }
 
 export class Writer {
-  readonly outcome: Outcome = {
-    create: 0,
-    update: 0,
-    delete: 0,
-    alreadyDone: 0,
-    conflicts: 0,
-    leaseSkipped: 0,
-    leaseDetached: 0,
-  };
+  readonly outcome: Outcome;
   readonly #cluster: Cluster;
   readonly #options: WriterOptions;
   #keysMax = BATCH_KEYS_MAX;
@@ -66,6 +72,8 @@ export class Writer {
   constructor(cluster: Cluster, options: WriterOptions) {
     this.#cluster = cluster;
     this.#options = options;
+    const { alreadyDone, conflicts } = options.plan.summary;
+    this.outcome = { create: 0, update: 0, delete: 0, alreadyDone, conflicts, leaseSkipped: 0, leaseDetached: 0 };
   }
 
   fits(keyCount: number, size: number): boolean {
@@ -74,6 +82,19 @@ export class Writer {
 
   /** Every change ends up in `outcome`, unless it rejects: with RollbackError or EtcdError. */
   async write(batch: readonly Change[]): Promise<void> {
+    const { spool } = this.#options.plan;
+    await spool.setSent(batch, true);
+    try {
+      await this.#write(batch);
+    } catch (error) {
+      // What a refusal has left unwritten must not count as deleted later. If that cannot be read, it is reported then.
+      const states = isUndecided(error) ? undefined : await this.#read(batch, undefined).catch(() => undefined);
+      await spool.setSent(batch.filter((change, at) => states !== undefined && isUnchanged(change, states[at])), false);
+      throw error;
+    }
+  }
+
+  async #write(batch: readonly Change[]): Promise<void> {
     while (batch.length > 0) {
       try {
         batch = await this.#attempt(batch);
@@ -86,35 +107,43 @@ export class Writer {
 
   /** Returns what remains to be written. */
   async #attempt(batch: readonly Change[]): Promise<readonly Change[]> {
+    let mayBeApplied = false;
     try {
       const request = { compare: batch.map(guardOf), success: batch.map(operationOf) };
       // A repeated transaction fails its own comparisons, so it may be sent again.
-      if ((await callPatiently(this.#cluster, KV.txn, request, this.#options.signal)).succeeded) {
+      const send = () =>
+        callOnce(this.#cluster, KV.txn, request).catch((error) => {
+          mayBeApplied ||= isUndecided(error);
+          throw error;
+        });
+      if ((await withRetries(send, this.#options.signal)).succeeded) {
         for (const change of batch) this.outcome[kindOf(change)]++;
         return [];
       }
     } catch (error) {
       const half = Math.ceil(batch.length / 2);
-      if (batch.length > 1 && hasCode(error, "etcdserver: too many operations in txn request")) {
+      if (batch.length > 1 && hasCode(error, TOO_MANY_OPERATIONS)) {
         this.#keysMax = Math.min(this.#keysMax, half);
       } else if (!isTooLarge(error)) throw error;
       else if (batch.length === 1) return await this.#writeUnguarded(batch[0]).then(() => []);
       else this.#sizeMax = Math.min(this.#sizeMax, batch.reduce((sum, change) => sum + requestSizeOf(change), 0) / 2);
-      await this.write(batch.slice(0, half));
+      await this.#write(batch.slice(0, half));
       return batch.slice(half);
     }
-    const states = await this.#read(batch);
-    const remaining = batch.filter((change, index) => this.#isPending(change, states[index]));
+    const states = await this.#read(batch, this.#options.signal);
+    // If an attempt without a response has written one key, it has written all: one that is absent was deleted since.
+    const wasApplied = mayBeApplied && batch.some(({ after }, at) => after !== undefined && isSame(states[at], after));
+    const remaining = batch.filter((change, at) => this.#isPending(change, states[at], wasApplied));
     if (remaining.length < batch.length) return remaining;
     // A key was created and deleted again before it could be read. Halving finds it.
     if (batch.length === 1) this.#conflict(batch[0].key, undefined, false);
-    else await this.write(batch.slice(0, batch.length >> 1));
+    else await this.#write(batch.slice(0, batch.length >> 1));
     return batch.slice(Math.max(1, batch.length >> 1));
   }
 
   /** Whether the key is as the plan saw it. Otherwise it is counted. */
-  #isPending(change: Change, now: Versioned | undefined): boolean {
-    if (now?.mod_revision === change.before?.mod_revision) return true;
+  #isPending(change: Change, now: Versioned | undefined, wasApplied = false): boolean {
+    if (isUnchanged(change, now) && !(wasApplied && now === undefined)) return true;
     if (isSame(now, change.after)) this.outcome.alreadyDone++;
     else this.#conflict(change.key, now, false);
     return false;
@@ -125,15 +154,15 @@ export class Writer {
     this.#options.onConflict({ key, revision: Number(found?.mod_revision ?? 0n), isOverwritten });
   }
 
-  async #read(batch: readonly Change[]): Promise<(Versioned | undefined)[]> {
+  async #read(batch: readonly Change[], signal: AbortSignal | undefined): Promise<(Versioned | undefined)[]> {
     try {
       const success = batch.map(({ key }) => ({ request_range: { key } }));
-      const { responses } = await callPatiently(this.#cluster, KV.txn, { success }, this.#options.signal);
+      const { responses } = await callPatiently(this.#cluster, KV.txn, { success }, signal);
       return responses.map(({ response_range }) => response_range!.kvs[0]);
     } catch (error) {
-      if (batch.length === 1 || !isTooLarge(error)) throw error;
+      if (batch.length === 1 || !(isTooLarge(error) || hasCode(error, TOO_MANY_OPERATIONS))) throw error;
       const half = batch.length >> 1;
-      return [...await this.#read(batch.slice(0, half)), ...await this.#read(batch.slice(half))];
+      return [...await this.#read(batch.slice(0, half), signal), ...await this.#read(batch.slice(half), signal)];
     }
   }
 
@@ -169,14 +198,18 @@ export class Writer {
   }
 
   async #withoutExpiredLeases(batch: readonly Change[], error: unknown): Promise<readonly Change[]> {
-    const { expiredLeases, signal } = this.#options;
-    const { changes, skipped, detachedCount } = await new Leases(this.#cluster, expiredLeases).resolve(batch, signal);
+    const { plan, signal } = this.#options;
+    const { changes, skipped, detachedCount } = await new Leases(this.#cluster, plan.leases).resolve(batch, signal);
     if (changes.length === batch.length && detachedCount === 0) throw error;
     this.outcome.leaseSkipped += skipped.length;
     this.outcome.leaseDetached += detachedCount;
     this.outcome.alreadyDone += batch.length - changes.length - skipped.length;
     return changes;
   }
+}
+
+function isUnchanged({ before }: Change, now: Versioned | undefined): boolean {
+  return now?.mod_revision === before?.mod_revision;
 }
 
 function guardOf({ key, before }: Change): Init<Compare> {

@@ -1,17 +1,23 @@
-/** Writes to keys, each only where nobody else was faster, and how to take them back. */
+/** Writes to keys, each only if no other client was faster, and how to undo them. */
 
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
-import { createRevision, type EtcdError, modRevision, prefixRange } from "../../client/mod.ts";
+import { modRevision, prefixRange } from "../../client/mod.ts";
+import {
+  applyPlan,
+  historySource,
+  type LeasePolicy,
+  planCreation,
+  SKIP_LEASED,
+  type Source,
+} from "../../client/rollback/mod.ts";
 import { etcd } from "../session.ts";
-
-/** What one transaction puts back. By default etcd takes 128 operations and 1.5 MiB. */
-const BATCH_LENGTH_MAX = 100, BATCH_SIZE_MAX = 1_000_000;
-/** Each waits for the disk, and those that come together wait once. */
-const BATCHES_AT_ONCE = 5;
+import { ask } from "./ask.tsx";
+import { counted } from "./format.ts";
+import { notify } from "./notice.tsx";
 
 /**
  * Writes `value` if the key is still as it was at `revision` (0: not there). It keeps its lease. Resolves to the new revision;
- * undefined: somebody else was faster, and nothing was written.
+ * undefined: another client was faster, and nothing was written.
  */
 export async function saveValue(key: Uint8Array, value: Uint8Array, revision: bigint): Promise<bigint | undefined> {
   const { succeeded, header } = await etcd.call(KV.txn, {
@@ -21,7 +27,7 @@ export async function saveValue(key: Uint8Array, value: Uint8Array, revision: bi
   return succeeded ? header!.revision : undefined;
 }
 
-/** Takes back the write of `revision`. Rejects with an Error where somebody has changed the key since. */
+/** Undoes the write of `revision`. Rejects with an Error if a client has changed the key since. */
 export async function takeBack(key: Uint8Array, revision: bigint): Promise<void> {
   const [before] = await readBefore(key, revision);
   const done = before === undefined ? await deleteKey(key, revision) : await saveValue(key, before.value, revision);
@@ -34,7 +40,7 @@ async function readBefore(key: Uint8Array, revision: bigint): Promise<readonly K
 }
 
 /**
- * Deletes a key if it is still as it was at `revision`. Resolves to the revision of the deletion; undefined: somebody else was
+ * Deletes a key if it is still as it was at `revision`. Resolves to the revision of the deletion; undefined: another client was
  * faster, and nothing was deleted.
  */
 export async function deleteKey(key: Uint8Array, revision: bigint): Promise<bigint | undefined> {
@@ -45,7 +51,7 @@ export async function deleteKey(key: Uint8Array, revision: bigint): Promise<bigi
   return succeeded ? header!.revision : undefined;
 }
 
-/** Puts back a key that was deleted at `revision`, unless there is a new one. */
+/** Restores a key that was deleted at `revision`, unless there is a new one. */
 export async function restoreKey(key: Uint8Array, revision: bigint): Promise<void> {
   await restore(await readBefore(key, revision));
 }
@@ -60,52 +66,44 @@ export async function deleteBelow(prefix: Uint8Array): Promise<{ deleted: bigint
   return { deleted, revision: header!.revision - 1n };
 }
 
-/** Puts back all keys below a prefix that were there at `revision`, except where there is a new one. */
-export async function restoreBelow(prefix: Uint8Array, revision: bigint): Promise<void> {
-  let { key, range_end } = prefixRange(prefix);
-  const limit = BigInt(BATCHES_AT_ONCE * BATCH_LENGTH_MAX);
-  for (;;) {
-    const { kvs, more } = await etcd.call(KV.range, { key, range_end, revision, limit });
-    await restore(kvs);
-    if (!more) return;
-    key = new Uint8Array([...kvs.at(-1)!.key, 0]);
-  }
+/** Restores all keys that were below a prefix at `revision`. */
+export function restoreBelow(prefix: Uint8Array, revision: bigint): Promise<void> {
+  return restoreAll(historySource(etcd, prefix, Number(revision)));
 }
 
-/** Those that are there again stay as they are. */
-export async function restore(kvs: readonly KeyValue[]): Promise<void> {
-  await Promise.all(batchesOf(kvs).map(restoreTogether));
+export function restore(kvs: readonly KeyValue[]): Promise<void> {
+  return restoreAll(async function* () {
+    yield kvs;
+  });
 }
 
-function batchesOf(kvs: readonly KeyValue[]): KeyValue[][] {
-  const batches: KeyValue[][] = [];
-  let size = 0;
-  for (const kv of kvs) {
-    const own = kv.key.length + kv.value.length;
-    const last = batches.at(-1);
-    if (last === undefined || last.length === BATCH_LENGTH_MAX || size + own > BATCH_SIZE_MAX) {
-      batches.push([kv]);
-      size = own;
-    } else {
-      last.push(kv);
-      size += own;
-    }
+/** Keys that exist again stay as they are. If some had a lease, it asks about those, and rejects with an Error. */
+async function restoreAll(source: Source): Promise<void> {
+  const skippedCount = await create(source, SKIP_LEASED);
+  if (skippedCount === 0) return;
+  const keys = counted(skippedCount, "key");
+  async function* leased(): ReturnType<Source> {
+    for await (const page of source()) yield page.filter(({ lease }) => lease !== 0n);
   }
-  return batches;
+  ask({
+    title: `Restore ${keys} that had a lease?`,
+    text: "A key returns to its lease if that still exists, and otherwise never expires. A lock or an election that " +
+      "its holder has given up would then block other clients.",
+    action: `Restore ${keys}`,
+    run: async () => {
+      await create(leased, { live: "attach", expired: "detach" });
+      notify(`Restored ${keys}`);
+    },
+  });
+  throw new Error(`${keys} had a lease and stayed deleted.`);
 }
 
-async function restoreTogether(kvs: readonly KeyValue[]): Promise<void> {
-  try {
-    const { succeeded } = await etcd.call(KV.txn, {
-      compare: kvs.map(({ key }) => createRevision(key).is(0)),
-      success: kvs.map(({ key, value, lease }) => ({ request_put: { key, value, lease } })),
-    });
-    if (succeeded) return;
-  } catch (error) {
-    if ((error as EtcdError).code !== "etcdserver: requested lease not found") throw error;
-    // Its lease has ended meanwhile.
-    if (kvs.length === 1) return restoreTogether([{ ...kvs[0], lease: 0n }]);
+/** Resolves to the number of keys that the lease rule has skipped. A page at a time, so any number fits in memory. */
+async function create(source: Source, leases: LeasePolicy): Promise<number> {
+  let skippedCount = 0;
+  for await (const page of source()) {
+    const plan = await planCreation(etcd, page, leases), { leaseSkipped } = await applyPlan(etcd, plan);
+    skippedCount += plan.summary.leaseSkipped + plan.summary.liveLeaseSkipped + leaseSkipped;
   }
-  // One of them is there again, or has lost its lease: the others come back without it.
-  if (kvs.length > 1) { for (const kv of kvs) await restoreTogether([kv]); }
+  return skippedCount;
 }

@@ -6,10 +6,16 @@ import {
   applyPlan,
   type Conflict,
   currentRevision,
+  historySource,
+  type LeasePolicy,
   momentAt,
   type Outcome,
+  planRest,
+  planRollback,
+  planUndo,
   RollbackError,
   type RollbackErrorKind,
+  SKIP_LEASED,
 } from "../../client/rollback/mod.ts";
 import { etcd, explain, mayWrite } from "../session.ts";
 import { ask } from "./ask.tsx";
@@ -30,6 +36,7 @@ const INPUTS = {
 const ADVICE: Partial<Record<RollbackErrorKind, string>> = {
   compacted: "The command keelson rollback --from reads older states from a backup or a snapshot.",
   base_compacted: "Preview again to compare with the current state.",
+  memory: "The command keelson rollback keeps it in a file.",
   no_times: "Select a revision instead.",
   unknown_time: "Select a revision instead.",
 };
@@ -37,7 +44,12 @@ const ADVICE: Partial<Record<RollbackErrorKind, string>> = {
 interface Choice {
   readonly by: keyof typeof INPUTS;
   readonly text: string;
-  readonly detaches: boolean;
+  readonly restoresLeased: boolean;
+}
+
+interface Shown {
+  readonly preview: Preview;
+  readonly caveat?: string | undefined;
 }
 
 interface Run {
@@ -48,8 +60,8 @@ interface Run {
 }
 
 export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
-  const [choice, setChoice] = useState<Choice>({ by: "minutes", text: INPUTS.minutes.initial, detaches: false });
-  const [shown, setShown] = useState<{ preview: Preview; caveat: string | undefined } | "loading">();
+  const [choice, setChoice] = useState<Choice>({ by: "minutes", text: INPUTS.minutes.initial, restoresLeased: false });
+  const [shown, setShown] = useState<Shown | "loading">();
   const [run, setRun] = useState<Run>();
   const [problem, setProblem] = useState("");
   const loading = useRef<AbortController | undefined>(undefined);
@@ -63,23 +75,34 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
     setShown(undefined);
     setProblem("");
   };
-  const show = async (next: Choice) => {
-    choose(next);
+  const leases: LeasePolicy = choice.restoresLeased ? { live: "attach", expired: "detach" } : SKIP_LEASED;
+  const show = async (load: (signal: AbortSignal) => Promise<Shown>) => {
+    choose(choice);
     const { signal } = loading.current = new AbortController();
     setShown("loading");
     try {
-      const { revision, caveat } = await momentOf(prefix, next);
-      const preview = await loadPreview(revision, { prefix, expiredLeases: next.detaches ? "detach" : "skip", signal });
-      if (!signal.aborted) setShown({ preview, caveat });
+      const loaded = await load(signal);
+      if (!signal.aborted) setShown(loaded);
     } catch (error) {
       if (signal.aborted) return;
       setShown(undefined);
       setProblem(problemOf(error));
     }
   };
-  const write = (preview: Preview) => {
+  const showChoice = () =>
+    show(async (signal) => {
+      const { revision, caveat } = await momentOf(prefix, choice), source = historySource(etcd, prefix, revision);
+      const preview = await loadPreview(revision, (onChange) =>
+        planRollback(etcd, source, { prefix, leases, signal, onChange }));
+      return { preview, caveat };
+    });
+  const showUndo = ({ plan }: Preview) =>
+    show(async (signal) => ({
+      preview: await loadPreview(plan.baseRevision, (onChange) => planUndo(etcd, plan, { leases, signal, onChange })),
+    }));
+  const write = (preview: Preview, isContinued = false) => {
     choose(choice);
-    execute(preview, setRun).then(
+    execute(preview, isContinued, setRun).then(
       (outcome) => notify(`Rollback of ${name}: ${outcomeText(outcome)}.`),
       (error) => {
         setProblem(problemOf(error));
@@ -91,7 +114,7 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
     ask({
       title: `Roll back to revision ${count(preview.revision)}?`,
       text: `This changes ${counted(preview.plan.changeCount, "key")} under ${name}. Keys that changed since the ` +
-        `preview are left alone. To undo it, roll back to revision ${preview.plan.baseRevision} before that is compacted.`,
+        "preview are left alone. You can undo it while this screen is open, or until the history is compacted.",
       action: `Change ${counted(preview.plan.changeCount, "key")}`,
       confirmation: name || "all keys",
       run: async () => write(preview),
@@ -104,13 +127,13 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
       <p class="quiet">
         Restores the keys under <span class="mono wrap">{name}</span> to an earlier state. The preview changes nothing.
       </p>
-      <ChoiceForm choice={choice} isDisabled={isWriting} onChange={choose} onSubmit={() => show(choice)} />
+      <ChoiceForm choice={choice} isDisabled={isWriting} onChange={choose} onSubmit={showChoice} />
       {problem !== "" && <Problem text={problem} />}
       {run !== undefined && shown === undefined && (
         <RunView
           run={run}
-          onContinue={() => write(run.preview)}
-          onUndo={() => show({ ...choice, by: "revision", text: String(run.preview.plan.baseRevision) })}
+          onContinue={() => write(run.preview, true)}
+          onUndo={() => showUndo(run.preview)}
         />
       )}
       {shown === "loading" && <p class="quiet" role="status">Comparing</p>}
@@ -118,7 +141,7 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
         <>
           {shown.caveat !== undefined && <p>{shown.caveat}</p>}
           <PreviewView preview={shown.preview} />
-          {shown.preview.plan.changeCount > 0 && (mayWrite.value
+          {shown.preview.plan.changeCount > 0 && shown.preview.findings.obstacles.length === 0 && (mayWrite.value
             ? (
               <div class="tools">
                 <button type="button" class="danger" onClick={() => confirm(shown.preview)}>Roll back</button>
@@ -168,11 +191,11 @@ function ChoiceForm({ choice, isDisabled, onChange, onSubmit }: ChoiceFormProps)
       <label class="check">
         <input
           type="checkbox"
-          checked={choice.detaches}
+          checked={choice.restoresLeased}
           disabled={isDisabled}
-          onChange={(event) => onChange({ ...choice, detaches: event.currentTarget.checked })}
+          onChange={(event) => onChange({ ...choice, restoresLeased: event.currentTarget.checked })}
         />
-        Restore keys of expired leases
+        Restore keys that had a lease
       </label>
     </form>
   );
@@ -219,7 +242,7 @@ async function momentOf(prefix: Uint8Array, { by, text }: Choice): Promise<{ rev
 }
 
 /** Continues when the user opens another screen, and warns before the page is closed. */
-async function execute(preview: Preview, onChange: (run: Run) => void): Promise<Outcome> {
+async function execute(preview: Preview, isContinued: boolean, onChange: (run: Run) => void): Promise<Outcome> {
   const conflicts: Conflict[] = [];
   let outcome: Outcome | undefined;
   const report = (state: Run["state"]) => onChange({ preview, state, outcome, conflicts });
@@ -227,10 +250,11 @@ async function execute(preview: Preview, onChange: (run: Run) => void): Promise<
   addEventListener("beforeunload", warn);
   report("writing");
   try {
-    outcome = await applyPlan(etcd, preview.plan, {
-      onConflict: (conflict) => {
-        if (conflicts.length < CONFLICTS_MAX || conflict.isOverwritten) conflicts.push(conflict);
-      },
+    const onConflict = (conflict: Conflict) => {
+      if (conflicts.length < CONFLICTS_MAX || conflict.isOverwritten) conflicts.push(conflict);
+    };
+    outcome = await applyPlan(etcd, isContinued ? await planRest(etcd, preview.plan, { onConflict }) : preview.plan, {
+      onConflict,
       onProgress: (sofar) => {
         outcome = sofar;
         report("writing");

@@ -4,21 +4,26 @@ import { useState } from "preact/hooks";
 import { keyText } from "../../base/key_text.ts";
 import {
   type Change,
+  checkPlan,
   copyOf,
-  historySource,
+  type Findings,
   kindOf,
   type Plan,
   planNotes,
-  type PlanOptions,
-  planRollback,
 } from "../../client/rollback/mod.ts";
 import { etcd } from "../session.ts";
 import { Diff } from "./diff.tsx";
 import { count, counted, size } from "./format.ts";
+import { Problem } from "./screen.tsx";
 
 /** Changes that are listed, and the bytes of their values. */
 const SAMPLE_COUNT_MAX = 50;
 const SAMPLE_SIZE_MAX = 16 * 1024 * 1024;
+
+const LEASE_ADVICE = {
+  expired: "The option above restores such keys without a lease.",
+  live: "The option above returns such keys to their lease.",
+};
 
 const NOTHING = new Uint8Array(0);
 const TAGS = { create: ["good", "Create"], update: ["", "Update"], delete: ["bad", "Delete"] } as const;
@@ -27,9 +32,14 @@ export interface Preview {
   readonly revision: number;
   readonly plan: Plan;
   readonly sample: readonly Change[];
+  readonly findings: Findings;
 }
 
-export async function loadPreview(revision: number, options: PlanOptions): Promise<Preview> {
+/** `revision`: that of the state which the plan restores. */
+export async function loadPreview(
+  revision: number,
+  makePlan: (onChange: (change: Change) => void) => Promise<Plan>,
+): Promise<Preview> {
   const sample: Change[] = [];
   let sampleSize = 0;
   const onChange = (change: Change) => {
@@ -37,11 +47,11 @@ export async function loadPreview(revision: number, options: PlanOptions): Promi
     sample.push(copyOf(change));
     sampleSize += (change.before?.value.length ?? 0) + (change.after?.value.length ?? 0);
   };
-  const plan = await planRollback(etcd, historySource(etcd, options.prefix, revision), { ...options, onChange });
-  return { revision, plan, sample };
+  const plan = await makePlan(onChange);
+  return { revision, plan, sample, findings: await checkPlan(etcd, plan) };
 }
 
-export function PreviewView({ preview: { revision, plan, sample } }: { readonly preview: Preview }) {
+export function PreviewView({ preview: { revision, plan, sample, findings } }: { readonly preview: Preview }) {
   const { summary, changeCount } = plan;
   const facts = [
     ["Back to revision", count(revision)],
@@ -61,8 +71,12 @@ export function PreviewView({ preview: { revision, plan, sample } }: { readonly 
           </div>
         ))}
       </dl>
-      {planNotes(summary, "The option above restores such keys without a lease.").map((note) => <p key={note}>{note}
-      </p>)}
+      {planNotes(summary, LEASE_ADVICE).map((note) => <p key={note}>{note}</p>)}
+      {findings.doubts.map((text) => <p key={text}>{text}</p>)}
+      {findings.obstacles.map((text) => <Problem key={text} text={text} />)}
+      {summary.conflicts > 0 && (
+        <p>Other clients have changed {counted(summary.conflicts, "key")} since, which will be left alone.</p>
+      )}
       {changeCount === 0 && <p>Nothing to change.</p>}
       {sample.map((change) => <ChangeRow key={keyText(change.key)} change={change} />)}
       {changeCount > sample.length && <p class="quiet">And {counted(changeCount - sample.length, "more key")}.</p>}

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Change, type HistoryResponse, Inspect } from "../../client/messages/mod.ts";
-import { saveValue, takeBack } from "../parts/changes.ts";
+import { restore, saveValue, takeBack } from "../parts/changes.ts";
 import { base64, type Commands, inspect, typescript, word } from "../parts/command.tsx";
 import { Diff } from "../parts/diff.tsx";
 import { takeFocus } from "../parts/focus.ts";
@@ -169,6 +169,7 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
   const isOld = chosen > 0 && !isDelete;
   const putBack = async () => {
     try {
+      if (now.is_delete && kv!.lease !== 0n) return await restore([kv!]);
       const expected = now.is_delete ? 0n : now.kv!.mod_revision;
       const saved = await saveValue(kv!.key, kv!.value, expected);
       if (saved === undefined) return notify("Another client just changed this key, so nothing was written.");

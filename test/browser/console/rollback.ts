@@ -44,9 +44,32 @@ export async function rollback(trial: Trial): Promise<void> {
     await trial.look(page, "rollback-done");
     check(await state() === 'a=old,b=meanwhile,c={"replicas": 3}', await state());
     await press("Preview the undo");
-    await confirm("Change 4 keys");
-    await sees(page, /Rolled back to revision \d+: 1 created, 1 updated, 2 deleted\./);
-    check(await state() === 'c={"replicas": 0},d={"replicas": 0}', await state());
+    await confirm("Change 3 keys");
+    await sees(page, /Rolled back to revision \d+: 1 created, 1 updated, 1 deleted, 1 changed by other clients/);
+    check(await state() === 'b=meanwhile,c={"replicas": 0},d={"replicas": 0}', await state());
+  });
+
+  await trial.run("a rollback that exceeds the quota is not offered", async () => {
+    await etcd.call(Namespaces.update, { name: utf8("acme"), keys: 1n });
+    await preview("Revision", 5);
+    await sees(page, /would have 3 keys, over its quota of 1/);
+    check(await page.getByRole("button", { name: "Roll back" }).count() === 0, "the rollback is offered");
+  });
+
+  await trial.run("Undo brings a lock back only on request", async () => {
+    const lease = await etcd.lease(600);
+    await etcd.put("locks/nightly", "", { lease });
+    await page.goto(`${url}/console/#/keys?folder=locks/`);
+    await press("Delete folder");
+    await press("Delete 1 key");
+    await press("Undo");
+    await sees(page, /1 key had a lease and stayed deleted/);
+    check(await etcd.get("locks/nightly") === undefined, "the lock is back");
+    await press("Restore 1 key");
+    await sees(page, "Restored 1 key");
+    await lease.revoke();
+    check(await etcd.get("locks/nightly") === undefined, "the lock is permanent");
+    await page.goto(`${url}/console/#/namespaces?name=acme`);
   });
 
   await trial.run("a rollback explains a time without a record, and a compacted revision", async () => {

@@ -19,7 +19,7 @@ afterAll(async () => {
 });
 
 function run(line: string, ...more: string[]) {
-  const environment = { ETCDCTL_ENDPOINTS: `127.0.0.1:${server.port}` };
+  const environment = { ETCDCTL_ENDPOINTS: `127.0.0.1:${server.port}`, TMPDIR: directory };
   return runTool([...line.split(" "), ...more], { program: "keelson", environment });
 }
 

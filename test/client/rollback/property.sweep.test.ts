@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { concatBytes, latin1 } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
-import { applyPlan } from "../../../src/client/rollback/mod.ts";
+import { applyPlan, planRest, planUndo } from "../../../src/client/rollback/mod.ts";
 import { seeds } from "../../harness/seeds.ts";
 import { World } from "./support.ts";
 
@@ -19,7 +20,6 @@ const scenario = fc.record({
   after: writes,
   outside: writes,
   operationsMax: fc.integer({ min: 1, max: 20 }),
-  keptSizeMax: fc.constantFrom(0, 1_000_000),
   faults: fc.array(fc.constantFrom("none", "lost", "throttled", "fatal", "fatal after"), { maxLength: 4 }),
 });
 
@@ -34,13 +34,15 @@ test.each(seeds([1]))(
   "despite faults a prefix ends as it was, nothing else changes, and undo restores all (seed %d)",
   async (seed) => {
     await fc.assert(
-      fc.asyncProperty(scenario, async ({ prefix, before, after, outside, operationsMax, keptSizeMax, faults }) => {
+      fc.asyncProperty(scenario, async ({ prefix, before, after, outside, operationsMax, faults }) => {
         await world.etcd.deleteAll("");
         await write(prefix, before);
         const [revision, wanted] = [await world.revision(), await world.state(prefix)];
         await write(prefix, after);
         await write(new Uint8Array(0), outside);
-        const [baseRevision, all] = [await world.revision(), await world.state("")];
+        const [whole, all] = [await world.plan(prefix, revision), await world.state("")];
+        // Neither continuing nor undoing needs the history.
+        await world.etcd.call(KV.compact, { revision: BigInt(await world.revision()) }).catch(() => {});
         const pending = [...faults];
         const cluster = world.intercepted(async (request, send) => {
           if (request.success.length > operationsMax) {
@@ -57,18 +59,18 @@ test.each(seeds([1]))(
           throw new EtcdError(fault === "lost" ? "UNAVAILABLE" : "INTERNAL", fault);
         });
         for (let isDone = false; !isDone;) {
-          const plan = await world.plan(prefix, revision, { baseRevision, keptSizeMax });
+          const plan = await planRest(world.etcd, whole, {});
           const outcome = await applyPlan(cluster, plan).catch((error) =>
             void expect(error.message).toStartWith("fatal")
           );
           isDone = outcome !== undefined;
           if (outcome) {
-            expect(outcome.create + outcome.update + outcome.delete + outcome.alreadyDone).toBe(plan.changeCount);
+            expect(outcome.create + outcome.update + outcome.delete + outcome.alreadyDone).toBe(whole.changeCount);
           }
         }
         const others = Object.entries(all).filter(([key]) => !key.startsWith(latin1(prefix)));
         expect(await world.state("")).toEqual({ ...Object.fromEntries(others), ...wanted });
-        await applyPlan(world.etcd, await world.plan(prefix, baseRevision, { keptSizeMax }));
+        await applyPlan(world.etcd, await planUndo(world.etcd, whole, {}));
         expect(await world.state("")).toEqual(all);
       }),
       { seed, numRuns: 15 },

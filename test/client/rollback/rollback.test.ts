@@ -48,7 +48,7 @@ test("a key that exists only while its transaction runs is a conflict", async ()
   expect(await applyPlan(cluster, await world.plan("aba/", revision))).toMatchObject({ create: 1, conflicts: 1 });
 });
 
-test("a live lease is attached again; an expired one is skipped or detached, also if it expires late", async () => {
+test("a key returns to a live lease, or without its lease, only on request; also if the lease expires late", async () => {
   for (const ID of [1n, 2n, 3n]) await world.etcd.call(Lease.grant, { ID, TTL: 3600n });
   await putAll({ "l/alive": "a" }, 1n);
   await putAll({ "l/expired": "e" }, 2n);
@@ -56,17 +56,44 @@ test("a live lease is attached again; an expired one is skipped or detached, als
   await world.etcd.deleteAll("l/");
   await putAll({ "l/lock": "" }, 1n);
   await world.etcd.call(Lease.revoke, { ID: 2n });
-  const plan = await world.plan("l/", revision);
+  expect((await world.plan("l/", revision)).summary).toMatchObject({ create: 0, liveLeaseSkipped: 2, leaseSkipped: 1 });
+  const plan = await world.plan("l/", revision, { leases: { live: "attach", expired: "skip" } });
   expect(plan.summary).toMatchObject({ create: 2, delete: 1, leaseKept: 2, leaseSkipped: 1, leaseTaken: 1 });
-  expect(planNotes(plan.summary, "")).toHaveLength(3);
+  expect(planNotes(plan.summary, { live: "", expired: "" })).toHaveLength(3);
   await world.etcd.call(Lease.revoke, { ID: 3n });
   expect(await applyPlan(world.etcd, plan)).toMatchObject({ create: 1, delete: 1, leaseSkipped: 1 });
   const leases = async () =>
     (await world.etcd.call(KV.range, { key: utf8("l/"), range_end: utf8("l0") })).kvs.map((kv) => kv.lease);
   expect(await leases()).toEqual([1n]);
-  await applyPlan(world.etcd, await world.plan("l/", revision, { expiredLeases: "detach" }));
+  await applyPlan(world.etcd, await world.plan("l/", revision, { leases: { live: "skip", expired: "detach" } }));
   expect(await leases()).toEqual([1n, 0n, 0n]);
-  expect((await world.plan("l/", revision, { expiredLeases: "detach" })).changeCount).toBe(0);
+  expect((await world.plan("l/", revision, { leases: { live: "skip", expired: "detach" } })).changeCount).toBe(0);
+});
+
+test("a key that is still on its lease gets its old value", async () => {
+  await world.etcd.call(Lease.grant, { ID: 4n, TTL: 3600n });
+  const revision = await putAll({ "held/key": "old" }, 4n);
+  await putAll({ "held/key": "new" }, 4n);
+  await applyPlan(world.etcd, await world.plan("held/", revision));
+  expect((await world.etcd.call(KV.range, { key: utf8("held/key") })).kvs).toMatchObject([{
+    value: utf8("old"),
+    lease: 4n,
+  }]);
+});
+
+test("a key that a client deletes while the response to its creation is lost stays deleted", async () => {
+  const revision = await putAll({ "lost/1": "1", "lost/2": "2" });
+  await world.etcd.deleteAll("lost/");
+  let isLost = false;
+  const cluster = world.intercepted(async (_request, send) => {
+    if (isLost) return await send();
+    isLost = true;
+    await send();
+    await world.etcd.delete("lost/1");
+    throw new EtcdError("UNAVAILABLE", "lost");
+  });
+  expect(await applyPlan(cluster, await world.plan("lost/", revision))).toMatchObject({ alreadyDone: 1, conflicts: 1 });
+  expect(await world.state("lost/")).toEqual({ "lost/2": "2" });
 });
 
 test("everything that frees space is written before anything that needs it", async () => {

@@ -66,7 +66,14 @@ class Trial {
   }
 
   words(args: readonly string[]): string[] {
-    return [...this.context.settings.subject.split(/\s+/), ...args, "--endpoints", this.server.endpoint];
+    return [
+      "env",
+      `TMPDIR=${this.directory}`,
+      ...this.context.settings.subject.split(/\s+/),
+      ...args,
+      "--endpoints",
+      this.server.endpoint,
+    ];
   }
 
   /** Returns both outputs. */
@@ -78,7 +85,10 @@ class Trial {
   /** Gives the command that was printed below `label` to a shell. */
   async runPrinted(code: number, output: string, label: string, more = ""): Promise<string> {
     const [, line] = new RegExp(`^${label}.*\\n  keelson (.*)$`, "m").exec(output)!;
-    return checked(code, await execute("sh", ["-c", `${this.context.settings.subject} ${line} ${more}`]));
+    return checked(
+      code,
+      await execute("sh", ["-c", `TMPDIR="${this.directory}" ${this.context.settings.subject} ${line} ${more}`]),
+    );
   }
 
   async etcdctl(...args: string[]): Promise<string> {
@@ -179,7 +189,8 @@ async function killedAndContinued(trial: Trial): Promise<void> {
   match(output, /\d+ already in place/);
   strictEqual((await etcd.get("k/z"))!.text(), "another client's");
   strictEqual((await etcd.list("k/")).length, MANY + 2);
-  match(await trial.runPrinted(0, output, "To compare again", "--yes"), /0 created, 1 updated, 1 deleted/);
+  match(await trial.runPrinted(0, output, "To overwrite", "--yes"), /0 created, 1 updated, 0 deleted/);
+  await etcd.delete("k/zz");
   strictEqual(await trial.state("k/"), old);
 }
 
@@ -198,6 +209,7 @@ async function throughFile(trial: Trial): Promise<void> {
     await trial.keelson(1, "import", path, "--prefix", "copy/".repeat(9), "--yes"),
     /largest: .* exceed the request limit/,
   );
+  strictEqual(await trial.state("copy/copy/"), "");
   await etcd.put("c/other", "kept");
   match(await trial.keelson(0, "import", path, "--prefix", "c/", "--yes"), /5 created, 0 updated, 0 deleted/);
   match(
@@ -264,7 +276,10 @@ async function atQuota(trial: Trial): Promise<void> {
   await trial.keelson(0, "rollback", "--prefix", "q/", "--to-revision", `${revision}`, "--yes");
   const path = join(trial.directory, "q.export");
   await trial.keelson(0, "export", "--prefix", "q/", path);
-  match(await trial.keelson(1, "import", path, "--prefix", "q/more/", "--yes"), /namespace quota exceeded.*\nRaise/);
+  match(
+    await trial.keelson(1, "import", path, "--prefix", "q/more/", "--yes"),
+    /nothing was changed.*\n.*24 keys, over its quota/,
+  );
   match(await trial.keelson(0, "rollback", "--all", "--to-revision", `${revision}`), /1 key of Keelson's own/);
   await trial.keelson(0, "namespace", "delete", "q");
   strictEqual(await trial.state("q/"), old);
@@ -283,7 +298,7 @@ async function asUser(trial: Trial): Promise<void> {
   const user = ["--yes", "--user", "alice:secret"];
   match(await trial.keelson(1, "rollback", "--prefix", "k/", "--to-revision", `${revision}`, ...user), /cannot read/);
   match(
-    await trial.keelson(1, "import", join(trial.directory, "n.export"), "--prefix", "n/x", ...user),
+    await trial.keelson(1, "import", join(trial.directory, "n.export"), "--prefix", "n/x/", ...user),
     /cannot write/,
   );
   const output = await trial.keelson(0, "rollback", "--prefix", "u/", "--to-revision", `${revision}`, ...user);

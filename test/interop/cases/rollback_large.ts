@@ -34,7 +34,7 @@ export const rollbackLarge: Case = {
     const [program, ...words] = context.settings.subject.split(/\s+/);
     const args = ["rollback", "--prefix", "/acme/", "--to-revision", `${revision}`, "--endpoints", server.endpoint];
     const beganMs = performance.now();
-    await executeOrThrow(program, [...words, ...args, "--yes"]);
+    await executeOrThrow(program, [...words, ...args, "--yes", "--plan-file", `${context.directory}/plan`]);
     const ms = Math.round(performance.now() - beganMs);
     const { count } = await etcd.call(KV.range, { ...prefixRange(utf8("/acme/")), count_only: true });
     strictEqual(Number(count), keyCount);

@@ -1,0 +1,183 @@
+/**
+ * The plan file (frozen), in the frames of `frames.ts`. It has all that continuing and undoing need.
+ *
+ *     "keelson plan 1\n"
+ *     first   JSON: PlanHead
+ *     then    etcdserverpb.WatchResponse: one event for each change, in key order. `prev_kv` is the key before it, with
+ *             its mod revision; `kv` is the key after it, with only its name if the type is DELETE.
+ *     after the last frame, one byte for each change: 1 if it may have been written. These are overwritten in place.
+ */
+
+import { randomUUID } from "node:crypto";
+import { dirname, join, resolve } from "node:path";
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import { WatchResponse } from "../../client/messages/mod.ts";
+import type { Change, LeasePolicy, Spool } from "../../client/rollback/mod.ts";
+import { DiskError, type File } from "../../io/disk.ts";
+import { systemDisk } from "../../io/system/mod.ts";
+import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
+
+const PLAN: FileKind = {
+  name: "keelson plan ",
+  mismatch: "is not a plan file\nA rollback or import prints the name of its plan file before it writes.",
+  advice: "Run the rollback again, with --to-revision or --from.",
+};
+
+/** Event.type (frozen: on the wire). */
+const PUT = 0, DELETE = 1;
+
+/** The first survives a reboot; the last is all that a container with a read-only file system has. */
+const DIRECTORIES = ["/var/tmp", "/tmp", ".", "/dev/shm"];
+
+export interface PlanHead {
+  readonly title: string;
+  /** Hexadecimal. */
+  readonly cluster: string;
+  /** Latin-1. */
+  readonly prefix: string;
+  readonly baseRevision: number;
+  readonly leases: LeasePolicy;
+}
+
+/** Its methods reject with a CommandError or DiskError. */
+export class PlanFile implements Spool {
+  readonly head: PlanHead;
+  readonly #file: File;
+  /** Undefined once the frames are complete. */
+  #frames: FrameWriter | undefined;
+  #count = 0;
+  #sent: Uint8Array = new Uint8Array(0);
+  #sentPosition = 0;
+  /** Ranges of marks overlap, so they are written one after the other. */
+  #lastWrite: Promise<unknown> = Promise.resolve();
+
+  private constructor(file: File, head: PlanHead) {
+    this.#file = file;
+    this.head = head;
+  }
+
+  /** `path`: undefined for a new name in `temporary`, or else in the first of DIRECTORIES that is writable. */
+  static async create(path: string | undefined, temporary: string | undefined, head: PlanHead): Promise<PlanFile> {
+    const name = `keelson-${head.baseRevision}-${randomUUID().slice(0, 8)}.plan`;
+    const defaults = [...temporary ? [temporary] : [], ...DIRECTORIES].map((directory) => join(directory, name));
+    const plan = new PlanFile(await createFirst(path === undefined ? defaults : [path]), head);
+    plan.#frames = new FrameWriter(plan.#file, PLAN);
+    try {
+      await plan.#frames.write(utf8(JSON.stringify(head)));
+      return plan;
+    } catch (error) {
+      await plan.discard();
+      throw error;
+    }
+  }
+
+  /** Checks the whole file. It stays locked until it is closed. */
+  static async open(path: string): Promise<PlanFile> {
+    const file = await systemDisk.open(resolve(path), { write: true });
+    try {
+      if (!await file.tryLock()) throw new CommandError(ExitCode.ERROR, `${path} is in use by another command`);
+      const frames = new FrameReader(file, PLAN);
+      let head: PlanHead | undefined, count = 0;
+      for await (const payload of frames.payloads()) {
+        if (head === undefined) head = JSON.parse(utf8Text(payload));
+        else count += frames.decode(WatchResponse, payload).events.length;
+      }
+      if (head === undefined) throw frames.damaged("is damaged: it has no header");
+      const plan = new PlanFile(file, head);
+      plan.#sentPosition = frames.position;
+      plan.#sent = await frames.read(count, await file.size());
+      await frames.requireEnd();
+      return plan;
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  get path(): string {
+    return this.#file.path;
+  }
+
+  async append(changes: readonly Change[]): Promise<void> {
+    this.#count += changes.length;
+    const sizeOf = ({ key, before, after }: Change) =>
+      key.length + (before?.value.length ?? 0) + (after?.value.length ?? 0);
+    for (const group of inFrames(changes, sizeOf)) {
+      const events = group.map(({ key, before, after }) => ({
+        type: after === undefined ? DELETE : PUT,
+        kv: { key, value: after?.value, lease: after?.lease },
+        prev_kv: before && { value: before.value, lease: before.lease, mod_revision: before.mod_revision },
+      }));
+      await this.#frames!.write(WatchResponse.encode({ events }));
+    }
+  }
+
+  /** Ends the appending, and makes the file durable. */
+  async complete(): Promise<void> {
+    await this.#frames!.end();
+    this.#sentPosition = this.#frames!.size;
+    this.#frames = undefined;
+    this.#sent = new Uint8Array(this.#count);
+    await this.#file.write(this.#sent, this.#sentPosition);
+    await this.#file.syncData();
+    await systemDisk.syncDirectory(dirname(this.path));
+  }
+
+  async *read(): AsyncGenerator<Change[]> {
+    const frames = new FrameReader(this.#file, PLAN);
+    let index = 0, isHead = true;
+    for await (const payload of frames.payloads()) {
+      if (!isHead) {
+        yield frames.decode(WatchResponse, payload).events.map(({ type, kv, prev_kv }) => ({
+          key: kv!.key,
+          before: prev_kv && { ...prev_kv, key: kv!.key },
+          after: type === DELETE ? undefined : kv,
+          index: index++,
+        }));
+      }
+      isHead = false;
+    }
+  }
+
+  wasSent({ index }: Change): boolean {
+    return this.#sent[index!] !== 0;
+  }
+
+  async setSent(changes: readonly Change[], isSent: boolean): Promise<void> {
+    if (changes.length === 0) return;
+    for (const { index } of changes) this.#sent[index!] = Number(isSent);
+    const start = changes[0].index!, end = changes.at(-1)!.index! + 1;
+    const write = () => this.#file.write(this.#sent.slice(start, end), this.#sentPosition + start);
+    await (this.#lastWrite = this.#lastWrite.then(write));
+    await this.#file.syncData();
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+
+  /** Nothing was written to the cluster, so nothing needs it. */
+  async discard(): Promise<void> {
+    await this.close();
+    await systemDisk.remove(this.path);
+  }
+}
+
+async function createFirst(paths: readonly string[]): Promise<File> {
+  let failure: DiskError | undefined;
+  for (const path of paths) {
+    try {
+      const file = await systemDisk.open(resolve(path), { write: true, create: true, exclusive: true });
+      await file.tryLock();
+      return file;
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      failure ??= error;
+    }
+  }
+  throw new CommandError(
+    ExitCode.ERROR,
+    `cannot create the plan file: ${failure!.message}\nName a new file with --plan-file.`,
+  );
+}

@@ -1,0 +1,162 @@
+/** The ways to a plan: from a source, or from the file of an earlier plan. */
+
+import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
+import {
+  currentHeader,
+  currentRevision,
+  type EarlierPlan,
+  type LeasePolicy,
+  type Plan,
+  planOverwrite,
+  planRest,
+  planRollback,
+  planUndo,
+  type ReplanOptions,
+  type Source,
+} from "../../client/rollback/mod.ts";
+import type { Session } from "../../connection/mod.ts";
+import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import type { WriteOptions } from "./arguments.ts";
+import { deletionsOf } from "./deletions.ts";
+import { PlanFile, type PlanHead } from "./plan_file.ts";
+
+export interface Task {
+  plan(files: PlanFiles, listeners: ReplanOptions, onTitle: (title: string) => void): Promise<Plan>;
+  /** Why the arguments are probably a mistake. */
+  doubts(plan: Plan): readonly string[];
+  /** The command that restores Keelson's own keys too, if the source has them. */
+  readonly reservedWords?: readonly string[];
+  /** The command that takes --overwrite. Default: that which continues the plan. */
+  readonly overwriteWords?: readonly string[];
+}
+
+/** The plan files of one command. The one that it creates is removed again unless it is needed. */
+export class PlanFiles {
+  readonly #invocation: Invocation;
+  readonly #session: Session;
+  #opened: PlanFile | undefined;
+  #created: PlanFile | undefined;
+  #isKept = false;
+
+  constructor(invocation: Invocation, session: Session) {
+    this.#invocation = invocation;
+    this.#session = session;
+  }
+
+  /** Of the plan that is executed. */
+  get path(): string {
+    return (this.#created ?? this.#opened)!.path;
+  }
+
+  async open(path: string): Promise<PlanFile> {
+    const file = this.#opened = await PlanFile.open(path);
+    const cluster = await this.#clusterId(bytesFromLatin1(file.head.prefix));
+    if (cluster === file.head.cluster || this.#invocation.flags.boolean("force")) return file;
+    throw new CommandError(
+      ExitCode.ERROR,
+      `${path} was made for cluster ${file.head.cluster}, but this is cluster ${cluster}\nCheck --endpoints, or add --force.`,
+    );
+  }
+
+  /** Makes a plan in a new file. */
+  async create(head: Omit<PlanHead, "cluster">, make: (spool: PlanFile) => Promise<Plan>): Promise<Plan> {
+    const { flags, console } = this.#invocation;
+    const cluster = await this.#clusterId(bytesFromLatin1(head.prefix));
+    const path = flags.isSet("plan-file") ? flags.string("plan-file") : undefined;
+    const file = this.#created = await PlanFile.create(path, console.environment.TMPDIR, { ...head, cluster });
+    const plan = await make(file);
+    await file.complete();
+    return plan;
+  }
+
+  keep(): void {
+    this.#isKept = true;
+  }
+
+  async close(): Promise<void> {
+    await this.#opened?.close();
+    await (this.#isKept ? this.#created?.close() : this.#created?.discard());
+  }
+
+  async #clusterId(prefix: Uint8Array): Promise<string> {
+    return (await currentHeader(this.#session.caller, prefix)).cluster_id.toString(16);
+  }
+}
+
+export interface SourceTask extends WriteOptions {
+  readonly title: string;
+  readonly prefix: Uint8Array;
+  readonly source: Source;
+  readonly keepsOtherKeys: boolean;
+  /** A source without keys is probably the wrong one. */
+  readonly isFile: boolean;
+  readonly doubts?: readonly string[];
+  readonly reservedWords?: readonly string[];
+}
+
+export function sourceTask({ caller }: Session, task: SourceTask): Task {
+  const { title, prefix, source, keepsOtherKeys, leases } = task;
+  return {
+    reservedWords: task.reservedWords,
+    async plan(files, listeners, onTitle) {
+      onTitle(title);
+      const baseRevision = task.baseRevision ?? await currentRevision(caller, prefix);
+      const isContinued = task.baseRevision !== undefined;
+      const options = {
+        prefix,
+        baseRevision,
+        keepsOtherKeys,
+        leases,
+        ...isContinued ? { signal: listeners.signal } : listeners,
+      };
+      const head = { title, prefix: latin1(prefix), baseRevision, leases };
+      const plan = await files.create(head, (spool) => planRollback(caller, source, { ...options, spool }));
+      if (!isContinued) return plan;
+      // An earlier run may have written any of it.
+      for await (const page of plan.spool.read()) await plan.spool.setSent(page, true);
+      const rest = await planRest(caller, plan, { ...listeners, deletions: deletionsOf(caller) });
+      // What the first pass has left out is not in the file.
+      const { unchanged, sourceCount, leaseSkipped, liveLeaseSkipped, leaseDetached, reserved } = plan.summary;
+      if (rest.summary.conflicts > 0) files.keep();
+      return {
+        ...rest,
+        summary: { ...rest.summary, unchanged, sourceCount, leaseSkipped, liveLeaseSkipped, leaseDetached, reserved },
+      };
+    },
+    doubts: ({ summary }) => [
+      ...task.doubts ?? [],
+      ...task.isFile && summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
+    ],
+  };
+}
+
+export interface FileTask {
+  readonly action: "continue" | "undo";
+  readonly path: string;
+  readonly overwrites: boolean;
+  /** For an undo. Continuing keeps the plan's. */
+  readonly leases: LeasePolicy;
+}
+
+export function fileTask({ caller }: Session, { action, path, overwrites, leases: given }: FileTask): Task {
+  return {
+    overwriteWords: ["rollback", `--${action}`, path],
+    async plan(files, listeners, onTitle) {
+      const spool = await files.open(path), { head } = spool;
+      const earlier: EarlierPlan = { ...head, prefix: bytesFromLatin1(head.prefix), spool };
+      const title = `${action === "undo" ? "Undoing" : "Continuing"}: ${head.title}`;
+      onTitle(title);
+      if (action === "continue" && !overwrites) {
+        return await planRest(caller, earlier, { ...listeners, deletions: deletionsOf(caller) });
+      }
+      const leases = action === "undo" ? given : head.leases,
+        baseRevision = await currentRevision(caller, earlier.prefix);
+      return await files.create({ title, prefix: head.prefix, baseRevision, leases }, (spool) => {
+        const options = { ...listeners, baseRevision, leases, spool };
+        if (!overwrites) return planUndo(caller, earlier, options);
+        return planOverwrite(caller, earlier, action === "undo" ? "before" : "after", options);
+      });
+    },
+    doubts: () => [],
+  };
+}

@@ -1,0 +1,98 @@
+/** Continuing and undoing an earlier plan. Both need only its spool and the present state of its keys. */
+
+import { latin1 } from "../../base/bytes.ts";
+import { type Change, isSame, pairs } from "./difference.ts";
+import { baseState, type Plan, planOf, type PlanOptions } from "./plan.ts";
+import type { Cluster } from "./requests.ts";
+import { currentRevision, type Stored, type Versioned } from "./source.ts";
+import { Selection } from "./spool.ts";
+import type { Conflict } from "./writer.ts";
+
+export type EarlierPlan = Pick<Plan, "prefix" | "baseRevision" | "leases" | "spool">;
+
+export interface ReplanOptions extends Omit<PlanOptions, "prefix" | "keepsOtherKeys"> {
+  /** Called for a key that is left alone, because another client has changed it. */
+  readonly onConflict?: (conflict: Conflict) => void;
+}
+
+/** The keys of a prefix, in Latin-1, that were deleted after one revision and up to another; undefined: not known. */
+export type Deletions = (prefix: Uint8Array, after: number, upTo: number) => Promise<ReadonlySet<string> | undefined>;
+
+/** "done": the key is in the wanted state. "ignored": the earlier plan has nothing to do with its state. */
+type Verdict = "write" | "done" | "ignored" | "conflict" | "uncertain";
+
+/**
+ * What remains of a plan. A key to create that is absent looks the same whether it was never written, or written and
+ * then deleted by a client. `deletions` tells the two apart; without it, every key that was sent counts as deleted.
+ */
+export async function planRest(
+  cluster: Cluster,
+  earlier: EarlierPlan,
+  options: Omit<ReplanOptions, "leases" | "spool" | "baseRevision"> & { readonly deletions?: Deletions },
+): Promise<Plan> {
+  const { prefix, leases, spool } = earlier;
+  const revision = await currentRevision(cluster, prefix);
+  const deleted = await options.deletions?.(prefix, earlier.baseRevision, revision);
+  const rest = { ...options, leases, spool: new Selection(spool) };
+  const plan = await replan(cluster, earlier, revision, rest, ({ after }) => after, (change, now) => {
+    if (now?.mod_revision !== change.before?.mod_revision) return "conflict";
+    if (now !== undefined) return "write";
+    if (deleted !== undefined) return deleted.has(latin1(change.key)) ? "conflict" : "write";
+    return spool.wasSent(change) ? "uncertain" : "write";
+  });
+  return { ...plan, baseRevision: earlier.baseRevision };
+}
+
+/** A new plan that returns the keys that the earlier one has written, unless other clients have changed them since. */
+export async function planUndo(cluster: Cluster, earlier: EarlierPlan, options: ReplanOptions): Promise<Plan> {
+  const revision = options.baseRevision ?? await currentRevision(cluster, earlier.prefix);
+  return await replan(cluster, earlier, revision, options, ({ before }) => before, (change, now) => {
+    if (!earlier.spool.wasSent(change)) return "ignored";
+    // It was written without its lease if that expired after the preview.
+    const { after } = change;
+    return isSame(now, after) || (after !== undefined && isSame(now, { ...after, lease: 0n })) ? "write" : "conflict";
+  });
+}
+
+/** A new plan that gives all keys of the earlier one their state before or after it, whatever clients have written. */
+export async function planOverwrite(
+  cluster: Cluster,
+  earlier: EarlierPlan,
+  side: "before" | "after",
+  options: ReplanOptions,
+): Promise<Plan> {
+  const revision = options.baseRevision ?? await currentRevision(cluster, earlier.prefix);
+  return await replan(cluster, earlier, revision, options, (change) => change[side], () => "write");
+}
+
+function replan(
+  cluster: Cluster,
+  { prefix, spool }: EarlierPlan,
+  revision: number,
+  options: ReplanOptions,
+  wantedOf: (change: Change) => Stored | undefined,
+  judge: (change: Change, now: Versioned | undefined) => Verdict,
+): Promise<Plan> {
+  async function* spooled(): AsyncGenerator<readonly Change[]> {
+    yield* spool.read();
+  }
+  return planOf(cluster, { ...options, prefix, baseRevision: revision }, async function* (summary) {
+    for await (const page of pairs(baseState(cluster, prefix, revision, options.signal), spooled())) {
+      const changes: Change[] = [];
+      for (const { key, before: now, after: change } of page) {
+        // The keys that the earlier plan does not name stay, so the prefix is not emptied.
+        if (change === undefined ? now !== undefined : wantedOf(change) !== undefined) summary.sourceCount++;
+        if (change === undefined) continue;
+        const after = wantedOf(change), verdict = isSame(now, after) ? "done" : judge(change, now);
+        if (verdict === "write") changes.push({ key, before: now, after, index: change.index });
+        else if (verdict === "done") summary.alreadyDone++;
+        else if (verdict !== "ignored") {
+          summary.conflicts++;
+          const isUncertain = verdict === "uncertain";
+          options.onConflict?.({ key, revision: Number(now?.mod_revision ?? 0n), isOverwritten: false, isUncertain });
+        }
+      }
+      yield changes;
+    }
+  });
+}

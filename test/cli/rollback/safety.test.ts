@@ -1,0 +1,185 @@
+/** A rollback or import finishes, or changes nothing. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { connect } from "../../../src/client/grpc/mod.ts";
+import { KV, Lease, Maintenance } from "../../../src/client/messages/mod.ts";
+import type { Client } from "../../../src/client/mod.ts";
+import { startServer, type TestServer } from "../../http/support.ts";
+import { runTool } from "../tool.ts";
+
+let server: TestServer, etcd: Client, directory: string;
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), "keelson-plans-"));
+  server = await startServer();
+  etcd = connect(server.url);
+});
+afterAll(async () => {
+  etcd.close();
+  await server.stop();
+  rmSync(directory, { recursive: true });
+});
+
+function run(line: string) {
+  const environment = { ETCDCTL_ENDPOINTS: `127.0.0.1:${server.port}`, TMPDIR: directory };
+  return runTool(line.split(" "), { program: "keelson", environment });
+}
+
+const printed = (text: string, label: string): string =>
+  new RegExp(`^${label}.*\\n  keelson (.*)$`, "m").exec(text)![1];
+const state = async (prefix: string) =>
+  (await etcd.list(prefix)).map((entry) => `${entry.key}=${entry.text()}`).join(" ");
+const revision = async () => Number((await etcd.call(KV.range, { key: utf8("any") })).header!.revision);
+const compact = async () => await run(`compaction ${await etcd.put("marker", "")} --physical`);
+
+/** Returns the revision after them. */
+async function putAll(...keys: string[]): Promise<number> {
+  for (const key of keys) await etcd.put(key, "old");
+  return await revision();
+}
+
+async function expectRefusal(line: string, text: string | RegExp): Promise<void> {
+  const before = [await revision(), readdirSync(directory)];
+  const { code, error } = await run(line);
+  expect(error).toMatch(text);
+  expect([code > 0, await revision(), readdirSync(directory)]).toEqual([true, ...before]);
+}
+
+/** A rollback that has deleted `new`, and was refused before it created `old`. */
+async function stoppedHalfway(name: string): Promise<string> {
+  const good = await putAll(`/${name}/old`);
+  await etcd.deleteAll(`/${name}/`);
+  await etcd.put(`/${name}/new`, "");
+  await run(`namespace create ${name} --prefix /${name}/ --bytes 1`);
+  const { code, out } = await run(`rollback --prefix /${name}/ --to-revision ${good} --yes --skip-checks`);
+  expect([code, await state(`/${name}/`)]).toEqual([1, ""]);
+  await run(`namespace delete ${name}`);
+  return out;
+}
+
+test("after a compaction, a stopped rollback is continued or undone from its file", async () => {
+  const [first, second] = [await stoppedHalfway("a"), await stoppedHalfway("b")];
+  await compact();
+  expect((await run(printed(first, "To continue"))).code).toBe(0);
+  const undone = await run(`${printed(second, "To undo")} --yes`);
+  expect([undone.code, await state("/a/"), await state("/b/")]).toEqual([0, "/a/old=old", "/b/new="]);
+  await run(`${printed(undone.out, "To undo")} --yes`);
+  expect(await state("/b/")).toBe("");
+});
+
+test.each(["history", "compacted", "base-revision"])("continuing does not revive a deleted key (%s)", async (kind) => {
+  const prefix = `/${kind}/`, good = await putAll(`${prefix}1`, `${prefix}2`);
+  await etcd.deleteAll(prefix);
+  const line = `rollback --prefix ${prefix} --to-revision ${good} --yes`, base = await revision();
+  const { out } = await run(line);
+  await etcd.delete(`${prefix}1`);
+  if (kind === "compacted") await compact();
+  const continued = await run(
+    kind === "base-revision" ? `${line} --base-revision ${base}` : printed(out, "To continue"),
+  );
+  expect([continued.code, await state(prefix)]).toEqual([1, `${prefix}2=old`]);
+  expect(continued.out).toContain(`Conflict: ${prefix}1 ${kind === "compacted" ? "may have been" : "was"} deleted`);
+  expect((await run(`${printed(continued.error, "To overwrite")} --yes`)).code).toBe(0);
+  expect(await state(prefix)).toBe(`${prefix}1=old ${prefix}2=old`);
+});
+
+test("a plan file is private, and a damaged or foreign one is refused", async () => {
+  const path = join(directory, "named.plan"), copy = join(directory, "copy.plan"), good = await putAll("/file/1");
+  await etcd.deleteAll("/file/");
+  const line = `rollback --prefix /file/ --to-revision ${good} --yes --plan-file ${path}`;
+  await run(line);
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+  await expectRefusal(line, "cannot create the plan file");
+  const bytes = readFileSync(path);
+  for (const variant of [bytes.subarray(0, -1), bytes.with(-12, bytes.at(-12)! ^ 1), utf8("keelson export 1\n")]) {
+    writeFileSync(copy, variant);
+    await expectRefusal(`rollback --undo ${copy} --yes`, /damaged|not a plan file/);
+  }
+  await expectRefusal(`rollback --undo ${path} --prefix /file/`, "mutually exclusive");
+  await expectRefusal("rollback --continue=", "is empty");
+});
+
+test("a quota is checked before the first write, by the dry run too, also for a new child", async () => {
+  const good = await putAll("/q/red/1", "/q/red/2");
+  await etcd.deleteAll("/q/");
+  await compactAfterExport(good);
+  await run("namespace create q --prefix /q/ --each --keys 1");
+  for (const flag of ["--dry-run", "--yes"]) {
+    await expectRefusal(
+      `import ${directory}/q.export ${flag}`,
+      /q \(\/q\/red\/\) would have 2 keys, over its quota of 1/,
+    );
+  }
+  await run("namespace update q --keys 2 --read-only --requests-per-second 1 --history-bytes 1");
+  expect((await run(`import ${directory}/q.export --yes`)).code).toBe(0);
+
+  async function compactAfterExport(good: number) {
+    await run(`export --prefix /q/ --to-revision ${good} ${directory}/q.export`);
+    await compact();
+  }
+});
+
+test("root rolls back under NOSPACE; CORRUPT is reported before the first write", async () => {
+  const good = await putAll("/alarm/1");
+  await etcd.deleteAll("/alarm/");
+  const line = `rollback --prefix /alarm/ --to-revision ${good} --yes`;
+  await etcd.call(Maintenance.alarm, { action: 1, memberID: 7n, alarm: 2 });
+  await expectRefusal(line, /corrupt/i);
+  await run("alarm disarm");
+  await etcd.call(Maintenance.alarm, { action: 1, memberID: 7n, alarm: 1 });
+  expect([(await run(line)).code, await state("/alarm/")]).toEqual([0, "/alarm/1=old"]);
+  expect((await run("alarm disarm")).out).toContain("NOSPACE");
+});
+
+test("a prefix that is probably a mistake is refused, unless forced", async () => {
+  const good = await putAll("/team1/a", "/team10/a", "/teams/red/a", "/teams/blue/a");
+  await run(`export --prefix /team1/ ${directory}/team1.export`);
+  await run(`export --prefix /none/ ${directory}/none.export`);
+  await run("namespace create teams --prefix /teams/ --each");
+  for (const key of ["/team10/a", "/teams/red/a"]) await etcd.put(key, "new");
+  for (
+    const [line, text] of [
+      [`rollback --prefix /team1 --to-revision ${good}`, "also matches /team10/a"],
+      [`rollback --prefix /teams/ --to-revision ${good}`, "covers 2 tenants: /teams/blue/, /teams/red/"],
+      [`rollback --prefix / --to-revision ${good}`, "probably a mistake"],
+      [`import ${directory}/team1.export --prefix /team1 --prune`, 'ends in "/"'],
+      [`import ${directory}/team1.export --prefix //`, "unset shell variable"],
+      [`import ${directory}/none.export --prefix /team1/ --prune`, "no key with this prefix"],
+    ]
+  ) await expectRefusal(`${line} --yes`, text);
+  expect((await run(`rollback --prefix /teams/ --to-revision ${good} --yes --force`)).code).toBe(0);
+});
+
+test("a copy is not attached to the original's lease", async () => {
+  await etcd.call(Lease.grant, { ID: 1n, TTL: 3600n });
+  await etcd.call(KV.put, { key: utf8("/original/leader"), lease: 1n });
+  await run(`export --prefix /original/ ${directory}/original.export`);
+  const line = `import ${directory}/original.export --prefix /copy/ --yes`;
+  expect([(await run(line)).out, await state("/copy/")]).toEqual([expect.stringContaining("--live-leases"), ""]);
+  await run(`${line} --live-leases detach`);
+  expect([await state("/copy/"), (await etcd.call(Lease.timeToLive, { ID: 1n, keys: true })).keys.length])
+    .toEqual(["/copy/leader=", 1]);
+});
+
+test("a user's permissions and limits are checked before the first write", async () => {
+  const good = await putAll("/u/a/1", "/u/b/1", "/u/c/1");
+  await etcd.put("/u/a/0", "deleted first");
+  await etcd.delete("/u/c/1");
+  for (
+    const line of [
+      ...["user add root:r", "user grant-role root root", "user add ann:a", "role add ann", "user grant-role ann ann"],
+      ...["role grant-permission ann --prefix read /u/", "role grant-permission ann --prefix readwrite /u/a/"],
+      "auth enable",
+    ]
+  ) await run(line);
+  const rollBack = () => run(`rollback --prefix /u/ --to-revision ${good} --yes --user ann:a`);
+  const asRoot = (line: string) => run(`${line} --user root:r`);
+  expect((await rollBack()).error).toMatch(/nothing was changed.*\nPermission denied/);
+  await asRoot("role grant-permission ann --prefix readwrite /u/c/");
+  await asRoot("namespace create u --prefix /u/ --history-bytes 20");
+  expect((await rollBack()).error).toMatch(/nothing was changed.*\n.*limit of 20 B of history/);
+  await asRoot("namespace update u --history-bytes 0");
+  expect((await rollBack()).out).toContain("1 created, 0 updated, 1 deleted");
+});
