@@ -1,9 +1,10 @@
 /**
  * The quota, and the size that counts against it. etcd measures the pages of its database file, which grow with
- * fragmentation and shrink only when somebody defragments. Here the records themselves are counted: what the live keys,
- * their history and the leases need in etcd's database, without unused space. Deleting and compacting therefore make
- * room at once.
+ * fragmentation and shrink only by a defragmentation. Here the records themselves are counted: what the live keys,
+ * their history and the leases need in etcd's database, without unused space. Deleting and compacting therefore free
+ * quota at once.
  */
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Lessor } from "../lease/mod.ts";
 import type { Store } from "../mvcc/mod.ts";
 
@@ -14,15 +15,20 @@ export const QUOTA_SIZE_SUGGESTED_MAX = 8 * 1024 ** 3;
 /** Bytes that etcd counts for a lease. */
 export const LEASE_COST = 64;
 
+/** Rows that one step of `measure` reads. */
+const MEASURE_STEP_ROWS = JOB_STEP_BUDGET / 2;
+
 export class Quota {
-  /** Bytes; Infinity where there is no bound. */
+  /** Bytes; Infinity if there is no limit. */
   readonly limit: number;
-  /** As given: what etcd reports where there is no bound. */
+  /** As given: what etcd reports if there is no limit. */
   readonly setting: number;
   readonly #store: Store;
   readonly #lessor: Lessor;
+  /** The bytes of the rows up to `row` that a compaction at `revision` keeps, and whether a pass has reached the end. */
+  #kept = { revision: -1, row: 0, size: 0, isComplete: true };
 
-  /** `setting` as `--quota-backend-bytes`: 0 for the default, negative for no bound. */
+  /** `setting` as `--quota-backend-bytes`: 0 for the default, negative for no limit. */
   constructor(setting: number, store: Store, lessor: Lessor) {
     this.setting = setting;
     this.limit = setting === 0 ? QUOTA_SIZE_DEFAULT : setting < 0 ? Infinity : setting;
@@ -30,18 +36,58 @@ export class Quota {
     this.#lessor = lessor;
   }
 
-  /** Bytes held: every record that a compaction has not removed, and every lease. */
-  get used(): number {
-    return this.#store.storedSize + this.#lessor.leaseCount * LEASE_COST;
+  /** Bytes of the rows that are not compacted. It is too high until `measure` has returned true. */
+  get retainedSize(): number {
+    return this.#store.isCompacting && this.measure() ? this.#kept.size : this.#store.storedSize;
   }
 
-  /** The part of the limit that is used; 0 where there is no limit. */
+  /** Bytes that count: the retained rows and the leases. */
+  get used(): number {
+    return this.retainedSize + this.#leasesSize;
+  }
+
+  /** The share of the limit that is used; 0 if there is no limit. */
   get usedRatio(): number {
     return this.used / this.limit;
   }
 
-  /** Whether a request of that cost may go ahead. One that stores nothing always may. */
+  /** Whether a request of that cost fits. One that stores nothing always does. */
   hasRoomFor(cost: number): boolean {
-    return cost === 0 || this.used + cost < this.limit;
+    const spareSize = this.limit - this.#leasesSize - cost;
+    if (cost === 0 || this.#store.storedSize < spareSize) return true;
+    if (!this.#store.isCompacting) return false;
+    // The alarm stops the whole cluster, so only rows that are known to be retained may raise it.
+    this.measure();
+    return this.#kept.size < spareSize;
+  }
+
+  /**
+   * One step of adding up the rows that a running compaction keeps; true when the sizes are exact. A compaction may hold
+   * its rows for minutes: it is paced, it waits for a rewrite or a slow reader, and every load of a database repeats it.
+   */
+  measure(): boolean {
+    const store = this.#store;
+    const { compactRevision, endRow } = store;
+    if (!store.isCompacting) return true;
+    // A pass continues while its compaction runs, or frequent compactions would keep the quota from being enforced.
+    const isOutdated = this.#kept.isComplete || this.#kept.revision <= store.finishedCompactRevision;
+    if (isOutdated && this.#kept.revision !== compactRevision) {
+      this.#kept = { revision: compactRevision, row: 0, size: 0, isComplete: false };
+    }
+    const kept = this.#kept;
+    for (let count = 0; count < MEASURE_STEP_ROWS; count++) {
+      const row = store.nextRow(kept.row);
+      if (row >= endRow) {
+        kept.isComplete = true;
+        return kept.revision === compactRevision;
+      }
+      kept.row = row;
+      kept.size += store.storedSizeOf(row);
+    }
+    return false;
+  }
+
+  get #leasesSize(): number {
+    return this.#lessor.leaseCount * LEASE_COST;
   }
 }
