@@ -182,6 +182,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     onProgress: (nowMs) => {
       core.appliedWaits.release(replica.appliedIndex);
       core.tokenWaits.release(replica.appliedIndex);
+      space.quotaCompaction?.consider(nowMs);
       checkpointer.consider(nowMs);
     },
     onNoSpace: (done) => space.alarm.onExceeded(done),

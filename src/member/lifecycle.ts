@@ -203,12 +203,9 @@ export class Lifecycle {
   /** Everything that a timer starts. */
   #stopDuties(): void {
     const { leaseDuties: duties } = this.#parts.serving;
-    const { monitor: space, autoCompaction } = this.#parts.space;
     const { firstContact } = this.#parts.integrity;
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
     duties.stop();
-    space.stop();
-    autoCompaction?.stop();
     firstContact.stop();
   }
 

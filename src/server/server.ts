@@ -333,6 +333,7 @@ function startMember(start: MemberStart): Promise<Member> {
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     leaseCheckpointIntervalMs: config.hasLeaseCheckpoint ? LEASE_CHECKPOINT_INTERVAL_MS : Infinity,
     quotaBackendBytes: config.quotaBackendBytes,
+    quotaAutoCompaction: config.quotaAutoCompaction,
     quotaAlarmAutoDisarm: config.quotaAlarmAutoDisarm,
     bootstrapDefragThresholdSize: config.bootstrapDefragThresholdMegabytes * 1024 * 1024,
     downgradeCheckMs: config.downgradeCheckTimeMs,

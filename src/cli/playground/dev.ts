@@ -13,7 +13,7 @@ export async function runDev({ flags, console }: Invocation): Promise<number> {
   const [member] = ownMembers(
     directory,
     [{ name: "dev", clientUrl: `http://${address}`, peerUrl: `unix://${directory}/peer.sock` }],
-    ["--unsafe-no-fsync", "--cors", ["localhost", ...flags.strings("cors")].join(",")],
+    ["--unsafe-no-fsync", "--quota-auto-compaction", "--cors", ["localhost", ...flags.strings("cors")].join(",")],
   );
   const interrupted = interruption(console);
   try {

@@ -133,6 +133,8 @@ export interface MemberOptions extends AccessOptions {
   readonly quotaBackendBytes?: number;
   /** This member's NOSPACE alarm is cleared once there is room again. Default: false, as only an operator clears etcd's. */
   readonly quotaAlarmAutoDisarm?: boolean;
+  /** The leader compacts the oldest history before it fills the quota. Default: false. */
+  readonly quotaAutoCompaction?: boolean;
   /** History that automatic compaction keeps. Default: it is off. */
   readonly compactionRetention?: CompactionRetention;
   /** Bytes that a start must be able to free for it to write the database file anew; 0, the default: it never does. */

@@ -3,6 +3,7 @@
 import type { Core } from "../core/mod.ts";
 import { type AutoCompaction, autoCompaction } from "./auto_compaction.ts";
 import { Compactions, type CompactionsParts } from "./compaction_queue.ts";
+import { QuotaCompaction } from "./quota_compaction.ts";
 import { SpaceAlarm } from "./space_alarm.ts";
 import { SpaceMonitor } from "./space_monitor.ts";
 
@@ -13,16 +14,18 @@ export interface SpaceSubsystem {
   readonly monitor: SpaceMonitor;
   readonly compactions: Compactions;
   readonly autoCompaction: AutoCompaction | undefined;
+  readonly quotaCompaction: QuotaCompaction | undefined;
 }
 
 export function assembleSpace(core: Core, links: SpaceLinks): SpaceSubsystem {
   const { compactionRetention, compactionBatchLimit, compactionSleepMs, quotaAlarmAutoDisarm = false } = core.options;
   const alarm = new SpaceAlarm(core);
+  const compacting = { ...core, revision: () => core.keyspace.store.revision };
   return {
     alarm,
     monitor: new SpaceMonitor({ ...core, alarm, quotaAlarmAutoDisarm }),
     compactions: new Compactions({ ...core, ...links, compactionBatchLimit, compactionSleepMs }),
-    autoCompaction: compactionRetention &&
-      autoCompaction(compactionRetention, { ...core, revision: () => core.keyspace.store.revision }),
+    autoCompaction: compactionRetention && autoCompaction(compactionRetention, compacting),
+    quotaCompaction: core.options.quotaAutoCompaction ? new QuotaCompaction(compacting) : undefined,
   };
 }

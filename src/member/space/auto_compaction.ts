@@ -1,17 +1,17 @@
 /**
- * Compaction without being asked, as etcd does it: the leader proposes an ordinary compaction, either to where the store
- * was some time ago or to so many revisions back.
+ * Automatic compaction, as in etcd: the leader proposes an ordinary compaction, either to the revision of some time ago
+ * or to a number of revisions back.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { formatDuration } from "../../base/duration.ts";
 import { CompactionRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import type { LogFields, Logger } from "../../io/log.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { CompactionRetention, Settle } from "../core/mod.ts";
 
 export interface AutoCompactionParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly isLeader: () => boolean;
   /** The store's revision. */
@@ -21,7 +21,6 @@ export interface AutoCompactionParts {
 
 export interface AutoCompaction {
   start(): void;
-  stop(): void;
 }
 
 export function autoCompaction(retention: CompactionRetention, parts: AutoCompactionParts): AutoCompaction {
@@ -45,7 +44,6 @@ class PeriodicCompaction implements AutoCompaction {
   readonly #notesMax: number;
   /** The oldest first: as many as reach back one period. */
   #notes: number[] = [];
-  #timer: Timer | undefined;
   #waitMs: number;
   #lastSuccessMs = 0;
   #lastRevision = 0;
@@ -61,26 +59,21 @@ class PeriodicCompaction implements AutoCompaction {
   }
 
   start(): void {
-    this.#lastSuccessMs = this.#parts.clock.monotonicMs();
+    this.#lastSuccessMs = this.#parts.tasks.monotonicMs();
     this.#note();
   }
 
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-  }
-
   #note(): void {
-    const { clock, revision } = this.#parts;
+    const { tasks, revision } = this.#parts;
     this.#notes.push(revision());
     if (this.#notes.length > this.#notesMax) this.#notes.shift();
-    this.#timer = clock.after(this.#intervalMs / NOTES_PER_INTERVAL, () => this.#look());
+    tasks.after(this.#intervalMs / NOTES_PER_INTERVAL, () => this.#look());
   }
 
   #look(): void {
-    const { clock, isLeader } = this.#parts;
+    const { tasks, isLeader } = this.#parts;
     const revision = this.#notes[0];
-    const sinceMs = clock.monotonicMs() - this.#lastSuccessMs;
+    const sinceMs = tasks.monotonicMs() - this.#lastSuccessMs;
     if (!isLeader() || sinceMs < this.#waitMs || revision === this.#lastRevision) return this.#note();
     this.#waitMs = this.#intervalMs;
     const fields = { "compact-period": formatDuration(this.#periodMs) };
@@ -88,9 +81,9 @@ class PeriodicCompaction implements AutoCompaction {
     compact(this.#parts, "periodic", revision, fields, retryMs, (isDone) => {
       if (isDone) {
         this.#lastRevision = revision;
-        this.#lastSuccessMs = clock.monotonicMs();
+        this.#lastSuccessMs = tasks.monotonicMs();
       }
-      if (this.#timer !== undefined) this.#note();
+      this.#note();
     });
   }
 }
@@ -101,7 +94,6 @@ const REVISION_INTERVAL_MS = 5 * 60_000;
 class RevisionCompaction implements AutoCompaction {
   readonly #parts: AutoCompactionParts;
   readonly #revisions: number;
-  #timer: Timer | undefined;
   #lastRevision = 0;
 
   constructor(revisions: number, parts: AutoCompactionParts) {
@@ -110,12 +102,7 @@ class RevisionCompaction implements AutoCompaction {
   }
 
   start(): void {
-    this.#timer = this.#parts.clock.after(REVISION_INTERVAL_MS, () => this.#look());
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#parts.tasks.after(REVISION_INTERVAL_MS, () => this.#look());
   }
 
   #look(): void {
@@ -125,28 +112,28 @@ class RevisionCompaction implements AutoCompaction {
     const fields = { "revision-compaction-retention": this.#revisions };
     compact(this.#parts, "revision", target, fields, REVISION_INTERVAL_MS, (isDone) => {
       if (isDone) this.#lastRevision = target;
-      if (this.#timer !== undefined) this.start();
+      this.start();
     });
   }
 }
 
-/** Proposes a compaction and says so; it has succeeded as well when somebody else did it before. */
-function compact(
-  { clock, log, propose }: AutoCompactionParts,
-  mode: "periodic" | "revision",
+/** Proposes a compaction and logs it. It has also succeeded if a client was first. */
+export function compact(
+  { tasks, log, propose }: AutoCompactionParts,
+  mode: "periodic" | "revision" | "quota",
   revision: number,
   fields: LogFields,
   retryMs: number,
   onDone: (isDone: boolean) => void,
 ): void {
   log.info(`starting auto ${mode} compaction`, { revision, ...fields });
-  const startMs = clock.monotonicMs();
+  const startMs = tasks.monotonicMs();
   const request = create(CompactionRequestSchema, { revision: BigInt(revision) });
   propose(RaftOperation.COMPACTION, toBinary(CompactionRequestSchema, request), (outcome, memberError) => {
     const error = memberError ?? outcome?.error;
     const isDone = error === undefined || error === "compacted";
     if (isDone) {
-      const took = formatDuration(clock.monotonicMs() - startMs);
+      const took = formatDuration(tasks.monotonicMs() - startMs);
       log.info(`completed auto ${mode} compaction`, { revision, ...fields, took });
     } else {
       const interval = formatDuration(retryMs);

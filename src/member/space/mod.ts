@@ -3,7 +3,7 @@
  *
  * It knows nothing of files: sizes come from the keyspace.
  *
- * Read: compaction_job, compaction_queue, auto_compaction, space_alarm, space_monitor (prefix_survey), quota_log; assemble.
+ * Compacted rows never count, whether or not the compaction has removed them yet (`Quota.measure`).
  */
 
 export { Compactions } from "./compaction_queue.ts";

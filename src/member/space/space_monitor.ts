@@ -1,9 +1,9 @@
 import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { formatSize } from "../../base/size.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import type { Job } from "../../base/steps.ts";
+import type { Job, JobState } from "../../base/steps.ts";
 import { type PrefixSize, PrefixSurvey } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";
 
@@ -11,7 +11,7 @@ import type { SpaceAlarm } from "./space_alarm.ts";
 const SURVEY_NAMED_MAX = 5;
 
 export interface SpaceMonitorParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly keyspace: Keyspace;
   readonly alarm: SpaceAlarm;
@@ -33,7 +33,7 @@ const CLEAR_AFTER_MS = 10_000;
 /** Watches how much of the quota is used: warns in time, and clears the alarm where the operator wants that. */
 export class SpaceMonitor {
   readonly #parts: SpaceMonitorParts;
-  #timer: Timer | undefined;
+  #isMeasuring = false;
   /** How many of the warning ratios have been passed. */
   #warnings = 0;
   #largestPrefixes: readonly PrefixSize[] = [];
@@ -47,12 +47,8 @@ export class SpaceMonitor {
   }
 
   start(): void {
-    this.#timer = this.#parts.clock.every(CHECK_INTERVAL_MS, () => this.#check());
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#measure();
+    this.#parts.tasks.every(CHECK_INTERVAL_MS, () => this.#measure() && this.#check());
   }
 
   /** The part of the quota that was last warned of and is still used: 0, 0.8 or 0.9. */
@@ -61,11 +57,24 @@ export class SpaceMonitor {
   }
 
   /**
-   * The prefixes that held the most bytes at the last warning; empty when nothing is warned of. Metrics and health show them, to
-   * whoever asks: with access control on, only the log names keys.
+   * The prefixes that held the most bytes at the last warning; empty when nothing is warned of. Metrics and health show them to
+   * any client, so with authentication enabled only the log names keys.
    */
   get largestPrefixes(): readonly PrefixSize[] {
     return this.#warnings === 0 || this.#parts.keyspace.auth.isEnabled ? [] : this.#largestPrefixes;
+  }
+
+  /** Whether the usage is exact. If a running compaction inflates it, a job measures it. */
+  #measure(): boolean {
+    const { keyspace, runJob } = this.#parts;
+    if (keyspace.quota.measure()) return true;
+    const step = (): JobState => {
+      this.#isMeasuring = !keyspace.quota.measure();
+      return this.#isMeasuring ? "running" : "done";
+    };
+    if (!this.#isMeasuring) runJob({ step });
+    this.#isMeasuring = true;
+    return false;
   }
 
   #check(): void {
@@ -108,12 +117,12 @@ export class SpaceMonitor {
   }
 
   #clearAlarm(usedRatio: number): void {
-    const { clock, alarm, log } = this.#parts;
+    const { tasks, alarm, log } = this.#parts;
     if (!alarm.isRaised || usedRatio >= CLEAR_RATIO) {
       this.#roomSinceMs = undefined;
       return;
     }
-    const now = clock.monotonicMs();
+    const now = tasks.monotonicMs();
     this.#roomSinceMs ??= now;
     if (this.#isClearing || now - this.#roomSinceMs < CLEAR_AFTER_MS) return;
     this.#isClearing = true;

@@ -1,10 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
-import { type AutoCompaction, autoCompaction } from "../../../src/member/space/auto_compaction.ts";
+import { autoCompaction } from "../../../src/member/space/auto_compaction.ts";
 import type { CompactionRetention } from "../../../src/member/core/options.ts";
 import { failed, type Outcome, succeeded } from "../../../src/state/apply/mod.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CompactionRequestSchema, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -16,7 +17,7 @@ class World {
   readonly clock = new SimulatedClock();
   readonly log = new RecordingLog();
   readonly #startMs = this.clock.nowMs;
-  readonly #compaction: AutoCompaction;
+  readonly #tasks = new TaskGroup(this.clock);
   revision = 1;
   isLeader = true;
   /** What comes of the next proposals. */
@@ -25,8 +26,8 @@ class World {
   readonly compactions: string[] = [];
 
   constructor(retention: CompactionRetention) {
-    this.#compaction = autoCompaction(retention, {
-      clock: this.clock,
+    autoCompaction(retention, {
+      tasks: this.#tasks,
       log: this.log,
       isLeader: () => this.isLeader,
       revision: () => this.revision,
@@ -35,12 +36,11 @@ class World {
         this.compactions.push(`${revision} at ${(this.clock.nowMs - this.#startMs) / MINUTE_MS}`);
         settle(this.outcome(), undefined);
       },
-    });
-    this.#compaction.start();
+    }).start();
   }
 
   stop(): void {
-    this.#compaction.stop();
+    this.#tasks.stop();
   }
 
   /** Lets minutes pass, in each of which the store comes to the next revision. */

@@ -1,0 +1,138 @@
+import { describe, expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import type { MemberOptions } from "../../../src/member/mod.ts";
+import { Keyspace } from "../../../src/state/keyspace/mod.ts";
+import { Cluster } from "../../harness/cluster.ts";
+import { TestMember } from "../../harness/member.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { put as putAt, untilEqual } from "../cluster_support.ts";
+
+const QUOTA = 100_000;
+const VALUE = new Uint8Array(950);
+/** A compaction would take hours. */
+const SLOW = { quotaBackendBytes: QUOTA, compactionBatchLimit: 1, compactionSleepMs: 600_000 };
+
+async function write(server: TestMember, keyCount: number, count: number, prefix = "key"): Promise<void> {
+  for (let i = 0; i < count; i++) {
+    await server.call(KV.method.put, { key: utf8(`${prefix}${i % keyCount}`), value: VALUE });
+  }
+}
+
+function compact(server: TestMember, physical: boolean): Promise<unknown> {
+  return server.call(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision), physical });
+}
+
+describe("compacted rows do not count", () => {
+  test.each(["killed", "stopped"])("after the member was %s", async (how) => {
+    const server = await TestMember.start();
+    for (let round = 0; round < 3; round++) {
+      await write(server, 40, 40);
+      await compact(server, true);
+    }
+    const { dbSizeInUse } = await server.call(Maintenance.method.status, {});
+    if (how === "stopped") await server.stop();
+    const again = await TestMember.start({ disk: server.disk.kill({ seed: 1 }), member: SLOW });
+    expect(again.member.keyspace.store.storedSize).toBeGreaterThan(0.75 * QUOTA);
+    expect((await again.call(Maintenance.method.status, {})).dbSizeInUse).toBe(dbSizeInUse);
+    await write(again, 40, 50);
+    await again.stop();
+  });
+
+  test("while their compaction runs, but all others do", async () => {
+    const server = await TestMember.start({ member: SLOW });
+    await write(server, 10, 90);
+    await compact(server, false);
+    await write(server, 10, 85);
+    await expect(write(server, 10, 10)).rejects.toThrow("database space exceeded");
+    await server.stop();
+  });
+
+  test("in a store too large to be measured in one step", () => {
+    const options = { electionTimeoutMs: 1000, revokeRetryMs: 1, hashSeed: 0, quotaBackendBytes: 1_000_000 };
+    const { store, quota } = new Keyspace(options);
+    for (let i = 0; i < 30_000; i++) {
+      const transaction = store.beginWrite();
+      transaction.put(utf8(`key${i % 10_000}`), utf8("value"), 0n);
+      transaction.commit();
+    }
+    expect(quota.hasRoomFor(1)).toBe(false);
+    const job = store.compact(store.revision);
+    expect([quota.hasRoomFor(1), quota.measure()]).toEqual([true, false]);
+    while (!quota.measure());
+    const { used } = quota;
+    expect([quota.hasRoomFor(999_999 - used), quota.hasRoomFor(1_000_000 - used)]).toEqual([true, false]);
+    while (typeof job !== "string" && job.step(4096) !== "done");
+    expect(store.storedSize).toBe(used);
+  });
+});
+
+describe("--quota-auto-compaction", () => {
+  async function started(options: Partial<MemberOptions> = {}) {
+    const log = new RecordingLog();
+    const member = { quotaBackendBytes: QUOTA, quotaAutoCompaction: true, log, ...options };
+    const server = await TestMember.start({ member });
+    return { server, log, keyspace: server.member.keyspace };
+  }
+
+  test("keeps as much history as fits below the warnings, and logs what it drops", async () => {
+    const { server, log, keyspace: { store, quota } } = await started();
+    await write(server, 10, 70);
+    expect(store.compactRevision).toBe(-1);
+    for (let i = 0; i < 100; i++) {
+      await write(server, 10, 1, `key${i % 10}/`);
+      expect(quota.usedRatio).toBeWithin(0.65, 0.77);
+    }
+    const lines = log.with("completed auto quota compaction");
+    const dropped = lines.reduce((count, { fields }) => count + Number(fields["dropped-revisions"]), 0);
+    expect(dropped).toBe(store.compactRevision - 1);
+    await server.stop();
+  });
+
+  test("leaves half of the remaining quota to history when live keys take most of it", async () => {
+    const { server, keyspace: { store, quota } } = await started();
+    await write(server, 80, 80);
+    expect(store.compactRevision).toBe(-1);
+    await write(server, 80, 60);
+    expect(quota.usedRatio).toBeWithin(0.87, 0.92);
+    expect(store.revision - store.compactRevision).toBeGreaterThan(6);
+    await server.stop();
+  });
+
+  test("drops no live key: they still raise the alarm, and deleting them frees the quota", async () => {
+    const { server, keyspace: { store, quota } } = await started();
+    await expect(write(server, 200, 200)).rejects.toThrow("database space exceeded");
+    expect(store.compactRevision).toBe(-1);
+    await server.clock.advance(60_000);
+    await server.call(KV.method.deleteRange, { key: utf8("key"), rangeEnd: utf8("kez") });
+    await server.clock.advance(1000);
+    expect(quota.usedRatio).toBeLessThan(0.1);
+    await server.stop();
+  });
+
+  test("compacts before memory runs out, if that comes first", async () => {
+    const { server, keyspace: { store } } = await started({
+      quotaBackendBytes: -1,
+      memoryLimit: 24e6,
+      slabSize: 32_768,
+    });
+    const success = Array.from({ length: 100 }, (_, i) => ({
+      request: { case: "requestPut" as const, value: { key: utf8(`${i}`.padEnd(10_000)) } },
+    }));
+    for (let size = 0; size < 2 * server.member.memory.unevictableSizeMax; size += 1e6) {
+      await server.call(KV.method.txn, { success });
+      await server.clock.advance(100);
+    }
+    expect(store.revision - store.compactRevision).toBeGreaterThan(2);
+    await server.stop();
+  });
+
+  test("is the leader's duty, and keeps a cluster writable", async () => {
+    const cluster = await Cluster.start(3, { quotaBackendBytes: QUOTA, quotaAutoCompaction: true });
+    const [follower] = cluster.others(await cluster.untilLeader());
+    for (let i = 0; i < 40; i++) expect(await putAt(cluster, follower, "key", "v".repeat(8000))).toBe("done");
+    await untilEqual(cluster);
+    await cluster.stopAll();
+  });
+});
