@@ -8,9 +8,11 @@ import { DerReader, Tag } from "./der.ts";
 import { type NameConstraints, readNameConstraints } from "./name_constraints.ts";
 
 /** Object identifiers, as the hexadecimal form of their bytes. */
+const SUBJECT_KEY_ID = "551d0e";
 const KEY_USAGE = "551d0f";
 const BASIC_CONSTRAINTS = "551d13";
 const NAME_CONSTRAINTS = "551d1e";
+const AUTHORITY_KEY_ID = "551d23";
 const POLICY_CONSTRAINTS = "551d24";
 const EXTENDED_KEY_USAGE = "551d25";
 const ANY_USAGE = "551d2500";
@@ -42,6 +44,9 @@ const SECURE_SIGNATURES: ReadonlySet<string> = new Set([
   "2b6570", // Ed25519
 ]);
 
+/** The field keyIdentifier of authorityKeyIdentifier. */
+const KEY_IDENTIFIER_TAG = 0x80;
+
 const RSA_BITS_MIN = 1024;
 
 /** The keyCertSign bit in the first byte of keyUsage. */
@@ -55,6 +60,9 @@ export class ChainCertificate {
   /** Distinguished names in hexadecimal. Like Go, we compare them byte for byte. */
   readonly subject: string;
   readonly issuer: string;
+  /** The identifiers of its own key and of its issuer's, in hexadecimal; empty if it has none. They are only hints. */
+  readonly keyId: string;
+  readonly issuerKeyId: string;
   /** Whether basicConstraints says CA:TRUE. */
   readonly isCa: boolean;
   /** Whether basicConstraints and keyUsage allow it to sign certificates. Version 1 has neither, and may. */
@@ -79,6 +87,9 @@ export class ChainCertificate {
     this.holder = certificateOf(body);
     this.subject = hex(body.subject);
     this.issuer = hex(body.issuer);
+    const [keyId, issuerKeyId] = [extensions.get(SUBJECT_KEY_ID), extensions.get(AUTHORITY_KEY_ID)];
+    this.keyId = keyId === undefined ? "" : hex(new DerReader(keyId.value).take(Tag.OCTET_STRING));
+    this.issuerKeyId = hex(sequenceOf(issuerKeyId)?.takeIf(KEY_IDENTIFIER_TAG) ?? new Uint8Array());
     this.hasSecureSignature = SECURE_SIGNATURES.has(body.signatureAlgorithm);
 
     const basic = sequenceOf(extensions.get(BASIC_CONSTRAINTS));

@@ -14,10 +14,11 @@ import { forbiddenName } from "./name_constraints.ts";
 import { certificatesIn } from "./pem_files.ts";
 
 /**
- * Candidate issuers tried for one chain. The other side chooses the intermediates, and could otherwise make us check
- * signatures for minutes. Go allows 100, on a thread that blocks nothing else.
+ * Candidate issuers tried for one chain, as in Go. Few of them may be intermediates: the other side chooses those, with
+ * keys that are slow to verify, and we have no thread that blocks nothing else.
  */
-const CANDIDATES_MAX = 32;
+const CANDIDATES_MAX = 100;
+const INTERMEDIATES_MAX = 32;
 
 const UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority";
 
@@ -62,7 +63,7 @@ export class TrustAnchors {
     if (request.certificates.length === 0) return bad("no certificate");
     let shown: ChainCertificate[];
     try {
-      shown = request.certificates.slice(0, CANDIDATES_MAX).map((der) => new ChainCertificate(der));
+      shown = request.certificates.slice(0, INTERMEDIATES_MAX).map((der) => new ChainCertificate(der));
     } catch (error) {
       if (error instanceof DerError) return bad(`x509: malformed certificate: ${error.message}`);
       throw error;
@@ -83,6 +84,7 @@ class PathSearch {
   readonly #request: ChainRequest;
   readonly #nowMs: number;
   #candidateCount = 0;
+  #intermediateCount = 0;
   /** Why the first complete path was invalid. */
   #problem: Problem | undefined;
   /** Why the first candidate issuer was rejected. A certificate that did sign gives the better hint. */
@@ -103,12 +105,13 @@ class PathSearch {
 
   /** Whether `path` (leaf first) can be continued to a valid one. */
   #extend(path: readonly ChainCertificate[]): boolean {
-    const { issuer } = path.at(-1)!;
-    for (const anchor of this.#anchors.withSubject(issuer)) {
+    const child = path.at(-1)!;
+    for (const anchor of likeliestFirst(this.#anchors.withSubject(child.issuer), child)) {
       if (this.#hasIssued(anchor, path) && this.#isValid([...path, anchor])) return true;
     }
-    return this.#intermediates.some((parent) =>
-      parent.subject === issuer && parent.isCa && this.#hasIssued(parent, path) && this.#extend([...path, parent])
+    const parents = this.#intermediates.filter(({ subject, isCa }) => subject === child.issuer && isCa);
+    return likeliestFirst(parents, child).some((parent) =>
+      ++this.#intermediateCount <= INTERMEDIATES_MAX && this.#hasIssued(parent, path) && this.#extend([...path, parent])
     );
   }
 
@@ -129,6 +132,15 @@ class PathSearch {
     this.#problem ??= problem;
     return problem === undefined;
   }
+}
+
+/**
+ * Go's order: the key identifiers match, only one side has one, they differ. A bundle may hold hundreds of CAs with one
+ * subject, since kubeadm names them all etcd-ca.
+ */
+function likeliestFirst(parents: readonly ChainCertificate[], { issuerKeyId }: ChainCertificate): ChainCertificate[] {
+  const rankOf = ({ keyId }: ChainCertificate): number => keyId === issuerKeyId ? 0 : keyId && issuerKeyId ? 2 : 1;
+  return parents.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
 /** The checks that need no other certificate. */

@@ -123,6 +123,20 @@ async function threeLevels(
   return pick(root, middle, await leaf(middle));
 }
 
+const keyId = (id: number): x509.Extension => extension("2.5.29.14", false, der(0x04, [id]));
+const issuerKeyId = (id: number): x509.Extension => extension("2.5.29.35", false, der(0x30, der(0x80, [id])));
+
+/** Root CAs that share a subject, as kubeadm's do, and a leaf of the last. */
+async function namesakes(count: number, kind: "identified" | "anonymous"): Promise<Built> {
+  const subject = `CN=etcd-ca ${serialNumber}`, roots: Made[] = [];
+  for (let id = 1; id <= count; id++) {
+    roots.push(await ca({ subject, extensions: kind === "identified" ? [keyId(id)] : [] }));
+  }
+  return [roots, [
+    await leaf(roots.at(-1), { extensions: [names(), ...kind === "identified" ? [issuerKeyId(count)] : []] }),
+  ]];
+}
+
 const fullChain = (root: Made, middle: Made, own: Made): Built => [[root], [own, middle]];
 
 /** The third column is the verdict on a server, where it differs from that on a client. */
@@ -178,6 +192,13 @@ const FORMS: readonly (readonly [string, Verdict, () => Promise<Built>, boolean?
     const second = await ca({ subject: first.own.subject });
     return [[first, second], [await leaf(second)]];
   }],
+  ["the last of 120 CAs with one subject, by its key identifier", "accepted", () => namesakes(120, "identified")],
+  ["the last of 40 CAs with one subject and no key identifiers", "accepted", () => namesakes(40, "anonymous")],
+  [
+    "a CA whose key identifier is not the one in the leaf",
+    "accepted",
+    () => direct({ extensions: [names(), issuerKeyId(1)] }, { extensions: [keyId(2)] }),
+  ],
   ["an untrusted CA with the subject of the trusted one", "unknown ca", async () => {
     const root = await ca();
     const namesake = await ca({ subject: root.own.subject });
