@@ -37,7 +37,8 @@ export async function openArchive(
   console: Console,
   isPatient = true,
 ): Promise<Archive> {
-  const plain = openObjects(address, keyFile, console.environment);
+  const onRetry = (reason: string): void => console.error(`${address}: ${reason}\nRetrying; Ctrl-C gives up.\n`);
+  const plain = openObjects(address, keyFile, console.environment, onRetry);
   const objects = isPatient ? new PatientObjects(plain, console) : plain;
   const archive = new Archive({
     objects,

@@ -12,21 +12,19 @@ import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 const KEY_SIZE = 32;
 
-/** `keyFile` is empty where nothing is encrypted. Throws a CommandError. */
+/** `keyFile` is empty where nothing is encrypted. `onRetry` gets the reason when an outage begins. Throws a CommandError. */
 export function openObjects(
   address: string,
   keyFile: string,
   environment: Readonly<Record<string, string | undefined>>,
+  onRetry: (reason: string) => void,
 ): Objects {
-  const objects = openPlain(address, environment);
-  return keyFile === "" ? objects : new SealedObjects(objects, readKey(keyFile));
-}
-
-function openPlain(address: string, environment: Readonly<Record<string, string | undefined>>): Objects {
   const problem = backupUrlProblem(address);
   if (problem !== undefined) throw new CommandError(ExitCode.BAD_ARGUMENTS, problem);
-  if (address.startsWith("s3:")) return new S3Objects(address, environment);
-  return new DirectoryObjects(systemDisk, resolve(fileURLToPath(address)), randomUUID());
+  const objects = address.startsWith("s3:")
+    ? new S3Objects(address, environment, { onRetry })
+    : new DirectoryObjects(systemDisk, resolve(fileURLToPath(address)), randomUUID());
+  return keyFile === "" ? objects : new SealedObjects(objects, readKey(keyFile));
 }
 
 function readKey(path: string): Uint8Array {

@@ -41,7 +41,12 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     historyOf: (cluster) => historyOf(dataDirectory, cluster),
     log,
     source,
-    objects: openObjects(flags.string("to"), flags.string("backup-key-file"), console.environment),
+    objects: openObjects(
+      flags.string("to"),
+      flags.string("backup-key-file"),
+      console.environment,
+      (error) => log.warn("retrying a request to the object store", { error }),
+    ),
     walDirectory: flags.string("wal-dir") || join(dataDirectory, "member", "wal"),
     databasePath: join(dataDirectory, "member", "snap", "db"),
     workDirectory: flags.string("work-dir") || join(dataDirectory, "backup"),

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
+import { Backoff } from "../../base/backoff.ts";
 import { ObjectsError } from "../objects.ts";
 import type { Environment, HttpResponse } from "../outbound/mod.ts";
 import { CredentialCache } from "./s3_credential_cache.ts";
@@ -86,6 +87,7 @@ export class S3Bucket {
   /** The result of `read` for the response. An ObjectsError of kind "away", also from `read`, causes a retry. */
   async request<T>(request: S3Request, read: (response: HttpResponse) => T): Promise<T> {
     const { attemptsMax, firstContactAttemptsMax, firstPauseMs, pauseMsMax, durationMsMax } = this.#retries;
+    const backoff = new Backoff(firstPauseMs, pauseMsMax);
     let deadlineMs: number | undefined;
     for (let attempt = 1;; attempt++) {
       try {
@@ -102,7 +104,7 @@ export class S3Bucket {
           this.#reportedMs = performance.now();
           this.#retries.onRetry?.(error.message);
         }
-        await sleep(Math.min(pauseMsMax, firstPauseMs * 2 ** (attempt - 1)) * (1 + Math.random()) / 2);
+        await sleep(backoff.next() * (1 + Math.random()) / 2);
       }
     }
   }

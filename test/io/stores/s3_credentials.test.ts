@@ -85,6 +85,7 @@ const SOURCES: Record<string, Scenario> = {
   },
 };
 
+const LIST_BUCKET = join(import.meta.dir, "list_bucket.ts");
 const LISTED = "listed";
 const everySource = (result: string) => Object.fromEntries(Object.keys(SOURCES).map((name) => [name, result]));
 
@@ -123,7 +124,7 @@ async function listWith(
       };
       return Object.fromEntries(Object.entries(all).map(([name, text]) => [name, substitute(text)]));
     });
-    const command = [process.execPath, join(import.meta.dir, "list_bucket.ts"), JSON.stringify(environments)];
+    const command = [process.execPath, LIST_BUCKET, JSON.stringify(environments)];
     const child = Bun.spawn(command, { env: {}, stderr: "pipe" });
     expect(await new Response(child.stderr).text()).toBe("");
     const results: string[] = await new Response(child.stdout).json();
@@ -172,6 +173,24 @@ test("every source reaches an https endpoint through the proxy, and verifies it 
   expect(await list(ca.certificate)).toEqual(everySource(LISTED));
   expect(await list((await Authority.create("other")).certificate))
     .toEqual(everySource(expect.stringContaining("cannot verify the certificate of issuer.test")));
+});
+
+test("NODE_EXTRA_CA_CERTS adds CAs for a store, unless AWS_CA_BUNDLE is set", async () => {
+  const [ca, other] = [await Authority.create("extra"), await Authority.create("other")];
+  using store = await S3Server.start(await ca.issue("", { names: ["127.0.0.1"] }));
+  store.contents.set(`${LISTED}/a`, new Uint8Array());
+  const HOME = mkdtempSync(join(tmpdir(), "keelson-extra-"));
+  try {
+    const [extra, bundle] = [join(HOME, "extra.crt"), join(HOME, "bundle.crt")];
+    writeFileSync(extra, ca.certificate);
+    writeFileSync(bundle, other.certificate);
+    const env = { ...CREDENTIALS, HOME, AWS_ENDPOINT_URL: store.url, NODE_EXTRA_CA_CERTS: extra };
+    const command = [process.execPath, LIST_BUCKET, JSON.stringify([env, { ...env, AWS_CA_BUNDLE: bundle }])];
+    expect(await new Response(Bun.spawn(command, { env }).stdout).json())
+      .toEqual([LISTED, expect.stringContaining("cannot verify the certificate")]);
+  } finally {
+    rmSync(HOME, { recursive: true });
+  }
 });
 
 test("a source that refuses, or is misconfigured, is an error at once, and no other is tried", async () => {
