@@ -3,9 +3,9 @@
  * `npm run release -- --check` makes it a second time elsewhere, and says whether every byte is the same; with
  * `--only linux-x64` (or several, with commas) only what is for that system.
  *
- * What it needs, what is in the files and how they were tried is in docs/releases.md. In reading order: `runtimes` fetches Bun
+ * What it needs, what is in the files and how they were tried is in docs/install.md. In reading order: `runtimes` fetches Bun
  * for each system, `../executable` puts the program into it, `mac_signature` signs it, `contents` says what is inside, `archive`,
- * `packages`, `image` and `npm` wrap it.
+ * `packages`, `image` and `npm` wrap it, and `chart` packs the Helm chart.
  */
 
 import { $ } from "bun";
@@ -16,6 +16,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { buildExecutable, readCommit } from "../executable.ts";
 import { compress, packFolder, packZip } from "./archive.ts";
+import { makeChart } from "./chart.ts";
 import { billOfMaterials, findParts, licenceTexts } from "./contents.ts";
 import { imagePackages, makeImages } from "./image.ts";
 import { signForMac } from "./mac_signature.ts";
@@ -77,6 +78,7 @@ async function makeRelease(output: string): Promise<void> {
   }
   await makeNpxPackage(output, version, date);
   await makeClientPackage(output, version, date);
+  await makeChart(output, version, date);
   await writeChecksums(output);
 }
 

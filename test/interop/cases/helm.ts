@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
+import { makeChart } from "../../../src/build/release/chart.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
@@ -104,6 +105,9 @@ export const helmChart: Case = {
     const release = await Release.prepare(context);
     const lint = await release.helm("lint", "--strict", CHART);
     strictEqual(lint.code, 0, lint.stdout + lint.stderr);
+    const packed = await makeChart(context.directory, "0", new Date(0)),
+      stable = { ...EVERY_OPTION, existingSecret: "s" };
+    deepStrictEqual(await release.render(stable, packed), await release.render(stable));
     await release.expectRefusal({ size: 2 }, /size/);
     await release.expectRefusal({ replicaCount: 3 }, /replicaCount/);
     await release.expectRefusal({ replicas: 1 }, /must not be less than size/);
