@@ -1,8 +1,10 @@
 /**
  * The first thing that the executable runs, before anything else of it is loaded: JavaScriptCore reads its options from the
  * environment only, and only when a process starts. So a server starts itself again, once, with the options below: same
- * process id, arguments and files, about 10 ms later.
+ * process id, arguments and files, about 10 ms later. Where reserved memory counts as used, every command does.
  */
+
+import { readFileSync } from "node:fs";
 
 /**
  * What the operator has set stays as it is. Bun refuses to start on a name that it does not know: look at these whenever it
@@ -44,11 +46,27 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   UV_THREADPOOL_SIZE: "16",
 };
 
+/**
+ * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for compiled code and 1 as the
+ * allocator's first arena. With these an idle member reserves 0.6 GB. They are not the default because the first two are
+ * hard limits.
+ */
+export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
+  BUN_JSC_structureHeapSizeInKB: String(256 << 10),
+  BUN_JSC_jitMemoryReservationSize: String(128 << 20),
+  MIMALLOC_ARENA_RESERVE: "64MiB",
+};
+
 /** Set by the first start, so that there is no third. */
 const MARK = "KEELSON_RESTARTED";
 
-if (isProgram() && isServer(process.argv.slice(2)) && process.env[MARK] === undefined) {
-  restart();
+// Only on Linux was it tried.
+if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
+  const options = {
+    ...(isServer(process.argv.slice(2)) && RUNTIME_OPTIONS),
+    ...(areReservationsLimited(readOrEmpty) && SMALL_RESERVATIONS),
+  };
+  if (Object.keys(options).length > 0) restart(options);
 }
 delete process.env[MARK];
 // Set to 0 for another program, it would make connections insecure that do not say otherwise. Only flags may do that.
@@ -75,12 +93,24 @@ function isServer(args: readonly string[]): boolean {
     !args.some((arg) => /^--?(version|help|h)$/.test(arg));
 }
 
+/** Under vm.overcommit_memory=2, `ulimit -d` or `ulimit -v`. `read` gives "" for a missing file. */
+export function areReservationsLimited(read: (path: string) => string): boolean {
+  return read("/proc/sys/vm/overcommit_memory").trim() === "2" ||
+    /^Max (?:data size|address space) +\d/m.test(read("/proc/self/limits"));
+}
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "latin1");
+  } catch {
+    return "";
+  }
+}
+
 /** Returns only where the system cannot do it: the server then runs as it is, a little slower at first. */
-function restart(): void {
-  const environment = { ...RUNTIME_OPTIONS, ...process.env, [MARK]: "1" } as NodeJS.ProcessEnv;
+function restart(options: Readonly<Record<string, string>>): void {
+  const environment = { ...options, ...process.env, [MARK]: "1" } as NodeJS.ProcessEnv;
   const program = isExecutable() ? [] : [...process.execArgv, Bun.main];
-  // Only there was it tried.
-  if (process.platform !== "linux") return;
   // U+FFFD may stand for bytes that are not UTF-8. Passing it on would hide that from cli/raw_arguments.ts.
   const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();
   if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) return;

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RUNTIME_OPTIONS } from "../src/restart.ts";
+import { areReservationsLimited, RUNTIME_OPTIONS } from "../src/restart.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-restart-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -44,3 +44,13 @@ test("a server starts itself again with the runtime's options, and is otherwise 
   expect(await run(["--version"])).toEqual({});
   expect(await run(["get", "a"], { NODE_TLS_REJECT_UNAUTHORIZED: "0" })).toEqual({});
 }, 60_000);
+
+test.each([
+  ["0\n", "Max data size  unlimited  unlimited  bytes\nMax stack size  8388608  unlimited  bytes", false],
+  ["2\n", "", true],
+  ["1\n", "Max data size  1024000000  unlimited  bytes", true],
+  ["", "Max address space  1024000000  unlimited  bytes", true],
+  ["", "", false],
+])("with overcommit_memory %j and the limits %j, reservations are limited: %j", (mode, limits, isLimited) => {
+  expect(areReservationsLimited((path) => path.endsWith("limits") ? limits : mode)).toBe(isLimited);
+});

@@ -99,7 +99,7 @@ export interface Disk {
   list(path: string): Promise<string[]>;
   /** Undefined where nothing is there. */
   stat(path: string): Promise<FileStat | undefined>;
-  /** The space of the file system that contains `path`. */
+  /** The space of the file system that contains `path`. Where the system does not tell, `freeSize` is Infinity and `totalSize` 0. */
   space(path: string): Promise<DiskSpace>;
   /** Creates a directory (mode 0700) and its missing parents; no error if it exists. */
   makeDirectory(path: string): Promise<void>;

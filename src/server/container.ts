@@ -3,7 +3,8 @@
  * (build/release/image.ts); elsewhere nothing changes.
  */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { type Environment, FLAGS, type Settings } from "../config/mod.ts";
 
 /**
@@ -26,7 +27,16 @@ export function defaultToDataVolume(settings: Settings, environment: Environment
   const volume = environment.KEELSON_IMAGE_VOLUME;
   const name = `${settings.string("name")}.etcd`;
   if (!volume || settings.string("data-dir") !== "" || existsSync(name)) return;
-  const mountPoints = readFileSync("/proc/self/mountinfo", "utf8").split("\n").map((line) => line.split(" ")[4]);
-  if (!mountPoints.includes(volume) && !existsSync(`${volume}/${name}`)) return;
+  if (!isMountPoint(volume) && !existsSync(`${volume}/${name}`)) return;
   settings.set(FLAGS.find((flag) => flag.name === "data-dir")!, `${volume}/${name}`, "environment");
+}
+
+/** The device differs unless the volume is on the container's own file system, which only the table of mounts shows. */
+function isMountPoint(path: string): boolean {
+  try {
+    return statSync(path).dev !== statSync(dirname(path)).dev ||
+      readFileSync("/proc/self/mountinfo", "utf8").split("\n").some((line) => line.split(" ")[4] === path);
+  } catch {
+    return false;
+  }
 }

@@ -23,6 +23,7 @@ export function connectionsFor(limit: number, frontCount = 0): number {
         `${reservedMin}: \`ulimit -n\`)`,
     );
   }
+  if (limit === Infinity) return Infinity;
   return limit - Math.max(reservedMin, Math.floor(limit * DESCRIPTORS_RESERVED_FRACTION));
 }
 

@@ -1,14 +1,23 @@
 import process from "node:process";
-import { descriptorLimit } from "../io/system/mod.ts";
+import { descriptorLimit, residentSize } from "../io/system/mod.ts";
 import { withoutSecrets } from "../config/mod.ts";
 
 /** What /debug/vars tells everybody of any process, under the names that Go gives it. */
 export function processVars() {
-  const { rss, heapTotal, heapUsed } = process.memoryUsage();
+  const { heapTotal, heapUsed } = heapSizes();
   const limit = descriptorLimit();
   return {
     "cmdline": withoutSecrets(process.argv),
     "file_descriptor_limit": limit === Infinity ? 0 : limit,
-    "memstats": { Sys: rss, HeapSys: heapTotal, HeapAlloc: heapUsed },
+    "memstats": { Sys: residentSize(), HeapSys: heapTotal, HeapAlloc: heapUsed },
   };
+}
+
+/** The runtime reports them only together with the resident size, which it reads from /proc. */
+function heapSizes(): { heapTotal: number; heapUsed: number } {
+  try {
+    return process.memoryUsage();
+  } catch {
+    return { heapTotal: 0, heapUsed: 0 };
+  }
 }

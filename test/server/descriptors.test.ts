@@ -6,6 +6,7 @@ test("clients get what etcd's 150 descriptors, or an eighth of all, leave", () =
   expect(connectionsFor(151)).toBe(1);
   expect(connectionsFor(1024)).toBe(874);
   expect(connectionsFor(20_000)).toBe(17_500);
+  expect(connectionsFor(Infinity)).toBe(Infinity);
 });
 
 test("a limit that leaves none is refused", () => {

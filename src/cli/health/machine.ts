@@ -1,7 +1,7 @@
 /** This machine as a place for a member: its disk, its open files, its ports. */
 
 import { randomBytes } from "node:crypto";
-import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
+import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, statfsSync, type StatsFs, writeSync } from "node:fs";
 import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { formatDuration } from "../../base/duration.ts";
@@ -27,6 +27,7 @@ const FILE_SYSTEMS: Readonly<Record<number, string>> = {
   0x01021994: "tmpfs: its data is lost on reboot",
   0x6969: "NFS: members need a local disk",
   0xff534d42: "CIFS: members need a local disk",
+  0xfe534d42: "SMB: members need a local disk",
 };
 
 /** Writes a small file into `directory` for up to DISK_PROBE_MS_MAX, and removes it. */
@@ -61,7 +62,14 @@ export function diskFindings(directory: string): Finding[] {
       ? { severity: "fine", about, text }
       : { severity: slowMs > SYNC_MS_BAD ? "problem" : "warning", about, text, remedy },
   ];
-  const { type, bavail, blocks, bsize } = statfsSync(directory);
+  let statistics: StatsFs;
+  try {
+    statistics = statfsSync(directory);
+  } catch (error) {
+    const text = `was not checked for free space: ${(error as Error).message}`;
+    return [...findings, { severity: "warning", about, text, remedy: "monitor its free space by other means" }];
+  }
+  const { type, bavail, blocks, bsize } = statistics;
   const kind = FILE_SYSTEMS[type];
   if (kind !== undefined) {
     findings.push({ severity: "warning", about, text: `is on ${kind}`, remedy: "choose another with --data-dir" });

@@ -22,8 +22,9 @@ import type { Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { installCrc32cInstruction } from "./crc32c.ts";
 import { readDirect } from "./direct_read.ts";
+import { lockFile } from "./file_lock.ts";
 import { freeGradually } from "./gradual_free.ts";
-import { EAGAIN, EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc } from "./libc.ts";
+import { EINTR, EINVAL, ENOSYS, EOPNOTSUPP, type Libc, loadLibc, UNSUPPORTED } from "./libc.ts";
 import { readThreads } from "./read_threads.ts";
 
 const FILE_MODE = 0o600;
@@ -38,8 +39,8 @@ const O_DSYNC = process.platform === "linux" ? fs.constants.O_DSYNC : undefined;
 /** What file systems answer that know no such command, such as those of a network. Then fdatasync is all there is. */
 const WITHOUT_FLUSH: readonly number[] = [EINVAL, EOPNOTSUPP, constants.errno.ENOTSUP, constants.errno.ENOTTY];
 
-/** Errors of kernels, file systems and seccomp filters that do not allow RWF_NOWAIT. */
-const WITHOUT_CACHED_READS: readonly number[] = [ENOSYS, EOPNOTSUPP, EINVAL, constants.errno.EPERM];
+const WITHOUT_STATFS: readonly string[] = ["ENOSYS", "ENOTSUP", "EOPNOTSUPP", "EINVAL", "EPERM"];
+const NO_SIZE = { bavail: 0, blocks: 0, bsize: 0 };
 
 type SystemError = Error & { code?: string };
 
@@ -81,8 +82,8 @@ function closeDescriptor(fd: number, path: string): Promise<void> {
 class SystemFile implements File {
   path: string;
   readonly #fd: number;
-  /** The same file opened with O_DSYNC; undefined where it was opened for reading or the flag does not do. */
-  readonly #durableFd: number | undefined;
+  /** The same file opened with O_DSYNC; undefined where it was opened for reading, or the flag or a second descriptor does not work. */
+  #durableFd: number | undefined;
   readonly #libc: Libc | undefined;
   /** A plain write, truncation or allocation has happened since the last sync: O_DSYNC covers only its own range. */
   #isDirty = false;
@@ -136,7 +137,7 @@ class SystemFile implements File {
     const result = this.#libc?.readCached?.(this.#fd, target, position) ?? -ENOSYS;
     // Linux 5.9 and 5.10 return 0 for a miss, too.
     if (result > 0) return result;
-    if (WITHOUT_CACHED_READS.includes(-result)) this.#canReadCached = false;
+    if (UNSUPPORTED.includes(-result)) this.#canReadCached = false;
     // The caller's ordinary read reports any other error.
     return undefined;
   }
@@ -212,9 +213,7 @@ class SystemFile implements File {
       // Called here, not on the pool (bun:ffi has no other way): 64 MB take a fraction of a millisecond on ext4.
       const errno = this.#libc === undefined ? ENOSYS : this.#libc.fallocate(this.#fd, size);
       if (errno === 0) return;
-      if (errno !== EOPNOTSUPP && errno !== ENOSYS && errno !== EINTR) {
-        throw errnoError(errno, "fallocate", this.path);
-      }
+      if (errno !== EINTR && !UNSUPPORTED.includes(errno)) throw errnoError(errno, "fallocate", this.path);
       await this.#fillWithZeros(size);
     });
   }
@@ -257,13 +256,14 @@ class SystemFile implements File {
           "servers need file locks, which are known on Linux and macOS",
         );
       }
-      const flock = this.#libc.flock(this.#fd);
-      if (flock === EAGAIN) return false;
-      if (flock !== 0) throw errnoError(flock, "flock", this.path);
-      const description = this.#libc.lockDescription(this.#fd);
-      if (description === EAGAIN) return false;
-      if (description !== 0 && description !== EINVAL) throw errnoError(description, "lock", this.path);
-      return true;
+      const outcome = lockFile(this.#libc, this.#fd), durableFd = this.#durableFd;
+      if (typeof outcome === "number") throw errnoError(outcome, "lock", this.path);
+      // Not every server may keep to the range of such a lock.
+      if (outcome === "mandatory" && durableFd !== undefined) {
+        this.#durableFd = undefined;
+        await closeDescriptor(durableFd, this.path);
+      }
+      return outcome !== "busy";
     });
   }
 
@@ -348,8 +348,9 @@ class SystemDisk implements Disk {
   }
 
   async space(path: string): Promise<DiskSpace> {
-    const { bavail, blocks, bsize } = await run<fs.StatsFs>("statfs", path, (done) => fs.statfs(path, done));
-    // Some network file systems report no size at all.
+    // Some network file systems report no size at all, and some sandboxes have no statfs.
+    const { bavail, blocks, bsize } = await run<fs.StatsFs>("statfs", path, (done) => fs.statfs(path, done))
+      .catch((error: DiskError) => WITHOUT_STATFS.includes(error.code) ? NO_SIZE : Promise.reject(error));
     return { freeSize: blocks === 0 ? Infinity : bavail * bsize, totalSize: blocks * bsize };
   }
 
@@ -397,16 +398,13 @@ export function diskWith(libc: Libc | undefined): Disk {
   return new SystemDisk(() => Promise.resolve(libc));
 }
 
-/** What file systems answer that cannot exchange names, such as those of a network. */
-const WITHOUT_EXCHANGE: readonly number[] = [EINVAL, ENOSYS, EOPNOTSUPP];
-
 /**
  * Lets two directories, or files, of one file system change places, durably. At every moment each name stands for one of them,
  * but on a system that cannot do so at once: there `a` is missing for a moment.
  */
 export async function exchangeNames(a: string, b: string): Promise<void> {
   const errno = (await loadLibc())?.exchangeNames(a, b) ?? ENOSYS;
-  if (WITHOUT_EXCHANGE.includes(errno)) {
+  if (UNSUPPORTED.includes(errno)) {
     await systemDisk.rename(a, `${b}.exchanged`);
     await systemDisk.rename(b, a);
     await systemDisk.rename(`${b}.exchanged`, b);

@@ -11,13 +11,13 @@ import { addressReader, type Library, openLibrary, type Signature } from "./libr
 export interface Libc {
   /** Reserves `[0, size)` and extends the file to it. */
   fallocate(fd: number, size: number): number;
-  /** flock(LOCK_EX | LOCK_NB). */
-  flock(fd: number): number;
+  /** flock with LOCK_EX | LOCK_NB, or with LOCK_UN. */
+  flock(fd: number, action: "lock" | "unlock"): number;
   /**
-   * A write lock of the open file description on the whole file (fcntl F_OFD_SETLK): what etcd takes on its log on
-   * Linux, and invisible to flock. EINVAL where the kernel has none.
+   * A write lock of the open file description from `start` on (fcntl F_OFD_SETLK): what etcd takes on its WAL on Linux.
+   * EINVAL where the kernel has none.
    */
-  lockDescription(fd: number): number;
+  lockDescription(fd: number, start: bigint): number;
   /** Sends one datagram to a Unix socket; a path that begins with "@" is an abstract name. EINVAL if it is too long for one. */
   sendToUnixSocket(path: string, data: Uint8Array): number;
   /** The same, but EAGAIN instead of waiting while the receiver's queue is full. */
@@ -41,10 +41,12 @@ export interface Libc {
 }
 
 /** This system's numbers. */
-export const { EAGAIN, EINVAL, EINTR, ENOSYS, EOPNOTSUPP } = constants.errno;
+export const { EACCES, EAGAIN, EINVAL, EINTR, ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
+/** What kernels, file systems and seccomp filters return for an optional call that they do not offer. */
+export const UNSUPPORTED: readonly number[] = [ENOSYS, EOPNOTSUPP, EINVAL, EPERM];
 
-/** LOCK_EX | LOCK_NB, on Linux and macOS */
-const LOCK_NOW = 2 | 4;
+/** LOCK_EX | LOCK_NB, and LOCK_UN, on Linux and macOS */
+const FLOCK_OPERATIONS = { lock: 2 | 4, unlock: 8 };
 /** F_OFD_SETLK */
 const SET_DESCRIPTION_LOCK = 37;
 const WRITE_LOCK = 1;
@@ -157,10 +159,11 @@ function linuxLibc(
   };
   return {
     fallocate: (fd, size) => outcome(symbols.fallocate(fd, 0, 0n, BigInt(size))),
-    flock: (fd) => outcome(symbols.flock(fd, LOCK_NOW)),
-    lockDescription(fd) {
-      const lock = new Uint8Array(STRUCT_FLOCK_SIZE);
-      new DataView(lock.buffer).setInt16(0, WRITE_LOCK, true);
+    flock: (fd, action) => outcome(symbols.flock(fd, FLOCK_OPERATIONS[action])),
+    lockDescription(fd, start) {
+      const lock = new Uint8Array(STRUCT_FLOCK_SIZE), view = new DataView(lock.buffer);
+      view.setInt16(0, WRITE_LOCK, true);
+      view.setBigInt64(8, start, true);
       return outcome(symbols.fcntl(fd, SET_DESCRIPTION_LOCK, lock));
     },
     sendToUnixSocket: (path, data) => sendDatagram(path, data, NO_SIGNAL),
@@ -188,7 +191,7 @@ function linuxLibc(
 export function macLibc(symbols: Library<keyof typeof MAC_SYMBOLS>, readNumber: (address: unknown) => number): Libc {
   const outcome = (result: unknown) => result === -1 ? readNumber(symbols.__error()) : 0;
   return {
-    flock: (fd) => outcome(symbols.flock(fd, LOCK_NOW)),
+    flock: (fd, action) => outcome(symbols.flock(fd, FLOCK_OPERATIONS[action])),
     flushDrive: (fd) => outcome(symbols.fcntl(fd, FULL_SYNC)),
     lockDescription: () => EINVAL,
     fallocate: () => ENOSYS,

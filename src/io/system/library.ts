@@ -51,15 +51,20 @@ function denoDefinition([args, result]: Signature): unknown {
 }
 
 /**
- * Throws an Error that names the likely setting if the system denies executable memory. Bun then runs without its JIT
+ * Throws an Error that names the likely setting if the runtime has got no executable memory. Bun then runs without its JIT
  * compiler, and cannot call the C library, through which a member locks its files.
  */
 export async function requireExecutableMemory(): Promise<void> {
   if (process.platform !== "linux") return;
   const problem = await openLibrary("libc.so.6", { getpid: [[], "i32"] }).then(() => "", (error) => String(error));
   if (!problem.includes("requires the JIT")) return;
+  // restart.ts sets this variable where reserved memory is limited.
+  const shortage = process.env["BUN_JSC_jitMemoryReservationSize"] === undefined
+    ? ""
+    : "a member reserves about 600 MB at startup, so raise `ulimit -d` and `ulimit -v`, or with " +
+      "vm.overcommit_memory=2 raise vm.overcommit_ratio or add swap; otherwise ";
   throw new Error(
-    "this process may not allocate executable memory, which the JavaScript runtime needs: " +
+    `this process cannot allocate executable memory, which the JavaScript runtime needs: ${shortage}` +
       "set MemoryDenyWriteExecute=no in the systemd unit, or allow execmem in the SELinux policy",
   );
 }

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
-import { loadLibc } from "./libc.ts";
+import process from "node:process";
+import { EPERM, loadLibc } from "./libc.ts";
 
 const ENOMEM = 12;
-const EPERM = 1;
 
 /** Keeps the memory of this process from being swapped out. Rejects, with the remedy, if the system does not allow it. */
 export async function lockMemory(): Promise<void> {
@@ -42,4 +42,13 @@ export function unchangedMappings(mappings: string, path: string): { address: nu
     found.push({ address, size: parseInt(end!, 16) - address });
   }
   return found;
+}
+
+/** Bytes. The runtime reads the resident size from /proc; without that, the peak has to do. */
+export function residentSize(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return process.resourceUsage().maxRSS * 1024;
+  }
 }

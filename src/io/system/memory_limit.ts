@@ -3,10 +3,6 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 
-/** The kernel throttles a cgroup above memory.high, and kills it above the others. */
-const V1_LIMIT_FILES = ["memory.limit_in_bytes"];
-const V2_LIMIT_FILES = ["memory.max", "memory.high"];
-
 /** Bytes: the physical memory, or the limit of the process's cgroup if that is lower. */
 export function memoryLimit(): number {
   return Math.min(totalmem(), cgroupMemoryLimit(readOrEmpty));
@@ -26,10 +22,13 @@ export function cgroupMemoryLimit(read: (path: string) => string): number {
     const prefix = unescaped(root).replace(/\/?$/, "/");
     const names = `${group}/`.startsWith(prefix) ? group.slice(prefix.length).split("/").filter(Boolean) : [];
     for (let depth = 0; depth <= names.length; depth++) {
-      for (const file of isV2 ? V2_LIMIT_FILES : V1_LIMIT_FILES) {
-        const size = Number(read([unescaped(mountPoint), ...names.slice(0, depth), file].join("/")));
-        if (size > 0) limit = Math.min(limit, size);
-      }
+      const readHere = (file: string): string =>
+        read([unescaped(mountPoint), ...names.slice(0, depth), file].join("/"));
+      // The kernel throttles a cgroup above memory.high. Version 1 also tells the limit of ancestors that the mount hides.
+      const sizes = isV2
+        ? [readHere("memory.max"), readHere("memory.high")]
+        : [readHere("memory.limit_in_bytes"), /^hierarchical_memory_limit (\d+)$/m.exec(readHere("memory.stat"))?.[1]];
+      limit = Math.min(limit, ...sizes.map(Number).filter((size) => size > 0));
     }
   }
   // Version 1 writes "no limit" as a number just below 2^63.

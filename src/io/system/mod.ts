@@ -11,7 +11,7 @@
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, cached_read, libc, crc32c, crc32c_code, init_daemon, journal, read_threads, disk, net/, clock, entropy, crypto, threads, password_worker, passwords, faults, zstd.
+ * Read: library, cached_read, libc, crc32c, crc32c_code, init_daemon, journal, read_threads, file_lock, disk, net/, clock, entropy, crypto, threads, password_worker, passwords, faults, zstd.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";
@@ -19,7 +19,7 @@ export { exchangeNames, systemDisk } from "./disk.ts";
 export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";
-export { dropStartupCode, lockMemory } from "./memory.ts";
+export { dropStartupCode, lockMemory, residentSize } from "./memory.ts";
 export { memoryLimit } from "./memory_limit.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
 export { bunNetwork, nodeNetwork, systemNetwork } from "./net/mod.ts";

@@ -3,7 +3,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import process from "node:process";
-import { descriptorLimit } from "../../io/system/mod.ts";
+import { descriptorLimit, residentSize } from "../../io/system/mod.ts";
 import { counter, gauge, type Metric } from "../prometheus/mod.ts";
 
 /** Linux counts time in hundredths of a second for programs, on every machine. */
@@ -32,7 +32,7 @@ export class ProcessMetrics {
         "Total user and system CPU time spent in seconds.",
         (user + system) / 1e6,
       ),
-      gauge("process_resident_memory_bytes", "Resident memory size in bytes.", process.memoryUsage.rss()),
+      gauge("process_resident_memory_bytes", "Resident memory size in bytes.", residentSize()),
       gauge(
         "process_start_time_seconds",
         "Start time of the process since unix epoch in seconds.",
@@ -40,19 +40,25 @@ export class ProcessMetrics {
       ),
       ...memoryMetrics(),
       ...networkMetrics(),
-      ...(limit === Infinity ? [] : [
+      ...(descriptors === 0 ? [] : [
         gauge("process_open_fds", "Number of open file descriptors.", descriptors),
-        gauge("process_max_fds", "Maximum number of open file descriptors.", limit),
         gauge("os_fd_used", "The number of used file descriptors.", descriptors),
+      ]),
+      ...(limit === Infinity ? [] : [
+        gauge("process_max_fds", "Maximum number of open file descriptors.", limit),
         gauge("os_fd_limit", "The file descriptor limit.", limit),
       ]),
     ];
   }
 
-  /** Newer kernels say the number as the size of the directory; on others a recent count has to do. */
+  /** Newer kernels say the number as the size of the directory; on others a recent count has to do. 0: unknown. */
   #descriptors(): number {
-    const { size } = statSync("/proc/self/fd", { throwIfNoEntry: false }) ?? { size: 0 };
-    if (size > 0) return size;
+    try {
+      const { size } = statSync("/proc/self/fd");
+      if (size > 0) return size;
+    } catch {
+      return 0;
+    }
     const nowMs = performance.now();
     if (nowMs - this.#countedMs > DESCRIPTORS_AGE_MS) {
       this.#countedMs = nowMs;

@@ -13,6 +13,10 @@ const CASES: [about: string, mounts: string, groups: string, files: Record<strin
   ["systemd's MemoryHigh", V2, "0::/a", { "/cg/a/memory.max": "max\n", "/cg/a/memory.high": "4096\n" }, 4096],
   ["v1 on a host", v1("/"), "4:memory:/a\n1:cpu:/b", { "/cg/memory/a/memory.limit_in_bytes": "4096\n" }, 4096],
   ["a container of v1", v1("/pod/a"), "4:memory:/pod/a", { "/cg/memory/memory.limit_in_bytes": "4096\n" }, 4096],
+  ["a hidden parent of v1, as of an ECS task", v1("/task/a"), "4:memory:/task/a", {
+    "/cg/memory/memory.limit_in_bytes": "9223372036854771712",
+    "/cg/memory/memory.stat": "cache 0\nhierarchical_memory_limit 4096\nhierarchical_memsw_limit 1024\n",
+  }, 4096],
   [
     "v1 without a limit",
     v1("/"),

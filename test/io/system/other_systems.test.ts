@@ -1,13 +1,13 @@
-/** The disk as it is on macOS, with Linux's own locks, and on Windows: no machine here starts the real ones. */
+/** The disk as it is on macOS, with Linux's own locks, on Windows and on SMB: no machine here has the real ones. */
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { diskWith } from "../../../src/io/system/disk.ts";
-import { macLibc } from "../../../src/io/system/libc.ts";
+import { type Libc, loadLibc, macLibc } from "../../../src/io/system/libc.ts";
 import { openLibrary } from "../../../src/io/system/library.ts";
 
-const { EIO, ENOTSUP, EAGAIN } = constants.errno;
+const { EACCES, EIO, ENOTSUP, EAGAIN } = constants.errno;
 
 test("on macOS every sync empties the drive's cache, space is written, and locks exclude others", async () => {
   const { flock } = await openLibrary("libc.so.6", { flock: [["i32", "i32"], "i32"] });
@@ -53,4 +53,57 @@ test("on Windows a server says that it cannot run there", async () => {
   const file = await diskWith(undefined).open(import.meta.path);
   expect(file.tryLock()).rejects.toThrow("servers need file locks, which are known on Linux and macOS");
   await file.close();
+});
+
+test("on SMB, where both kinds of lock collide, one lock beyond the data excludes Keelson and etcd", async () => {
+  // As flock(2) describes it under "CIFS details". Every lock here reaches to the end of the file.
+  let holder: { fd: number; kind: string; start: bigint } | undefined;
+  const take = (fd: number, kind: string, start: bigint): number => {
+    holder ??= { fd, kind, start };
+    return holder.fd === fd && holder.kind === kind ? 0 : EACCES;
+  };
+  const libc: Libc = {
+    ...(await loadLibc())!,
+    flock: (fd, action) => action === "lock" ? take(fd, "flock", 0n) : (holder = undefined, 0),
+    lockDescription: (fd, start) => take(fd, "description", start),
+  };
+  const directory = mkdtempSync(join(tmpdir(), "keelson-smb-")), path = join(directory, "file");
+  const descriptorCount = () =>
+    readdirSync("/proc/self/fd").filter((fd) => {
+      try {
+        return readlinkSync(`/proc/self/fd/${fd}`) === path;
+      } catch {
+        return false;
+      }
+    }).length;
+  try {
+    const file = await diskWith(libc).open(path, { write: true, create: true });
+    expect(await file.tryLock()).toBe(true);
+    expect(holder!.start).toBeGreaterThan(2 ** 53);
+    expect(descriptorCount()).toBe(1);
+    await file.writeDurable(Uint8Array.of(65), 0);
+    expect(readFileSync(path, "utf8")).toBe("A");
+    const second = await diskWith(libc).open(path, { write: true });
+    expect(await second.tryLock()).toBe(false);
+    await Promise.all([file.close(), second.close()]);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test("on a local disk, an OFD lock of another process is not taken for a collision", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "keelson-lock-")), path = join(directory, "file");
+  const libc = (await loadLibc())!;
+  // As etcd locks its WAL.
+  const asEtcd = diskWith({ ...libc, flock: () => 0 });
+  try {
+    const files = [
+      await asEtcd.open(path, { write: true, create: true }),
+      await diskWith(libc).open(path, { write: true }),
+    ];
+    expect([await files[0].tryLock(), await files[1].tryLock()]).toEqual([true, false]);
+    await Promise.all(files.map((file) => file.close()));
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 });

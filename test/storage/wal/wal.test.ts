@@ -2,6 +2,8 @@ import { expect, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert.ts";
 import { concatBytes, equalBytes } from "../../../src/base/bytes.ts";
 import { WAL_WRITE_SIZE_MAX } from "../../../src/storage/wal/limits.ts";
+import { type Disk, DiskError } from "../../../src/io/disk.ts";
+import { forwardedDisk, forwardedFile } from "../../../src/io/disk_forward.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { Entry } from "../../../src/cluster/raft/mod.ts";
 import { Wal, WalError, type WalVisitor } from "../../../src/storage/wal/mod.ts";
@@ -226,4 +228,28 @@ test("appends of large entries write zeros ahead, but not beyond the segment, an
   const visitor = collect();
   const { tail } = await Wal.open(disk.crash({ seed: 2 }), { ...openOptions, segmentSize }, visitor);
   expect([...visitor.entries, ...tail]).toEqual(entries);
+});
+
+test("a WAL is created and locked where a directory with an open file cannot be renamed, as on SMB", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  let openCount = 0;
+  const share: Disk = {
+    ...forwardedDisk(disk),
+    async open(path, options) {
+      const file = await disk.open(path, options);
+      openCount++;
+      return { ...forwardedFile(file), close: () => (openCount--, file.close()) };
+    },
+    rename: (from, to) =>
+      from === "wal.tmp" && openCount > 0
+        ? Promise.reject(new DiskError("EACCES", "rename", from, "permission denied"))
+        : disk.rename(from, to),
+  };
+  const wal = await Wal.create(share, { ...options, metadata });
+  await wal.append(state(1), [entry(1, 10)], true);
+  await expect(Wal.open(disk, openOptions, collect())).rejects.toThrow(WalError);
+  await wal.close();
+  const visitor = collect();
+  await Wal.open(disk, openOptions, visitor);
+  expect(visitor.entries).toEqual([entry(1, 10)]);
 });
