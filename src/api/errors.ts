@@ -3,7 +3,7 @@
  * Source: etcd 3.7.1, rpctypes.
  */
 import type { ApplyError } from "../state/apply/mod.ts";
-import { Code, RpcError, tryLater } from "../transport/rpc/call/mod.ts";
+import { Code, RESPONSE_DROPPED, RESULT_TOO_LARGE, RpcError } from "../transport/rpc/call/mod.ts";
 import type {
   DowngradeError,
   LoginError,
@@ -65,14 +65,6 @@ export const ApiError = {
     Code.UNAVAILABLE,
     "keelson: this member's data differs from that of the majority; it serves again after it is repaired",
   ),
-  /** Ours, both of them: the client's connection has no share left of what the process may hold (see base/budget). */
-  RESPONSES_TOO_LARGE: tryLater(
-    "keelson: too much response data is waiting for slow clients; retry, or ask for fewer keys with a limit",
-  ),
-  ANSWER_TOO_LARGE: new RpcError(
-    Code.RESOURCE_EXHAUSTED,
-    "keelson: the request was applied, but its response was dropped: too much response data is waiting for slow clients",
-  ),
 } as const;
 export type ApiError = RpcError;
 
@@ -89,7 +81,7 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   // Two that no client's request comes to.
   invalid_request: new RpcError(Code.INVALID_ARGUMENT, "keelson: this request is in the WAL, but it is invalid"),
   password_not_hashed: new RpcError(Code.INVALID_ARGUMENT, "keelson: this password is in the WAL in plain text"),
-  answer_too_large: ApiError.ANSWER_TOO_LARGE,
+  answer_too_large: RESPONSE_DROPPED,
   root_user_not_exist: etcdError(Code.FAILED_PRECONDITION, "root user does not exist"),
   root_role_not_exist: etcdError(Code.FAILED_PRECONDITION, "root user does not have root role"),
   user_exists: etcdError(Code.FAILED_PRECONDITION, "user name already exists"),
@@ -219,7 +211,7 @@ const FROM_READ: Record<ReadError, RpcError> = {
   ...FROM_APPLY,
   ...FROM_MEMBER,
   // It changed nothing, so it may be tried again.
-  answer_too_large: ApiError.RESPONSES_TOO_LARGE,
+  answer_too_large: RESULT_TOO_LARGE,
 };
 
 export function fromRead(error: ReadError): RpcError {

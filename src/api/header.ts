@@ -1,10 +1,10 @@
 import { type BodyPart, DeferredCopy, type SmallRange, writeSmallRange } from "../state/apply/mod.ts";
-import { Reservation } from "../transport/admission/mod.ts";
+import { Reservation, Use } from "../transport/admission/mod.ts";
 import { WireWriter } from "../base/varint.ts";
-import type { UnaryCall } from "../transport/rpc/call/mod.ts";
+import { RESPONSE_DROPPED, type UnaryCall } from "../transport/rpc/call/mod.ts";
 import type { StateFacade } from "../member/mod.ts";
 import { type Part, Parts } from "../transport/wire/mod.ts";
-import { ApiError, fromApply } from "./errors.ts";
+import { fromApply } from "./errors.ts";
 import { fail } from "./request.ts";
 
 /** One buffer for all small responses: a reply is copied before the next one is written. */
@@ -24,7 +24,9 @@ export function replyWithHeader(
   if (!isReady(body)) return replyAfterReads(call, facade, revision, body, answer);
   scratch.reset();
   facade.writeHeader(scratch, revision);
-  if (!isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], answer);
+  // A copy would leave its reservation behind, and the next response could take the same room.
+  const mustHold = answer !== undefined && call.budget.isTight === true && sizeOf(body) > UNCOUNTED_SIZE_MAX;
+  if (mustHold || !isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], answer);
   for (const part of body) scratch.raw(part as Uint8Array);
   call.reply(scratch.view());
   answer?.end();
@@ -57,12 +59,12 @@ function replyAfterReads(
   body: readonly BodyPart[],
   answer: Reservation | undefined,
 ): void {
-  const held = answer ?? new Reservation(call.budget);
+  const held = answer ?? owedReservation(call);
   const copies = body.filter((part) => part instanceof DeferredCopy);
   for (const copy of copies) held.keep(copy);
-  if (answer === undefined && !held.tryHold(copies.reduce((sum, { size }) => sum + size, 0))) {
+  if (answer === undefined && !held.tryHold(sizeOf(copies))) {
     held.end();
-    return fail(call, ApiError.ANSWER_TOO_LARGE);
+    return fail(call, RESPONSE_DROPPED);
   }
   void Promise.all(copies.map(({ wait }) => wait ?? Promise.resolve())).then(() => {
     if (copies.every(({ isComplete }) => isComplete)) {
@@ -81,10 +83,23 @@ function isSmall(body: readonly Part[]): boolean {
 
 function replyWithParts(call: UnaryCall, parts: readonly Part[], answer: Reservation | undefined): void {
   if (answer !== undefined) return call.replyBody(new Parts(parts, answer));
-  const reservation = new Reservation(call.budget);
+  const reservation = owedReservation(call);
   const message = new Parts(parts, reservation);
   if (reservation.tryHold(message.size)) call.replyBody(message);
-  else fail(call, ApiError.ANSWER_TOO_LARGE);
+  else fail(call, RESPONSE_DROPPED);
+}
+
+/** For a result that exists already. */
+function owedReservation(call: UnaryCall): Reservation {
+  const reservation = new Reservation(call.budget, Use.RESULT);
+  reservation.isOwed = true;
+  return reservation;
+}
+
+export function sizeOf(body: readonly BodyPart[]): number {
+  return body.reduce((sum, part) => sum + (part instanceof Uint8Array ? part.length : part.size), 0);
 }
 
 const SMALL_PART_SIZE_MAX = 256 * 1024;
+/** The cost of its call covers a response up to this size. */
+const UNCOUNTED_SIZE_MAX = 1024;

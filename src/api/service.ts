@@ -23,6 +23,7 @@ export type ServiceMethod =
     readonly kind: "unary";
     readonly path: string;
     readonly access: Access;
+    readonly mayBlock?: true;
     handle(call: UnaryCall, request: Uint8Array, caller: Caller): Done;
   }
   | {

@@ -5,9 +5,11 @@
  * millisecond): then ticks, appends and other requests get their turn.
  */
 export const JOB_STEP_BUDGET = 4096;
+/** The largest `--max-request-bytes`: a member of either kind reads at most 512 MiB in one message from a peer. */
+export const REQUEST_SIZE_MAX = 511 * 1024 * 1024;
 /** etcd's allowance beyond `--max-request-bytes` for a watch response before it is fragmented, and for a received message. */
 export const WATCH_FRAGMENT_OVERHEAD = 512 * 1024;
-/** Milliseconds a connection may take to send a request's header block, or stay idle before it (etcd: 5 min for the former); then it is closed. */
+/** Milliseconds a connection may take to send a request's header block, as in etcd; then it is closed. */
 export const HTTP_HEADER_TIMEOUT_MS = 5 * 60 * 1000;
 /** Bytes of a database snapshot that are read, hashed and queued at once. */
 export const SNAPSHOT_BLOCK_SIZE = 256 * 1024;

@@ -6,24 +6,36 @@ import {
   type ClientLimits,
   RPC_BUFFERED_BYTES_MAX,
 } from "../transport/admission/mod.ts";
+import { REQUEST_SIZE_MAX } from "../base/limits.ts";
 import type { Logger } from "../io/log.ts";
 import type { Settings } from "./flags/mod.ts";
+
+/** What the result of one operation of a transaction may hold: a copy of its records, and the operation itself. */
+const OPERATION_RESULT_SIZE = 72 * 1024;
 
 export interface BudgetSettings {
   readonly bytesMax: number;
   readonly limits: Required<ClientLimits>;
 }
 
-/** Throws an Error for a bound within which nobody could be served. */
+/** Throws an Error for a limit that cannot be honored. */
 export function readBudget(settings: Settings): BudgetSettings {
   const bound = (name: string) => settings.number(name) || Infinity;
   const bytesMax = settings.number("max-buffered-bytes") || RPC_BUFFERED_BYTES_MAX;
   if (bytesMax < BUFFERED_BYTES_MIN) {
     throw new Error(`--max-buffered-bytes must be at least ${BUFFERED_BYTES_MIN}, or 0 for its default`);
   }
+  const requestSizeMax = settings.number("max-request-bytes");
+  if (requestSizeMax > REQUEST_SIZE_MAX) {
+    throw new Error(
+      `--max-request-bytes must be at most ${REQUEST_SIZE_MAX}: members cannot replicate larger requests`,
+    );
+  }
   return {
     bytesMax,
     limits: {
+      // Room for the largest value with its copies, and for the longest transaction.
+      resultExcessMax: 4 * requestSizeMax + OPERATION_RESULT_SIZE * settings.number("max-txn-ops"),
       connectionsMax: bound("max-connections"),
       callsMax: bound("max-calls"),
       requestsMax: bound("max-requests-per-second"),

@@ -35,6 +35,8 @@ export interface HttpAppOptions extends AccessOptions {
   readonly descriptors: readonly DescService[];
   /** Largest request message: `--max-request-bytes` and half a MiB. */
   readonly maxRequestSize: number;
+  /** `--max-txn-ops`, which the limits for JSON follow. */
+  readonly txnOperationsMax?: number;
   /** `--enable-grpc-gateway` */
   readonly hasGateway: boolean;
   /** The page for people at /console/. Default: there is none. */

@@ -1,11 +1,15 @@
 import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
 import type { BudgetShare, ClientJob, Scheduler } from "../transport/admission/mod.ts";
+import { EMPTY_BYTES } from "../base/bytes.ts";
 import { HTTP_READ_SIZE } from "./connect/mod.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
 
 /** Milliseconds for an answer to a client that has closed its half of such a connection. Then it counts as gone. */
 const HTTP_LAST_ANSWER_MS = 100;
+
+/** Bytes given to the stream at once, so that the progress of a slow client through a large write can be seen. */
+const HTTP_WRITE_SIZE = 256 * 1024;
 
 /** The callback that node's streams pass to a write. */
 type Callback = (error?: Error | null) => void;
@@ -20,6 +24,10 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   readonly budget: BudgetShare;
   /** A request is being served, and nothing of its answer has been written. */
   isAnswerDue = false;
+  /** The response has no known length, so it may be a watch, whose client may pause for as long as it likes. */
+  mayStall = false;
+  /** Bytes passed on to node so far. */
+  bytesRead = 0;
   readonly #stream: ByteStream;
   readonly #scheduler: Scheduler;
 
@@ -54,6 +62,11 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   /** Bytes given to the stream so far. */
   get bytesWritten(): number {
     return this.#bytesWritten;
+  }
+
+  /** Whether the reader would take more input, and none has arrived. */
+  get wantsInput(): boolean {
+    return this.#input.length === 0 && !this.#isFull && !this.#isHeld;
   }
 
   /** Holds all input back until `releaseInput`, even if the reader asks for it. */
@@ -145,6 +158,7 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
       const { buffer, byteOffset, length } = this.#input;
       const size = Math.min(length, HTTP_READ_SIZE);
       this.#input = this.#input.subarray(size);
+      this.bytesRead += size;
       this.#isFull = !this.push(Buffer.from(buffer, byteOffset, size));
     }
     this.#isPassingOn = false;
@@ -170,9 +184,15 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
 
   override _write(chunk: Uint8Array, _encoding: unknown, callback: Callback): void {
     this.isAnswerDue = false;
-    this.#bytesWritten += chunk.length;
-    if (this.#stream.write(chunk)) callback();
-    else this.#onTaken = callback;
+    for (let rest = chunk; rest.length > 0;) {
+      const piece = rest.length <= HTTP_WRITE_SIZE ? rest : rest.subarray(0, HTTP_WRITE_SIZE);
+      rest = piece === rest ? EMPTY_BYTES : rest.subarray(HTTP_WRITE_SIZE);
+      this.#bytesWritten += piece.length;
+      if (this.#stream.write(piece)) continue;
+      this.#onTaken = () => this._write(rest, undefined, callback);
+      return;
+    }
+    callback();
   }
 
   override _writev(chunks: { chunk: Uint8Array }[], callback: Callback): void {

@@ -9,6 +9,9 @@ import { isFromBrowser } from "./access.ts";
 import type { HttpApp } from "./app.ts";
 import { applicationUrl } from "./request_head.ts";
 
+/** Bytes of a response that are copied into its stream's queue at once. */
+const WRITE_SIZE = 64 * 1024;
+
 /** Answers one exchange. `budget` is the share of its connection. Never rejects. */
 export async function serveExchange(app: HttpApp, exchange: HttpExchange, budget: MemoryBudget): Promise<void> {
   const gone = new AbortController();
@@ -127,11 +130,13 @@ async function respond(exchange: HttpExchange, response: Response, gone: AbortSi
     // The abort may come some turns after the connection is lost, and then cancels the reader.
     if (exchange.isClosed) return;
     if (done) break;
-    if (exchange.write(value)) continue;
-    await new Promise<void>((resolve) => {
-      wake = resolve;
-    });
-    wake = undefined;
+    for (let start = 0; start < value.length && !exchange.isClosed; start += WRITE_SIZE) {
+      if (exchange.write(value.subarray(start, start + WRITE_SIZE))) continue;
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+      wake = undefined;
+    }
   }
   exchange.end();
 }

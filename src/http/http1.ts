@@ -1,14 +1,14 @@
 /**
  * HTTP/1.1 on streams that the listener has accepted. node:http parses, @hono/node-server adapts, and this file adds
- * the limits that node lacks: on the time for a header block, on idle connections, and on answers to input that is not
- * HTTP.
+ * the limits that node lacks: on the time for a header block, on clients that stall, and on responses to input that
+ * is not HTTP. Idle connections stay open, as in etcd.
  */
 
 import type { Buffer } from "node:buffer";
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { getRequestListener } from "@hono/node-server";
-import { type Budget, type BudgetShare, Scheduler } from "../transport/admission/mod.ts";
+import { type Budget, type BudgetShare, Scheduler, STALL_MS, STALL_PROGRESS_MIN } from "../transport/admission/mod.ts";
 import { HTTP_HEADER_SIZE_MAX } from "../transport/rpc/http2/mod.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../base/limits.ts";
 import { HTTP_REQUEST_COST } from "./limits.ts";
@@ -21,10 +21,10 @@ import { serveWebSocket } from "./gateway/mod.ts";
 import { isTunnel, serveTunnel, WebSocketConnection } from "./websocket/mod.ts";
 import { applicationUrl, readTarget, type RequestTarget } from "./request_head.ts";
 
-/** Milliseconds in which a client takes nothing of what its HTTP/1.1 connection has to send; then the connection is dropped. */
+/** A connection is dropped if its client stalls for so long in a response of known length. */
 const HTTP_WRITE_STALL_MS = 60_000;
 
-const SWEEP_MS = 5000;
+const SWEEP_MS = 1000;
 
 /** The largest body that is copied so that it leaves in one write with its head. */
 const JOINED_BODY_SIZE_MAX = 16 * 1024;
@@ -40,10 +40,13 @@ export interface Http1Patience {
 interface Connection {
   /** Monotonic time since which the connection waits for a request; undefined while one is served. */
   waitsSinceMs: number | undefined;
-  /** Bytes given to the socket, bytes that the client has not taken, and the time since which both are unchanged. */
-  written: number;
-  unsent: number;
-  stalledSinceMs: number;
+  /** The bytes that had been read when the last request was over. While no more have come, the connection is idle. */
+  idleSize: number;
+  /** The request that is being served. */
+  incoming: IncomingMessage | undefined;
+  /** When the connection last made progress or did not wait for its client, and the bytes that it had moved by then. */
+  movedMs: number;
+  movedSize: number;
   /** Requests that arrived before the previous one was answered, and the number of all requests in progress. */
   readonly waiting: (() => void)[];
   requestCount: number;
@@ -54,6 +57,7 @@ export class Http1Server {
   readonly #app: HttpApp;
   readonly #budget: Budget;
   readonly #connections = new Map<StreamDuplex, Connection>();
+  readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #sweep: ReturnType<typeof setInterval>;
   readonly #headerTimeoutMs: number;
@@ -64,6 +68,7 @@ export class Http1Server {
   constructor(app: HttpApp, budget: Budget, clock: Clock, patience: Http1Patience = {}) {
     this.#app = app;
     this.#budget = budget;
+    this.#clock = clock;
     this.#scheduler = Scheduler.of(clock);
     this.#headerTimeoutMs = patience.headerTimeoutMs ?? HTTP_HEADER_TIMEOUT_MS;
     this.#writeStallMs = patience.writeStallMs ?? HTTP_WRITE_STALL_MS;
@@ -89,12 +94,14 @@ export class Http1Server {
     Object.defineProperty(server, "listening", { get: () => !this.#isStopping });
     server.on("request", (incoming: IncomingMessage, outgoing: ServerResponse) => {
       const socket = socketOf(incoming);
-      this.#serveInTurn(socket, () => {
+      this.#serveInTurn(socket, (connection) => {
         socket.isAnswerDue = true;
+        connection.incoming = incoming;
         if (this.#isStopping) outgoing.setHeader("connection", "close");
         outgoing.on("close", () => {
           // Whoever answered may not have wanted all of the request: the client, too large a value on a slow line, still sends
           // it, and its next request after it. #sweepConnections bounds how long.
+          if (!incoming.complete) incoming.once("end", () => connection.idleSize = socket.bytesRead);
           incoming.resume();
           this.#served(socket);
         });
@@ -103,6 +110,7 @@ export class Http1Server {
     });
     server.on("upgrade", (incoming: IncomingMessage, socket: StreamDuplex, head: Buffer) => {
       this.#serveInTurn(socket, () => {
+        socket.mayStall = true;
         // The application answers its own failures. What arrives here is a body that broke off.
         void this.#upgrade(incoming, socket, head, listener).catch(() => socket.destroy())
           .finally(() => this.#served(socket));
@@ -128,9 +136,10 @@ export class Http1Server {
     const nowMs = performance.now();
     this.#connections.set(socket, {
       waitsSinceMs: nowMs,
-      written: 0,
-      unsent: 0,
-      stalledSinceMs: nowMs,
+      idleSize: -1,
+      incoming: undefined,
+      movedMs: nowMs,
+      movedSize: 0,
       waiting: [],
       requestCount: 0,
     });
@@ -167,7 +176,7 @@ export class Http1Server {
    * Runs `serve` when all earlier requests were answered and their answers taken. Node would answer everything that a
    * client sends at once: each request takes a few bytes, and each answer may be large and wait for the client.
    */
-  #serveInTurn(socket: StreamDuplex, serve: () => void): void {
+  #serveInTurn(socket: StreamDuplex, serve: (connection: Connection) => void): void {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
     if (!socket.budget.tryBeginCall(HTTP_REQUEST_COST)) {
@@ -177,9 +186,9 @@ export class Http1Server {
     connection.requestCount++;
     if (connection.waitsSinceMs !== undefined) {
       connection.waitsSinceMs = undefined;
-      serve();
+      serve(connection);
     } else {
-      connection.waiting.push(serve);
+      connection.waiting.push(() => serve(connection));
       socket.holdInput();
     }
   }
@@ -190,6 +199,9 @@ export class Http1Server {
     if (connection === undefined) return;
     socket.budget.endCall(HTTP_REQUEST_COST);
     connection.requestCount--;
+    connection.incoming = undefined;
+    connection.idleSize = socket.bytesRead;
+    socket.mayStall = false;
     if (connection.waiting.length > 0) {
       // In a later turn of the event loop. Otherwise a client that sends thousands of requests at once would keep all
       // others waiting.
@@ -208,20 +220,26 @@ export class Http1Server {
     if (waiting.length === 0) socket.releaseInput();
   }
 
-  /** Drops connections that keep us waiting: for a request, or for the client to read. */
+  /** Drops connections that keep us waiting: for the rest of a request, or for the client to read. */
   #sweepConnections(): void {
     const nowMs = performance.now();
+    const isStuck = this.#budget.isStuck(this.#clock.monotonicMs());
     for (const [socket, connection] of this.#connections) {
-      const unsent = socket.writableLength;
-      const written = socket.bytesWritten;
-      if (unsent === 0 || unsent !== connection.unsent || written !== connection.written) {
-        connection.unsent = unsent;
-        connection.written = written;
-        connection.stalledSinceMs = nowMs;
+      const isUnread = socket.writableLength > 0;
+      const waitsForClient = isUnread || connection.incoming?.complete === false && socket.wantsInput;
+      const movedSize = isUnread ? socket.bytesWritten : socket.bytesRead;
+      if (!waitsForClient || Math.abs(movedSize - connection.movedSize) >= STALL_PROGRESS_MIN) {
+        connection.movedMs = nowMs;
+        connection.movedSize = movedSize;
       }
-      const { waitsSinceMs, stalledSinceMs } = connection;
-      const isLate = waitsSinceMs !== undefined && nowMs - waitsSinceMs > this.#headerTimeoutMs;
-      if (isLate || nowMs - stalledSinceMs > this.#writeStallMs) socket.destroy();
+      if (connection.waitsSinceMs !== undefined && socket.bytesRead === connection.idleSize) {
+        connection.waitsSinceMs = nowMs;
+      }
+      const stalledMs = nowMs - connection.movedMs;
+      const isInTheWay = isStuck && stalledMs >= STALL_MS && socket.budget.isInTransit;
+      if (isInTheWay) socket.budget.noteRefusal();
+      const isLate = nowMs - (connection.waitsSinceMs ?? nowMs) > this.#headerTimeoutMs;
+      if (isInTheWay || isLate || isUnread && !socket.mayStall && stalledMs > this.#writeStallMs) socket.destroy();
     }
   }
 
@@ -285,6 +303,7 @@ function joinHeadAndBody(outgoing: ServerResponse, socket: StreamDuplex): void {
     return method.apply(outgoing, args);
   };
   outgoing.writeHead = ((status: number, headers?: OutgoingHttpHeaders) => {
+    socket.mayStall = headers?.["content-length"] === undefined;
     if (Number(headers?.["content-length"]) <= JOINED_BODY_SIZE_MAX) {
       socket.cork();
       Object.assign(outgoing, { write: thenUncork(write), end: thenUncork(end) });

@@ -5,5 +5,5 @@ export const HTTP_REQUEST_COST = 4 * 1024;
 /** The same for a request on HTTP/2 that is no native gRPC: each has a fetch request, and streams of its own, while it lasts. */
 export const HTTP2_EXCHANGE_COST = 12 * 1024;
 
-/** Size of a JSON request body, or of one message of a stream of them; more is answered RESOURCE_EXHAUSTED. (etcd reads on.) */
-export const GATEWAY_BODY_SIZE_MAX = 16 * 1024 * 1024;
+/** Size of one message in a stream of JSON requests, which only names keys and leases. A larger one ends the client's half. */
+export const STREAMED_JSON_SIZE_MAX = 16 * 1024 * 1024;

@@ -31,4 +31,10 @@ export { Listener, ListenError, type ListenUrl } from "./listener.ts";
 export { type Central, OwnCentral } from "./central.ts";
 export { SeenRequests } from "./seen_requests.ts";
 export { divide, frontOptions, type FrontPlan } from "./relayed.ts";
-export { type ClientAddress, ClientServer, type ClientServerOptions, type ClientUrls } from "./server.ts";
+export {
+  type ClientAddress,
+  ClientServer,
+  type ClientServerOptions,
+  type ClientUrls,
+  logRefusedBytes,
+} from "./server.ts";

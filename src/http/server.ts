@@ -2,6 +2,7 @@
 
 import { Budget, type BudgetShare } from "../transport/admission/mod.ts";
 import type { ByteStream, Network } from "../io/net.ts";
+import type { Logger } from "../io/log.ts";
 import { Code, RpcError } from "../transport/rpc/call/mod.ts";
 import { GrpcRouter } from "../transport/rpc/grpc/mod.ts";
 import { Http2Server, type Http2ServerOptions } from "../transport/rpc/http2/mod.ts";
@@ -43,6 +44,15 @@ export interface ClientServerOptions extends Omit<HttpAppOptions, "stopSignal"> 
 export type ClientAddress = Pick<Listener, "url" | "address" | "traffic" | "isSecure" | "allowsCleartext">;
 
 const STOPPED = new RpcError(Code.UNAVAILABLE, "etcdserver: server stopped");
+
+export function logRefusedBytes(budget: Budget, log: Logger): void {
+  budget.onBytesRefused = (address) =>
+    log.warn("refused a client that holds too much memory or does not read; see --max-buffered-bytes", {
+      "remote-addr": address,
+      "buffered-bytes": budget.used,
+      "max-buffered-bytes": budget.limit,
+    });
+}
 
 export class ClientServer {
   /** Shared by all doors. */
@@ -86,6 +96,7 @@ export class ClientServer {
 
   start(options: ClientServerOptions): void {
     const { budget } = this;
+    logRefusedBytes(budget, options.log);
     const { isServing = () => true, adopt = (stream) => stream } = options;
     const app: HttpApp = createHttpApp({ ...options, stopSignal: this.#stop.signal });
     const router = new GrpcRouter(options.methods, {

@@ -103,22 +103,25 @@ describe("what a transaction's answer holds is counted", () => {
     expect(await server.errorOf(KV.method.txn, { success: [range, range] })).toBe("no error");
     expect(server.budget.peak).toBeGreaterThan(2 * 10_000 * 8);
     const error = await server.errorOf(KV.method.txn, { success: Array(100).fill(range) });
-    expect(error).toStartWith("8 keelson: too much response data is waiting");
+    expect(error).toStartWith("8 keelson: the response would need more memory");
     const compare = { ...ALL, target: 0, result: 0, targetUnion: { case: "version" as const, value: 1n } };
     // Comparisons hold their keys only as long as they are made.
     expect(await server.errorOf(KV.method.txn, { compare: Array(20).fill(compare), success: [range] })).toBe(
       "no error",
     );
-    expect(server.budget.peak).toBeLessThan(BUDGET);
+    expect(server.budget.peak).toBeLessThanOrEqual(BUDGET);
   });
 
-  test("and one that writes is carried out without an answer", async () => {
+  test("and one that writes is refused before it is applied, or else gets its whole response", async () => {
     const server = await withKeys(10_000, { budget: BUDGET });
     const success = [...Array(100).fill(range), deletion(ALL)];
-    expect(await server.errorOf(KV.method.txn, { success })).toStartWith("8 keelson: the request was applied, but");
+    expect(await server.errorOf(KV.method.txn, { success })).toStartWith("8 keelson: the response would need more");
+    // More than one client's share.
+    const { responses } = await server.call(KV.method.txn, { success: success.slice(-15) });
+    expect(responses.at(-1)!.response.value).toMatchObject({ deleted: 10_000n, prevKvs: { length: 10_000 } });
     const { count } = await server.call(KV.method.range, ALL);
     expect(count).toBe(0n);
-    expect(server.budget.peak).toBeLessThan(BUDGET);
+    expect(server.budget.peak).toBeLessThanOrEqual(BUDGET);
   });
 });
 
@@ -133,7 +136,8 @@ test("the keys of a lease count as they are listed", async () => {
     }));
     await server.call(KV.method.txn, { success });
   }
-  expect(await list()).toStartWith("8 keelson: too much response data is waiting");
+  expect(await list()).toBe("no error");
+  expect(server.budget.peak).toBeGreaterThan(1500 * 1000);
 });
 
 function deletion(range: typeof ALL) {

@@ -15,6 +15,7 @@ import { GrpcPeer, message } from "../transport/rpc/grpc/peer.ts";
 import { setting } from "../transport/rpc/http2/plain.ts";
 
 const FRAME_SIZE = 16_384;
+const MIB = 1 << 20;
 
 async function connect(): Promise<{ member: TestMember; peer: GrpcPeer }> {
   const member = await TestMember.start();
@@ -47,7 +48,7 @@ test.each<[string, Uint8Array]>([
   const chunk = concatBytes(new Array<Uint8Array>(Math.floor(FRAME_SIZE / one.length)).fill(one));
   let window = HTTP2_STREAM_WINDOW_SIZE;
   let sent = 0;
-  while (window >= chunk.length && sent < 4 * HTTP2_STREAM_WINDOW_SIZE) {
+  while (window >= chunk.length && sent < 4 * MIB) {
     peer.data(id, chunk);
     sent += chunk.length;
     window -= chunk.length;
@@ -56,8 +57,8 @@ test.each<[string, Uint8Array]>([
       if (type === FrameType.WINDOW_UPDATE && on === id) window += new DataView(payload.buffer).getUint32(0);
     }
   }
-  expect(sent).toBeLessThan(1.5 * HTTP2_STREAM_WINDOW_SIZE);
-  expect(member.budget.used).toBeLessThan(3 * HTTP2_STREAM_WINDOW_SIZE);
+  expect(sent).toBeLessThan(MIB / 2);
+  expect(member.budget.used).toBeLessThan(MIB);
   peer.stream.listener!.onClose();
   expect(member.budget.used).toBe(0);
   await member.stop();

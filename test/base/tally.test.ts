@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { Budget, type BudgetShare, type ClientLimits } from "../../src/transport/admission/budget.ts";
+import { Budget, type BudgetShare } from "../../src/transport/admission/budget.ts";
+import { type ClientLimits } from "../../src/transport/admission/pools.ts";
 import { newTally } from "../../src/base/tally.ts";
 
 const MB = 1 << 20;

@@ -100,7 +100,7 @@ async function begin(): Promise<number> {
 async function run(name: string, seed: number, setup: Setup, action: (life: Life) => Promise<void>): Promise<Life> {
   if (setup.features.has("last release")) commandOf("keelson-last-release", []);
   const settings = { subject: subject(), guest: undefined, seed, port: DRILL_ID!, isLong: false, rounds: undefined };
-  const context = new Context(name, { ...settings, writesDocs: false });
+  const context = new Context(name, settings);
   const life = await live(context, setup, action);
   if (life.story.violations.length === 0) context.removeFiles();
   return life;

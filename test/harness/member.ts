@@ -11,7 +11,8 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { Budget, type BudgetShare, type ClientLimits } from "../../src/transport/admission/budget.ts";
+import { Budget, type BudgetShare } from "../../src/transport/admission/budget.ts";
+import { type ClientLimits } from "../../src/transport/admission/pools.ts";
 import { services } from "../../src/api/mod.ts";
 import type { AuditLog } from "../../src/io/audit.ts";
 import type { Entropy } from "../../src/io/entropy.ts";

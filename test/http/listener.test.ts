@@ -217,37 +217,49 @@ test("what is not HTTP, and a header block without end, are refused and closed",
   await server.stop();
 });
 
-test("a connection that does not finish its header block, or stays idle, is closed in time", async () => {
+test("a connection that does not finish its header block is closed in time, and an idle one is not", async () => {
   const { port, stop } = await startHttp1(() => new Response("yes"), { headerTimeoutMs: 100 });
-  const slow = new RawConnection(port);
-  slow.send("GET / HTTP/1.1\r\nHost: x\r\n");
-  expect(await slow.closed()).toBe("");
   const idle = new RawConnection(port);
   idle.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
-  expect(await idle.closed()).toContain("yes");
+  await idle.until((text) => text.includes("yes"));
+  for (let i = 0; i < 2; i++) {
+    const slow = new RawConnection(port);
+    slow.send("GET / HTTP/1.1\r\nHost: x\r\n");
+    expect(await slow.closed()).toBe("");
+  }
+  expect(idle.isClosed).toBe(false);
+  idle.send("GET / HTTP/1.1\r\n");
+  await idle.closed();
   await stop();
 });
 
-test("a client that does not read is dropped in time, one that has nothing to read is not", async () => {
-  let ended = 0;
+test("a client that does not read is dropped in time, unless it has nothing to read or may be watching", async () => {
+  const ended: string[] = [];
   const { port, stop } = await startHttp1(({ url }) => {
     const isSilent = url.endsWith("/silent");
     return new Response(
       new ReadableStream<Uint8Array>({
         start: (controller) => controller.enqueue(new Uint8Array(1)),
         pull: (controller) => isSilent ? new Promise(() => {}) : controller.enqueue(new Uint8Array(100_000)),
-        cancel: () => void ended++,
+        cancel: () => void ended.push(new URL(url).pathname),
       }),
+      { headers: url.endsWith("/watch") ? {} : { "content-length": String(2 ** 40) } },
     );
   }, { writeStallMs: 200 });
+  const watching = new RawConnection(port);
+  watching.send("GET /watch HTTP/1.1\r\nHost: x\r\n\r\n");
+  await watching.until((text) => text.length > 0);
+  watching.socket.pause();
+  await new Promise((resolve) => setTimeout(resolve, 500));
   const stalled = new RawConnection(port);
   const silent = new RawConnection(port);
   stalled.send("GET /endless HTTP/1.1\r\nHost: x\r\n\r\n");
   silent.send("GET /silent HTTP/1.1\r\nHost: x\r\n\r\n");
   await stalled.until((text) => text.length > 0);
   stalled.socket.pause();
-  await until(() => ended > 0);
-  expect([ended, silent.isClosed]).toEqual([1, false]);
+  await until(() => ended.length > 0);
+  expect([ended, silent.isClosed]).toEqual([["/endless"], false]);
+  watching.socket.destroy();
   stalled.socket.destroy();
   silent.socket.destroy();
   await stop();

@@ -14,8 +14,6 @@ export interface Settings {
   readonly isLong: boolean;
   /** Rounds of kill -9; undefined: as many as the size calls for. */
   readonly rounds: number | undefined;
-  /** Documents that show what was measured are written anew. */
-  readonly writesDocs: boolean;
 }
 
 export interface Case extends CaseDescription {

@@ -5,7 +5,6 @@
  *   --long (or KEELSON_LONG=1)  the promised sizes: hundreds of kills, a million keys deleted, an hour of faults
  *   --rounds N                  rounds of kills or faults
  *   --guest "command"           a program, such as etcd, that one member of each cluster runs instead
- *   --write-docs                rewrite the documents that show measurements
  *
  * KEELSON_VERBOSE=1 prints what each attack cost. Linux only. Small disks and network namespaces need root, and the
  * linearizability checker needs Go.
@@ -21,7 +20,6 @@ const { values: flags } = parseArgs({
     long: { type: "boolean", default: process.env["KEELSON_LONG"] === "1" },
     rounds: { type: "string" },
     guest: { type: "string" },
-    "write-docs": { type: "boolean", default: false },
   },
 });
 
@@ -37,7 +35,6 @@ process.exitCode = await runSuite({
       port,
       isLong: flags.long,
       rounds: flags.rounds === undefined ? undefined : Number(flags.rounds),
-      writesDocs: flags["write-docs"],
     });
     let remark: string;
     try {

@@ -22,7 +22,6 @@ const FOREIGN_FLAGS = [
   "template",
   "raw",
   "long",
-  "write-docs",
   "etcd-upgrade",
   "patches",
   "set",

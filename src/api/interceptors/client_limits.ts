@@ -39,11 +39,10 @@ const TEXTS: Readonly<Record<Wait["limit"], string>> = {
   connections: "keelson: connection limit exceeded (--max-client-connections); close some connections",
   calls: "keelson: open call limit exceeded (--max-client-calls); retry when some calls have ended",
   requests: "keelson: rate limit exceeded (--max-client-requests-per-second); retry later",
-  bytes: "keelson: buffer limit exceeded (--max-client-buffered-bytes); retry later",
 };
 
 /**
- * The same methods, refusing clients that have too much of something (see base/budget). Here it is known who calls: what a
+ * The same methods, refusing clients that have too much of something. Here it is known who calls: what a
  * connection holds counts for that user from now on.
  */
 export function withClientLimits(methods: readonly ServiceMethod[], clock: MonotonicClock): ServiceMethod[] {

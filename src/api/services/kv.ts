@@ -29,12 +29,18 @@ import {
   TXN_TURN_SIZE_MAX,
   txnCost,
 } from "../../state/apply/mod.ts";
-import { Reservation } from "../../transport/admission/mod.ts";
+import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { WIRE_BYTES, WireWriter } from "../../base/varint.ts";
-import type { StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
+import {
+  RESPONSE_DROPPED,
+  RESULT_TOO_LARGE,
+  retryWithRoom,
+  type StreamCall,
+  type UnaryCall,
+} from "../../transport/rpc/call/mod.ts";
 import { type AdmittedWrite, type Caller, NamespaceRefusal, type StateFacade } from "../../member/mod.ts";
 import { ApiError, fromApply, fromMember, fromRead } from "../errors.ts";
-import { replyWithHeader, replyWithSmallRange } from "../header.ts";
+import { replyWithHeader, replyWithSmallRange, sizeOf } from "../header.ts";
 import { LongRequests } from "./long_requests.ts";
 import { fromRefusal } from "./namespaces.ts";
 import { decode, decodeStreamed, fail, unaryFault } from "../request.ts";
@@ -48,9 +54,19 @@ export interface KvOptions {
   readonly requestSizeMax: number;
 }
 
+/** Bytes that a comparison or an operation of a read-only transaction takes until its response. A client sends it in ten. */
+export const TXN_OPERATION_COST = 1536;
+
 const SERVICE = "/etcdserverpb.KV/";
 
-type UnaryHandler = (facade: StateFacade, caller: Caller, call: UnaryCall, request: Uint8Array) => void | Promise<void>;
+/** `granted`: the call has waited for room for its result, and starts again. */
+type UnaryHandler = (
+  facade: StateFacade,
+  caller: Caller,
+  call: UnaryCall,
+  request: Uint8Array,
+  granted?: Reservation,
+) => void | Promise<void>;
 
 export function kvService(facade: StateFacade, options: KvOptions): ServiceMethod[] {
   const longTxns = new LongRequests(facade);
@@ -60,14 +76,20 @@ export function kvService(facade: StateFacade, options: KvOptions): ServiceMetho
     access,
     handle: (call, request, caller) => handle(facade, caller, call, request),
   });
+  const handleTxn: UnaryHandler = (facade, caller, call, request, granted) => {
+    const isCopy = isLong(request);
+    const steps = txn(
+      { facade, caller, call, options, handleTxn, granted },
+      isCopy ? request.slice() : request,
+      isCopy,
+    );
+    return isCopy ? longTxns.run(call, steps) : runThrough(steps);
+  };
   return [
     unary("Range", range),
     unary("Put", put),
     unary("DeleteRange", deleteRange),
-    unary("Txn", (facade, caller, call, request) => {
-      if (!isLong(request)) return runThrough(txn(facade, caller, options, call, request, false));
-      return longTxns.run(call, request, (copy) => txn(facade, caller, options, call, copy, true));
-    }),
+    unary("Txn", handleTxn),
     unary("Compact", compact, "admin"),
     {
       kind: "server_streaming",
@@ -91,29 +113,66 @@ function range(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint
   });
 }
 
-function put(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
-  const request = decode(decodePutRequest, bytes);
-  // Before the cluster's quota: a tenant that is over its own must not raise the alarm that stops all others.
-  const admitted = facade.namespaces.admitPut(caller, call, request);
-  if (admitted instanceof NamespaceRefusal) return fail(call, fromRefusal(admitted));
-  if (refuse(facade, caller, call, putCost(request), checkPut(request))) return admitted?.end();
-  propose(facade, caller, call, RaftOperation.PUT, bytes, admitted);
+/**
+ * Starts a call again once there is more room than `refused` found. Meanwhile it holds only the bytes of its request, which
+ * its transport counts.
+ */
+function retry(
+  facade: StateFacade,
+  caller: Caller,
+  call: UnaryCall,
+  request: Uint8Array,
+  refused: Reservation,
+  handle: UnaryHandler,
+): void {
+  const kept = request.slice();
+  const start = (granted: Reservation): void => void handle(facade, caller, call, kept, granted);
+  if (!retryWithRoom(call, refused, facade, start)) fail(call, RESULT_TOO_LARGE);
 }
 
-function deleteRange(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
+function put(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array, granted?: Reservation): void {
+  const request = decode(decodePutRequest, bytes);
+  const held = request.prevKv ? granted ?? new Reservation(call.budget, Use.RESULT) : undefined;
+  if (held?.tryExpect(facade.resultSizes.ofRecords(request.key)) === false) {
+    return retry(facade, caller, call, bytes, held, put);
+  }
+  // Before the cluster's quota: a tenant that is over its own must not raise the alarm that stops all others.
+  const admitted = facade.namespaces.admitPut(caller, call, request);
+  if (!mayProceed(facade, caller, call, admitted, putCost(request), checkPut(request))) return held?.end();
+  if (held === undefined) propose(facade, caller, call, RaftOperation.PUT, bytes, admitted);
+  else proposeForRecords(facade, caller, call, RaftOperation.PUT, bytes, 1, held, admitted);
+}
+
+function deleteRange(
+  facade: StateFacade,
+  caller: Caller,
+  call: UnaryCall,
+  bytes: Uint8Array,
+  held: Reservation = new Reservation(call.budget, Use.RESULT),
+): void {
   const request = decode(decodeDeleteRangeRequest, bytes);
   const objection = checkDeleteRange(request);
   if (objection !== undefined) return fail(call, objection);
+  if (request.prevKv && !held.tryExpect(facade.resultSizes.ofRecords(request.key, request.rangeEnd))) {
+    return retry(facade, caller, call, bytes, held, deleteRange);
+  }
   const refusal = facade.namespaces.admitDelete(caller, call, request);
-  if (refusal !== undefined) return fail(call, fromRefusal(refusal));
-  proposeForRecords(facade, caller, call, RaftOperation.DELETE_RANGE, bytes, 1);
+  if (refusal === undefined) return proposeForRecords(facade, caller, call, RaftOperation.DELETE_RANGE, bytes, 1, held);
+  held.end();
+  fail(call, fromRefusal(refusal));
+}
+
+interface TxnCall {
+  readonly facade: StateFacade;
+  readonly caller: Caller;
+  readonly call: UnaryCall;
+  readonly options: KvOptions;
+  readonly handleTxn: UnaryHandler;
+  readonly granted: Reservation | undefined;
 }
 
 function* txn(
-  facade: StateFacade,
-  caller: Caller,
-  options: KvOptions,
-  call: UnaryCall,
+  { facade, caller, call, options, handleTxn, granted }: TxnCall,
   bytes: Uint8Array,
   isCopy: boolean,
 ): Steps<void> {
@@ -122,22 +181,24 @@ function* txn(
   const { namespaces } = facade;
   const cost = txnCost(request);
   const objection = yield* checkTxn(request, options.txnOperationsMax);
+  const isRead = isReadOnly(request), count = operationCount(request);
+  let size = 0;
+  if (objection === undefined) size = isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(request);
   const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, request, cost > 0) : undefined;
-  // Nothing yields from here on: steps that are abandoned would never end what was admitted.
+  // Nothing yields from here on: steps that are abandoned would never end what was admitted or reserved.
+  const held = granted ?? new Reservation(call.budget, Use.RESULT);
+  if (!(isRead ? held.tryHold(size) : held.tryExpect(size))) return retry(facade, caller, call, bytes, held, handleTxn);
   const admitted = plan && namespaces.admitTxn(caller, call, plan);
-  if (admitted instanceof NamespaceRefusal) return fail(call, fromRefusal(admitted));
   const target = cost > 0 && namespaces.permissions.isMaintenance(caller, call) ? facade.maintenance : facade;
-  if (refuse(facade, caller, call, cost, objection, target)) return admitted?.end();
-  if (!isReadOnly(request)) {
-    return proposeForRecords(facade, caller, call, RaftOperation.TXN, bytes, operationCount(request), admitted, target);
-  }
+  if (!mayProceed(facade, caller, call, admitted, cost, objection, target)) return held.end();
+  if (!isRead) return proposeForRecords(facade, caller, call, RaftOperation.TXN, bytes, count, held, admitted, target);
   admitted?.end();
   // The request may outlive the call's buffer when the read has to wait.
-  const kept = isCopy ? request : decodeTxnRequest(bytes.slice());
-  facade.readTxn(caller, call, kept, (outcome, held, error) => {
+  const kept = isCopy ? bytes : bytes.slice();
+  facade.readTxn(caller, call, isCopy ? request : decodeTxnRequest(kept), held, (outcome, _, error) => {
     if (outcome === undefined) fail(call, fromMember(error!));
-    // It changed nothing, so it may be tried again.
-    else if (outcome.error === "answer_too_large") fail(call, ApiError.RESPONSES_TOO_LARGE);
+    // It changed nothing, so it can start again.
+    else if (outcome.error === "answer_too_large") retry(facade, caller, call, kept, held, handleTxn);
     else answer(facade, call, outcome, held);
   });
 }
@@ -196,18 +257,26 @@ export function refuseForSpace(
   return true;
 }
 
-/** Refuses a write for the cluster's quota or else for `objection`, in etcd's order. True: it is refused. */
-function refuse(
+/** Refuses a request for its namespace, for the cluster's quota or else for `objection`, in etcd's order. */
+function mayProceed(
   facade: StateFacade,
   caller: Caller,
   call: UnaryCall,
+  admitted: AdmittedWrite | NamespaceRefusal | undefined,
   cost: number,
   objection: ApiError | undefined,
   quota?: Pick<StateFacade, "hasRoomFor">,
-): boolean {
-  if (refuseForSpace(facade, caller, call, cost, quota)) return true;
-  if (objection !== undefined) fail(call, objection);
-  return objection !== undefined;
+): admitted is AdmittedWrite | undefined {
+  if (admitted instanceof NamespaceRefusal) {
+    fail(call, fromRefusal(admitted));
+    return false;
+  }
+  if (!refuseForSpace(facade, caller, call, cost, quota)) {
+    if (objection === undefined) return true;
+    fail(call, objection);
+  }
+  admitted?.end();
+  return false;
 }
 
 /** Replicates an operation and answers with its outcome. */
@@ -228,7 +297,7 @@ export function propose(
   });
 }
 
-/** The same for operations whose responses have records. `count` is the number of operations in the request. */
+/** The same for operations whose responses have records. `count` is the number of operations in the request, and `held` has room for the records. */
 function proposeForRecords(
   facade: StateFacade,
   caller: Caller,
@@ -236,18 +305,21 @@ function proposeForRecords(
   operation: number,
   bytes: Uint8Array,
   count: number,
+  held: Reservation,
   admitted?: AdmittedWrite,
   target: Pick<StateFacade, "propose"> = facade,
 ): void {
-  const held = new Reservation(call.budget);
+  held.isOwed = true;
   const estimatedMs = facade.beginWrite(call, count, bytes.length);
   target.propose(caller, operation, bytes, (outcome, error) => {
     facade.endWrite(call, estimatedMs);
     admitted?.end();
-    if (outcome !== undefined) return answer(facade, call, outcome, held);
+    // A put copies its record without counting it.
+    const isHeld = outcome === undefined || operation !== RaftOperation.PUT || held.tryHold(sizeOf(outcome.body));
+    if (outcome !== undefined && isHeld) return answer(facade, call, outcome, held);
     // The entry may still be applied, or be half applied at this moment: it then holds nothing any more.
     held.end();
-    fail(call, fromMember(error!));
+    fail(call, isHeld ? fromMember(error!) : RESPONSE_DROPPED);
   }, held);
 }
 
@@ -308,9 +380,8 @@ class RangeStream {
     this.#chunkLimit = this.#isSorted ? request.limit : Math.min(FIRST_CHUNK_LIMIT, this.#limit);
   }
 
-  next(): void {
+  next(held: Reservation = new Reservation(this.#call.budget, Use.RESULT)): void {
     const { countOnly } = this.#request;
-    const held = new Reservation(this.#call.budget);
     this.#read(held, countOnly ? 0 : this.#chunkLimit, countOnly, (found) => this.#send(held, found));
   }
 
@@ -319,8 +390,12 @@ class RangeStream {
     const withCount = countOnly || this.#isSorted;
     const request = { ...this.#request, limit, countOnly };
     this.#facade.rangePart(this.#caller, this.#call, request, { withCount, held }, (found, error) => {
-      if (found === undefined) fail(this.#call, fromRead(error!));
-      else onFound(found);
+      if (found !== undefined) return onFound(found);
+      // Only the read of a chunk needs room; a count holds nothing.
+      if (error === "answer_too_large" && retryWithRoom(this.#call, held, this.#facade, (room) => this.next(room))) {
+        return;
+      }
+      fail(this.#call, fromRead(error!));
     });
   }
 

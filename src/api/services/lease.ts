@@ -18,11 +18,17 @@ import {
   NamespaceRefusal,
   type StateFacade,
 } from "../../member/mod.ts";
-import { Reservation } from "../../transport/admission/mod.ts";
+import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { RpcError, type StreamCall, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import {
+  RESULT_TOO_LARGE,
+  retryWithRoom,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { ApiError, fromApply, fromMember, fromRead } from "../errors.ts";
+import { fromApply, fromMember, fromRead } from "../errors.ts";
 import type { ApiFigures } from "../figures.ts";
 import { replyWithHeader } from "../header.ts";
 import { propose, refuseForSpace } from "./kv.ts";
@@ -104,6 +110,7 @@ function answerTimeToLive(
   id: bigint,
   wantsKeys: boolean,
   status: LeaseStatus | undefined,
+  granted?: Reservation,
 ): void {
   const writer = new WireWriter();
   writer.integer64Field(2, id);
@@ -113,7 +120,8 @@ function answerTimeToLive(
     return replyWithHeader(call, facade, 0, [writer.finish()]);
   }
   const nextKeys = facade.leases.keys(caller, id);
-  answerInSteps(facade, call, writer, () => {
+  const again = (room: Reservation): void => answerTimeToLive(facade, caller, call, id, wantsKeys, status, room);
+  answerInSteps(facade, call, writer, { granted, again }, () => {
     const keys = nextKeys(LEASE_KEYS_PER_STEP);
     if (typeof keys === "string") return fromApply(keys);
     for (const key of keys) writer.messageField(5, key);
@@ -123,18 +131,24 @@ function answerTimeToLive(
 
 function leases(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
   decodeMessage(LeaseLeasesRequestSchema, bytes);
+  list(facade, caller, call, undefined);
+}
+
+function list(facade: StateFacade, caller: Caller, call: UnaryCall, granted: Reservation | undefined): void {
+  const again = (room: Reservation): void => list(facade, caller, call, room);
   facade.leases.list(caller, (listing, error) => {
-    if (listing === undefined) fail(call, fromApply(error!));
-    else answerLeases(facade, call, listing);
+    if (listing !== undefined) return answerLeases(facade, call, listing, { granted, again });
+    granted?.end();
+    fail(call, fromApply(error!));
   });
 }
 
-function answerLeases(facade: StateFacade, call: UnaryCall, listing: LeaseListing): void {
+function answerLeases(facade: StateFacade, call: UnaryCall, listing: LeaseListing, attempt: Attempt): void {
   const writer = new WireWriter();
   const lease = new WireWriter(16);
   let isListed = false;
   let written = 0;
-  answerInSteps(facade, call, writer, () => {
+  answerInSteps(facade, call, writer, attempt, () => {
     isListed ||= listing.step(JOB_STEP_BUDGET);
     if (!isListed) return true;
     const end = Math.min(listing.count, written + LEASES_PER_STEP);
@@ -147,6 +161,12 @@ function answerLeases(facade: StateFacade, call: UnaryCall, listing: LeaseListin
   });
 }
 
+/** The room that a call has waited for, if any, and how it starts again with more. */
+interface Attempt {
+  readonly granted: Reservation | undefined;
+  readonly again: (granted: Reservation) => void;
+}
+
 /**
  * Answers with a list that may be long: `write` adds a portion to `writer` and returns whether there is more, or why there is no
  * answer. What has been written counts as it grows.
@@ -155,9 +175,10 @@ function answerInSteps(
   facade: StateFacade,
   call: UnaryCall,
   writer: WireWriter,
+  { granted, again }: Attempt,
   write: () => boolean | RpcError,
 ): void {
-  const held = new Reservation(call.budget);
+  const held = granted ?? new Reservation(call.budget, Use.RESULT);
   let size = 0;
   const step = (): JobState => {
     if (!call.isClosed) {
@@ -169,7 +190,8 @@ function answerInSteps(
         replyWithHeader(call, facade, 0, [writer.view()], held);
         return "done";
       }
-      fail(call, hasMore instanceof RpcError ? hasMore : ApiError.RESPONSES_TOO_LARGE);
+      if (hasMore instanceof RpcError) fail(call, hasMore);
+      else if (!retryWithRoom(call, held, facade, again)) fail(call, RESULT_TOO_LARGE);
     }
     held.end();
     return "done";

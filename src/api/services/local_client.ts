@@ -202,6 +202,7 @@ export function localUnaryMethod(
     kind: "unary",
     path,
     access: "request",
+    mayBlock: true,
     handle: (call: UnaryCall, request, caller) =>
       seenThroughClient(call, request.length, async () => {
         // The request is read after this returns.

@@ -2,6 +2,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
+import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
@@ -18,7 +19,11 @@ import type { ApiFigures } from "../figures.ts";
 import { decodeStreamed } from "../request.ts";
 import { fromRefusal } from "./namespaces.ts";
 import type { ServiceMethod } from "../service.ts";
-import { decodeWatchRequest } from "../../transport/wire/mod.ts";
+import { decodeWatchRequest, Parts } from "../../transport/wire/mod.ts";
+
+/** What a response that is sent under a reservation counts: its bytes up to the size of a block, and its objects. */
+const RESPONSE_SIZE_MAX = 256 * 1024;
+const RESPONSE_COST = 512;
 
 const NO_ROOM = new RpcError(
   Code.RESOURCE_EXHAUSTED,
@@ -64,13 +69,18 @@ class WatchSession implements WatchOwner {
   /** Requests are not read while the outbox is full, since each is answered. */
   #isPaused = false;
   /** Memory that the watchers take of the call's budget. */
+  readonly #watchers: Reservation;
   #counted = 0;
+  /** Room for the next response, from the wait for it until it is used. */
+  #room: Reservation | undefined = undefined;
+  #isWaiting = false;
 
   constructor(facade: StateFacade, caller: Caller, options: WatchOptions, call: StreamCall) {
     this.#facade = facade;
     this.#caller = caller;
     this.#options = options;
     this.#call = call;
+    this.#watchers = new Reservation(call.budget, Use.LASTING);
     this.#stream = facade.watch({
       owner: this,
       responseSizeMax: options.requestSizeMax + WATCH_FRAGMENT_OVERHEAD,
@@ -93,7 +103,8 @@ class WatchSession implements WatchOwner {
       options.figures.streamCancelled("watch", cause);
       facade.endWatch(this.#stream);
       this.#tenantWatchers.close();
-      call.budget.release(this.#counted);
+      this.#watchers.end();
+      this.#room?.end();
     });
   }
 
@@ -119,15 +130,55 @@ class WatchSession implements WatchOwner {
   /** Hands over what the client has room for. Returns the number of events in it. */
   #send(): number {
     const before = this.#stream.sentEventCount;
-    while (!this.#isBlocked) {
+    while (!this.#isBlocked && !this.#isWaiting) {
       this.#isBlocked = this.#call.mustWait?.() ?? false;
       if (this.#isBlocked) break;
+      if (this.#room !== undefined || this.#call.budget.isTight) {
+        if (this.#sendWithRoom()) continue;
+        break;
+      }
       const message = this.#stream.next();
       if (message === undefined) break;
       const hasRoom = message instanceof Uint8Array ? this.#call.send(message) : this.#call.sendBody(message);
       if (!hasRoom) this.#isBlocked = true;
     }
     return this.#stream.sentEventCount - before;
+  }
+
+  /**
+   * The client holds much already, so each response waits for room, and keeps it until it is sent. Events that do not fit
+   * into the outbox meanwhile are read from the history later. Returns whether a response was sent.
+   */
+  #sendWithRoom(): boolean {
+    if (this.#stream.queuedSize === 0) return false;
+    const size = RESPONSE_COST + Math.min(this.#stream.queuedSize, RESPONSE_SIZE_MAX);
+    const room = this.#room ??= new Reservation(this.#call.budget, Use.RESULT);
+    const wait = room.expect(size);
+    this.#isWaiting = wait !== undefined;
+    void wait?.then(() => this.#onRoom());
+    if (this.#isWaiting) return false;
+    this.#room = undefined;
+    room.tryHold(size);
+    const message = this.#stream.next();
+    if (message === undefined) {
+      room.end();
+      return false;
+    }
+    if (message instanceof Uint8Array) room.give(Math.max(0, size - RESPONSE_COST - message.length));
+    else room.keep(message);
+    this.#isBlocked = !this.#call.sendBody(
+      new Parts([message instanceof Uint8Array ? message.slice() : message], room),
+    );
+    return true;
+  }
+
+  #onRoom(): void {
+    this.#isWaiting = false;
+    if (!this.#call.isClosed) this.drain();
+    if (this.#isWaiting) return;
+    // It could not be used, and others may be waiting for it.
+    this.#room?.end();
+    this.#room = undefined;
   }
 
   #take(bytes: Uint8Array): void {
@@ -158,8 +209,9 @@ class WatchSession implements WatchOwner {
   /** Watchers cost memory for as long as their client likes, so each has to fit into its share. */
   #create(request: WatchCreateRequest, bytes: Uint8Array): void {
     const cost = watcherCost(request.key, request.rangeEnd);
-    const hasRoom = this.#call.budget.tryReserve(cost);
+    const hasRoom = this.#watchers.tryHold(cost);
     if (hasRoom) this.#counted += cost;
+    else this.#call.budget.noteRefusal?.();
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     const tenant = denied === undefined ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
     const isOver = tenant instanceof NamespaceRefusal;
@@ -180,7 +232,7 @@ class WatchSession implements WatchOwner {
     const unused = this.#counted - this.#stream.watchersCost;
     if (unused <= 0) return;
     this.#counted -= unused;
-    this.#call.budget.release(unused);
+    this.#watchers.give(unused);
   }
 }
 

@@ -1,8 +1,9 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { HttpExchange } from "../../io/net.ts";
+import { PEER_MESSAGE_SIZE_MAX } from "./limits.ts";
 
 /** Bytes of posted messages and questions that are not complete yet, of all requests together; one more is answered 503. */
-const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
+const PEER_BODIES_SIZE_MAX = PEER_MESSAGE_SIZE_MAX;
 
 /** Why a body is not taken. */
 export type BodyError = "too large" | "no room";

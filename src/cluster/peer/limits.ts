@@ -1,10 +1,12 @@
 /** Limits shared by several files of this folder. */
 
+import { REQUEST_SIZE_MAX } from "../../base/limits.ts";
+
 /**
- * Bytes of one message from another member: an entry as large as `--max-request-bytes` lets one become, and then some (etcd
- * reads up to 512 MiB). One that is larger, or says so, ends its connection. Memory is taken only as bytes arrive.
+ * Bytes of one message from another member, as in etcd. One that is larger, or says so, ends its connection. Memory is taken
+ * only as bytes arrive.
  */
-export const PEER_MESSAGE_SIZE_MAX = 128 * 1024 * 1024;
+export const PEER_MESSAGE_SIZE_MAX = REQUEST_SIZE_MAX + 1024 * 1024;
 /** The same for the message ahead of a snapshot's database (etcd's figure). */
 export const PEER_SNAPSHOT_HEAD_SIZE_MAX = 64 * 1024 * 1024;
 /** Body of an answer to a raft message, a snapshot or a probe; a larger one counts as a failure. */

@@ -268,8 +268,8 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
   ],
 
   // Limits, and what only Keelson says
-  "keelson: too much response data is waiting for slow clients; retry, or ask for fewer keys with a limit": [
-    "Responses have filled the memory for client buffers (--max-buffered-bytes).",
+  "keelson: the response would need more memory than all clients may use (--max-buffered-bytes); ask for fewer keys": [
+    "One request needs more than the memory for client buffers. Nothing was changed.",
     "Read large ranges in pages, with --limit.",
   ],
   "keelson: the request was applied, but its response was dropped: too much response data is waiting for slow clients":
@@ -305,7 +305,7 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
     "The clients of a namespace send too many requests per second to this member.",
     "Send fewer requests, or have root raise the limit with `namespace update NAME --requests-per-second N`.",
   ],
-  "keelson: buffer limit exceeded (--max-client-buffered-bytes); retry later": [
+  "keelson: this client holds too much memory (--max-buffered-bytes); read responses or end calls, then retry": [
     "Too many bytes are buffered for the client.",
     "Read responses sooner, and request less data at once.",
   ],
@@ -320,14 +320,6 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
   "keelson: too many watchers of this client; cancel some of them first": [
     "The watchers of one client would fill the member's memory.",
     "Watch a prefix instead of each key.",
-  ],
-  "keelson: too many bytes are buffered, try again": [
-    "Requests have filled the memory for client buffers.",
-    "Send fewer large requests at once.",
-  ],
-  "keelson: too many bytes are buffered for responses; retry, or request less data": [
-    "Responses have filled the memory for client buffers.",
-    "Read large ranges in pages, with a limit.",
   ],
   "keelson: # snapshots are being sent already; retry when one of them has ended": [
     "Each snapshot keeps a copy of the database open.",

@@ -4,7 +4,7 @@ import { type DescMethod, fromBinary, type Message, toBinary } from "@bufbuild/p
 import { Code as ConnectCode, ConnectError, type HandlerContext } from "@connectrpc/connect";
 import type { MemoryBudget, Reservation } from "../../transport/admission/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { JSON_AT_ONCE_SIZE, PIECED_ANSWER_COST } from "./limits.ts";
+import { JSON_AT_ONCE_SIZE } from "./limits.ts";
 import { StatusSchema } from "../../gen/google/rpc/status_pb.ts";
 import {
   Code,
@@ -15,18 +15,17 @@ import {
   type MessageBody,
   type Metadata,
   type Method,
+  NO_BUFFER_SPACE,
   retryAfterHeader,
   retryAfterMs,
   RpcError,
   startStream,
   startUnary,
   statusOf,
-  tryLater,
 } from "../../transport/rpc/call/mod.ts";
 import { binaryAnswer, type CallInput, jsonAnswer } from "./raw_messages.ts";
+import { CANCELED, type ConversionRoom, type RequestRoom } from "./room.ts";
 
-/** Times a message counts against the buffered bytes on its way through Connect or the gateway: read, converted, encoded and framed. */
-export const CONNECT_COPIES = 4;
 /** Bytes that the library's chain of generators takes for each direction of an open stream. */
 const CONNECT_STREAM_COST = 56 * 1024;
 /** Answers of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
@@ -38,14 +37,16 @@ export interface CallInfo {
   /** The share of the client's connection; the call's own part of it is `reservation`. */
   readonly budget: MemoryBudget;
   readonly reservation: Reservation;
+  /** They end with `reservation` at the latest. */
+  readonly requestRoom: RequestRoom;
+  readonly conversionRoom: ConversionRoom;
+  readonly maxRequestSize: number;
   /** Ends open streams when the server stops. Unary calls are still answered. */
   readonly stopSignal: AbortSignal;
   readonly input: CallInput;
   /** A large answer that bypasses the library. The library then sends an empty message in its place. */
   largeAnswer: MessageBody | undefined;
 }
-
-const TOO_MANY_BYTES = tryLater("keelson: too many bytes are buffered for responses; retry, or request less data");
 
 /** Wraps a method in the function that Connect expects for its kind. */
 export function implementationOf(
@@ -61,16 +62,15 @@ export function implementationOf(
       const call = startUnary(method, requestOf(input, request, info), optionsOf(context, info));
       const unlink = cancelWith(context.signal, call);
       try {
+        if (method.mayBlock) info.requestRoom.end();
         const message = await call.response;
+        info.requestRoom.end();
         if (!(message instanceof Uint8Array) && goesInPieces(message, context)) {
-          if (!info.reservation.tryHold(PIECED_ANSWER_COST)) {
-            message.close();
-            throw TOO_MANY_BYTES;
-          }
+          await info.conversionRoom.holdPieces(message);
           info.largeAnswer = message;
           return await answerOf(output, EMPTY_BYTES, info);
         }
-        hold(info.reservation, message);
+        await info.conversionRoom.holdWhole(message);
         return await answerOf(output, message, info);
       } catch (reason) {
         throw connectErrorOf(reason);
@@ -84,6 +84,7 @@ export function implementationOf(
     return async function* (request: Message, context: HandlerContext): AsyncGenerator<Message> {
       const info = infoOf(context);
       const call = startStream(method, requestOf(input, request, info), optionsOf(context, info));
+      info.requestRoom.end();
       yield* responses(call, context, info, output);
     };
   }
@@ -107,7 +108,10 @@ export function implementationOf(
 }
 
 function requestOf(input: DescMethod["input"], parsed: Message, info: CallInfo): Uint8Array {
-  return info.input.messages.shift() ?? toBinary(input, parsed);
+  const request = info.input.messages.shift() ?? toBinary(input, parsed);
+  if (request.length <= info.maxRequestSize) return request;
+  const text = `message size ${request.length} is larger than configured readMaxBytes ${info.maxRequestSize}`;
+  throw new ConnectError(text, ConnectCode.ResourceExhausted);
 }
 
 async function answerOf(output: DescMethod["output"], message: LocalMessage, info: CallInfo): Promise<Message> {
@@ -128,7 +132,7 @@ async function forward(
   info: CallInfo,
 ): Promise<void> {
   try {
-    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
+    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw NO_BUFFER_SPACE;
     for await (const request of requests) {
       if (!call.write(requestOf(input, request, info))) await call.writable();
       if (call.isClosed) return;
@@ -148,17 +152,18 @@ async function* responses(
   const unlinkClient = cancelWith(context.signal, call);
   const unlinkStop = cancelWith(info.stopSignal, call);
   try {
-    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw TOO_MANY_BYTES;
+    if (!info.reservation.tryHold(CONNECT_STREAM_COST)) throw NO_BUFFER_SPACE;
     for (;;) {
       const message = await call.receive();
       if (message === undefined) return;
-      const held = hold(info.reservation, message);
+      const size = message instanceof Uint8Array ? message.length : message.size;
+      const held = await info.conversionRoom.holdWhole(message);
       try {
         // The promises of many streams interleave, so all could pass `pace` before any of them has been charged.
-        await (held / CONNECT_COPIES > JSON_AT_ONCE_SIZE ? info.input.pacing.wait() : info.input.pacing.pace());
+        await (size > JSON_AT_ONCE_SIZE ? info.input.pacing.wait() : info.input.pacing.pace());
         yield await answerOf(output, message, info);
       } finally {
-        info.reservation.give(held);
+        info.conversionRoom.give(held);
       }
     }
   } catch (reason) {
@@ -166,17 +171,8 @@ async function* responses(
   } finally {
     unlinkClient();
     unlinkStop();
-    call.cancel(new RpcError(Code.CANCELED, "context canceled"));
+    call.cancel(CANCELED);
   }
-}
-
-/** Counts a message and the copies that are made while it is sent. */
-function hold(reservation: Reservation, message: LocalMessage): number {
-  const isWhole = message instanceof Uint8Array;
-  const size = CONNECT_COPIES * (isWhole ? message.length : message.size);
-  if (reservation.tryHold(size)) return size;
-  if (!isWhole) message.close();
-  throw TOO_MANY_BYTES;
 }
 
 function optionsOf(context: HandlerContext, info: CallInfo): LocalCallOptions {
@@ -206,7 +202,7 @@ function cancellationOf(reason: unknown): RpcError {
   if (reason instanceof ConnectError && reason.code === ConnectCode.DeadlineExceeded) {
     return new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
   }
-  return new RpcError(Code.CANCELED, "context canceled");
+  return CANCELED;
 }
 
 function rpcErrorOf(reason: unknown): RpcError {

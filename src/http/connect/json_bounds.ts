@@ -4,26 +4,48 @@ import { Code as ConnectCode, ConnectError } from "@connectrpc/connect";
 import { JSON_AT_ONCE_SIZE } from "./limits.ts";
 import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 
-/** Values in one request of JSON, at the gateway and over Connect. It is read in one turn, 30 ms for so many. */
-export const JSON_VALUES_MAX = 100_000;
+/** Values that any request in JSON may have. It is parsed in one turn, which takes 30 ms for so many. */
+const JSON_VALUES_MIN = 100_000;
+/** Values for each of `--max-txn-ops`: a comparison and two operations with all of their fields. */
+const JSON_VALUES_PER_OPERATION = 40;
+/** Size that the body of any request in JSON may have, and the bytes of names and punctuation for each value. */
+const JSON_SIZE_MIN = 16 * 1024 * 1024;
+const JSON_VALUE_SIZE = 32;
 /** Characters of a number in a large request in JSON over Connect. */
 const JSON_NUMBER_SIZE_MAX = 100;
 
-export const TOO_MANY_VALUES = new RpcError(
-  Code.RESOURCE_EXHAUSTED,
-  `keelson: a request in JSON may have ${JSON_VALUES_MAX} values; divide it, or send it as protobuf`,
-);
+export interface JsonLimits {
+  readonly valuesMax: number;
+  readonly sizeMax: number;
+}
+
+/** Limits within which every request fits that `--max-request-bytes` and `--max-txn-ops` allow. */
+export function jsonLimits(
+  options: { readonly maxRequestSize: number; readonly txnOperationsMax?: number },
+): JsonLimits {
+  const { maxRequestSize, txnOperationsMax = 0 } = options;
+  // An operation takes at least four bytes of protobuf.
+  const operationsMax = Math.min(txnOperationsMax, maxRequestSize / 4);
+  const valuesMax = Math.max(JSON_VALUES_MIN, Math.ceil(JSON_VALUES_PER_OPERATION * operationsMax));
+  const base64Size = Math.ceil(maxRequestSize / 3) * 4;
+  return { valuesMax, sizeMax: Math.max(JSON_SIZE_MIN, base64Size + JSON_VALUE_SIZE * valuesMax) };
+}
+
+export function tooManyValues(valuesMax: number): RpcError {
+  const text = `keelson: a request in JSON may have ${valuesMax} values; divide it, or send it as protobuf`;
+  return new RpcError(Code.RESOURCE_EXHAUSTED, text);
+}
 
 const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
 const decoder = new TextDecoder();
 
-/** Throws a ConnectError if `json` passes a bound. Other faults are left to the library. */
-export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array): void {
+/** Throws a ConnectError if `json` exceeds a limit. Other faults are left to the library. */
+export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
   if (json.length <= JSON_AT_ONCE_SIZE) return;
   // One of these stands before each value. Keys and values are base64, which has none of them.
   let count = 0;
   for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;
-  if (count > JSON_VALUES_MAX) throw new ConnectError(TOO_MANY_VALUES.message, ConnectCode.ResourceExhausted);
+  if (count > valuesMax) throw new ConnectError(tooManyValues(valuesMax).message, ConnectCode.ResourceExhausted);
   let parsed: unknown;
   try {
     parsed = JSON.parse(decoder.decode(json));

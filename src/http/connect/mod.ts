@@ -12,14 +12,14 @@
  *
  * Absent on purpose: native gRPC, which has its own engine (a fetch response cannot carry its trailers).
  *
- * Files, in reading order: `router` (requests to calls), `adapter` (one method), `raw_messages`, `large_answer` and `answer_stream` (what goes
+ * Files, in reading order: `router` (requests to calls), `adapter` (one method), `room` (waiting for memory), `raw_messages`, `large_answer` and `answer_stream` (what goes
  * round the library), `json_bounds`, `json_writer`, `json_output`.
  */
 
 export { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "./router.ts";
 export { answerStream, pacedJson } from "./answer_stream.ts";
-export { JSON_VALUES_MAX, TOO_MANY_VALUES } from "./json_bounds.ts";
+export { type JsonLimits, jsonLimits, tooManyValues } from "./json_bounds.ts";
 export { htmlEscaped, jsonPieces } from "./json_writer.ts";
-export { CONNECT_COPIES, WHOLE_ANSWER_SIZE_MAX } from "./adapter.ts";
-export { PIECED_ANSWER_COST } from "./limits.ts";
+export { WHOLE_ANSWER_SIZE_MAX } from "./adapter.ts";
+export { CANCELED, ConversionRoom, RequestRoom } from "./room.ts";
 export { HTTP_READ_SIZE } from "./raw_messages.ts";

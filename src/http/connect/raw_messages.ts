@@ -18,14 +18,14 @@ import {
   readAllBytes,
   transformSplitEnvelope,
 } from "@connectrpc/connect/protocol";
+import { compressionGzip } from "@connectrpc/connect-node";
 import type { Pacing } from "../../transport/admission/mod.ts";
 import { assert } from "../../base/assert.ts";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { JSON_AT_ONCE_SIZE } from "./limits.ts";
 import { WireReader } from "../../base/varint.ts";
 import { pacedJson } from "./answer_stream.ts";
-import { checkJsonBounds } from "./json_bounds.ts";
-import { GZIP } from "./gzip.ts";
+import { checkJsonBounds, type JsonLimits } from "./json_bounds.ts";
 
 /** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */
 export const HTTP_READ_SIZE = 1024;
@@ -90,8 +90,9 @@ export interface CallInput {
   readonly isStream: boolean;
   /** Requests in protobuf for which the library has not handed over its empty ones yet. */
   readonly messages: Uint8Array[];
-  /** Counts bytes in the client's budget. Throws if there is no room. */
-  hold(size: number): void;
+  readonly jsonLimits: JsonLimits;
+  /** Counts bytes in the client's budget, and may wait for room. A stream does not wait, and throws instead. */
+  hold(size: number): Promise<void> | undefined;
   /** So many bytes were handed over, and count no longer. */
   release(size: number): void;
 }
@@ -99,27 +100,35 @@ export interface CallInput {
 /** The last message that waits to be unpacked. */
 let unpacking: Promise<unknown> = Promise.resolve();
 
-/** One message at a time: what comes out is counted only afterwards, and may be a thousand times what was sent. */
-function unpack(packed: Uint8Array, sizeMax: number, input: CallInput): Promise<Uint8Array> {
-  const unpacked = unpacking.then(async () => {
-    const bytes = await GZIP.decompress(packed, sizeMax);
-    input.hold(bytes.length);
-    return bytes;
+/**
+ * One message at a time: what comes out may be a thousand times what was sent. It is dropped while it waits for room, and
+ * unpacked again afterwards.
+ */
+async function unpack(packed: Uint8Array, sizeMax: number, input: CallInput): Promise<Uint8Array> {
+  const inTurn = <T>(use: (bytes: Uint8Array) => T): Promise<T> => {
+    const used = unpacking.then(() => compressionGzip.decompress(packed, sizeMax)).then(use);
+    unpacking = used.then(() => {}, () => {});
+    return used;
+  };
+  const { bytes, wait } = await inTurn((bytes) => {
+    const wait = input.hold(bytes.length);
+    return { wait, bytes: wait === undefined ? bytes : undefined };
   });
-  unpacking = unpacked.then(() => {}, () => {});
-  return unpacked;
+  await wait;
+  return bytes ?? await inTurn((bytes) => bytes);
 }
 
 /** The body of a request as the library is to read it: unpacked, and in protobuf with empty messages. */
 export async function* libraryBody(
   body: AsyncIterable<Uint8Array>,
   headers: Headers,
-  sizeMax: number,
+  maxRequestSize: number,
   input: CallInput,
 ): AsyncGenerator<Uint8Array> {
+  const sizeMax = input.isJson ? input.jsonLimits.sizeMax : maxRequestSize;
   const standIn = (message: Uint8Array) => {
     if (input.isJson) {
-      checkJsonBounds(input.descriptor, message);
+      checkJsonBounds(input.descriptor, message, input.jsonLimits.valuesMax);
       return message;
     }
     // Handlers count on `slice` making a copy, which that of node's Buffer does not.

@@ -2,15 +2,17 @@
 
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { createConnectRouter, createContextKey, createContextValues } from "@connectrpc/connect";
+import { compressionGzip } from "@connectrpc/connect-node";
 import type { UniversalHandler, UniversalServerRequest, UniversalServerResponse } from "@connectrpc/connect/protocol";
 import { type MemoryBudget, type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type Method, tryLater } from "../../transport/rpc/call/mod.ts";
+import { type Method, NO_BUFFER_SPACE } from "../../transport/rpc/call/mod.ts";
 import { type CallInfo, connectErrorOf, implementationOf } from "./adapter.ts";
 import { largeResponse } from "./large_answer.ts";
 import { type CallInput, isJson, JSON_OPTIONS, libraryBody, withRawAnswers } from "./raw_messages.ts";
-import { GZIP } from "./gzip.ts";
+import { type JsonLimits, jsonLimits } from "./json_bounds.ts";
+import { ConversionRoom, RequestRoom } from "./room.ts";
 
 /** Smaller pieces of a request to Connect are joined to blocks of this size: kept by itself, each takes far more than its bytes. */
 const CONNECT_REQUEST_BLOCK_SIZE = 4 * 1024;
@@ -22,6 +24,8 @@ export interface ConnectDoorOptions {
   readonly services: readonly DescService[];
   /** Largest request message, decompressed; a larger one is answered RESOURCE_EXHAUSTED. */
   readonly maxRequestSize: number;
+  /** `--max-txn-ops`, which the limits for JSON follow. */
+  readonly txnOperationsMax?: number;
   /** Aborted (with an RpcError UNAVAILABLE) when the server stops: open streams end with that. */
   readonly stopSignal: AbortSignal;
 }
@@ -45,7 +49,6 @@ export interface ConnectDoor {
   handle(path: string, request: DoorRequest, info: DoorInfo): Promise<Response>;
 }
 
-const TOO_MANY_BYTES = tryLater("keelson: too many bytes are buffered, try again");
 const CALL_INFO = createContextKey<CallInfo | undefined>(undefined, { description: "peer and budget of a call" });
 
 /** Throws if a method has no descriptor: its service was then built without its definition. */
@@ -55,13 +58,15 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
     for (const method of service.methods) descriptors.set(`/${service.typeName}/${method.name}`, method);
   }
 
+  const limits = jsonLimits(options);
   const router = createConnectRouter({
     grpc: false,
     grpcWeb: true,
     connect: true,
-    acceptCompression: [GZIP],
+    acceptCompression: [compressionGzip],
     jsonOptions: JSON_OPTIONS,
-    readMaxBytes: options.maxRequestSize,
+    // `libraryBody` enforces the smaller limit for protobuf.
+    readMaxBytes: limits.sizeMax,
   });
   for (const method of options.methods) {
     const descriptor = descriptors.get(method.path);
@@ -80,11 +85,17 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
       const reservation = new Reservation(budget);
       const handler = handlers.get(path)!;
       const pacing = scheduler.pacingOf(budget.time);
-      const input = callInput(handler.method, request.headers, reservation, pacing);
+      const requestRoom = new RequestRoom(budget, request, limits.sizeMax);
+      const conversionRoom = new ConversionRoom(budget, path, request.signal);
+      reservation.keep({ close: () => (requestRoom.end(), conversionRoom.end()) });
+      const input = callInput(handler.method, request.headers, { reservation, requestRoom }, pacing, limits);
       const call: CallInfo = {
         peer,
         budget,
         reservation,
+        requestRoom,
+        conversionRoom,
+        maxRequestSize: options.maxRequestSize,
         stopSignal: options.stopSignal,
         input,
         largeAnswer: undefined,
@@ -121,17 +132,22 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
 function callInput(
   { methodKind, input }: DescMethod,
   headers: Headers,
-  reservation: Reservation,
+  { reservation, requestRoom }: Pick<CallInfo, "reservation" | "requestRoom">,
   pacing: Pacing,
+  jsonLimits: JsonLimits,
 ): CallInput {
+  const isStream = methodKind === "client_streaming" || methodKind === "bidi_streaming";
   return {
     descriptor: input,
     isJson: isJson(headers),
     pacing,
-    isStream: methodKind === "client_streaming" || methodKind === "bidi_streaming",
+    isStream,
+    jsonLimits,
     messages: [],
     hold(size) {
-      if (!reservation.tryHold(size)) throw connectErrorOf(TOO_MANY_BYTES);
+      if (!isStream) return requestRoom.add(size);
+      if (!reservation.tryHold(size)) throw connectErrorOf(NO_BUFFER_SPACE);
+      return undefined;
     },
     release: (size) => reservation.give(size),
   };
@@ -154,7 +170,8 @@ async function* chunksOf(body: ReadableStream<Uint8Array> | null): AsyncGenerato
 /** Counts chunks while their message is put together. */
 async function* countedChunks(chunks: AsyncIterable<Uint8Array>, input: CallInput): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
-    input.hold(chunk.length);
+    const wait = input.hold(chunk.length);
+    if (wait !== undefined) await wait;
     yield chunk;
   }
 }

@@ -4,31 +4,32 @@ import { create, type DescMethod, type DescService, type Message, toBinary } fro
 import { concatBytes, utf8 } from "../../base/bytes.ts";
 import {
   answerStream,
-  CONNECT_COPIES,
+  CANCELED,
+  ConversionRoom,
   htmlEscaped,
+  jsonLimits,
   jsonPieces,
   pacedJson,
-  PIECED_ANSWER_COST,
+  RequestRoom,
   WHOLE_ANSWER_SIZE_MAX,
 } from "../connect/mod.ts";
-import { GATEWAY_BODY_SIZE_MAX } from "../limits.ts";
-import { type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
+import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
+import { type Pacing, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import {
   type Call,
   Code,
   gatherMessage,
   type LocalCallOptions,
-  type LocalMessage,
   type LocalStreamCall,
   type MessageBody,
   type Method,
+  NO_BUFFER_SPACE,
   RpcError,
   startStream,
   startUnary,
   statusOf,
   type StreamMethod,
-  tryLater,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
 import {
@@ -46,15 +47,14 @@ import { JsonSyntaxError, JsonValues } from "./json_values.ts";
 import { type GatewayContext, gatewayContext } from "./metadata.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 
-/** A message of a stream of the gateway is one chunk up to this size, since simple clients parse chunk by chunk. */
-const GATEWAY_WHOLE_LINE_SIZE_MAX = 2 * 1024 * 1024;
-
 export interface GatewayOptions {
   readonly clock: Clock;
   readonly methods: readonly Method[];
   readonly services: readonly DescService[];
   /** Largest request message in protobuf form; a larger one is answered as grpc-go does, RESOURCE_EXHAUSTED. */
   readonly maxRequestSize: number;
+  /** `--max-txn-ops`, which the limits for JSON follow. */
+  readonly txnOperationsMax?: number;
   /** Aborted with an RpcError when the server stops: open streams end with that. */
   readonly stopSignal: AbortSignal;
 }
@@ -77,9 +77,7 @@ const TIMER_MS_MAX = 0x7fff_ffff;
 
 const RESULT_START = utf8('{"result":'), RESULT_END = utf8("}\n");
 
-const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 const OUT_OF_TIME = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
-const TOO_MANY_BYTES = tryLater("keelson: too many bytes are buffered for responses; retry, or request less data");
 
 /** Throws where a method has no descriptor. A path whose method is not among `methods` is answered UNIMPLEMENTED. */
 export function createGateway(options: GatewayOptions): Gateway {
@@ -127,21 +125,30 @@ async function unary(
   client: GatewayClient,
   options: GatewayOptions,
 ): Promise<Response> {
-  const reservation = new Reservation(client.budget);
+  const requestRoom = new RequestRoom(client.budget, request, jsonLimits(options).sizeMax);
+  const room = new ConversionRoom(client.budget, method.path, request.signal);
   const pacing = Scheduler.of(options.clock).pacingOf(client.budget.time);
   let unlink = () => {};
   try {
-    const message = await wholeRequest(descriptor, request, options.maxRequestSize, reservation);
-    const call = startUnary(method, message, callOptions(context, client));
+    const call = startUnary(
+      method,
+      await wholeRequest(descriptor, request, options, requestRoom),
+      callOptions(context, client),
+    );
     unlink = cancelWith(call, request.signal, context.timeoutMs, undefined);
-    const answer = await call.response;
-    if (!(answer instanceof Uint8Array) && answer.size > WHOLE_ANSWER_SIZE_MAX) {
-      return largeResponse(descriptor, answer, reservation, pacing);
+    if (method.mayBlock) requestRoom.end();
+    const response = await call.response;
+    requestRoom.end();
+    if (!(response instanceof Uint8Array) && response.size > WHOLE_ANSWER_SIZE_MAX) {
+      await room.holdPieces(response);
+      return largeResponse(descriptor, response, room, pacing);
     }
-    const json = pacedJson(descriptor.output, await heldBytes(answer, reservation), "proto", pacing);
-    return bodyResponse(concatBytes(await Array.fromAsync(json)), reservation, pacing);
+    await room.holdWhole(response);
+    const json = pacedJson(descriptor.output, await gatherMessage(response), "proto", pacing);
+    return bodyResponse(concatBytes(await Array.fromAsync(json)), room, pacing);
   } catch (reason) {
-    reservation.end();
+    requestRoom.end();
+    room.end();
     throw reason;
   } finally {
     unlink();
@@ -161,25 +168,25 @@ async function stream(
   const pacing = Scheduler.of(options.clock).pacingOf(client.budget.time);
   let first: Uint8Array | undefined;
   if (isServerStreaming) {
-    try {
-      first = await wholeRequest(descriptor, request, options.maxRequestSize, reservation);
-    } catch (reason) {
-      reservation.end();
-      throw reason;
-    }
+    const requestRoom = new RequestRoom(client.budget, request, jsonLimits(options).sizeMax);
+    first = await wholeRequest(descriptor, request, options, requestRoom).finally(() => requestRoom.end());
   }
   const call = startStream(method, first, callOptions(context, client));
   const unlink = cancelWith(call, request.signal, context.timeoutMs, options.stopSignal);
-  if (!isServerStreaming) void forward(descriptor, request, call, options.maxRequestSize, reservation, pacing);
+  if (!isServerStreaming) void forward(descriptor, request, call, options, reservation, pacing);
+  const room = new ConversionRoom(client.budget, method.path, request.signal);
+  const unread = new Reservation(client.budget, Use.LASTING);
 
   const finish = () => {
     unlink();
     call.cancel(CANCELED);
     reservation.end();
+    room.end();
+    unread.end();
   };
 
   // Wait for the first message: a failure before it has an HTTP status of its own.
-  const lines = resultLines(descriptor, call, reservation, pacing);
+  const lines = resultLines(descriptor, call, room, unread, pacing);
   let start: Uint8Array | undefined;
   try {
     start = (await lines.next()).value;
@@ -218,28 +225,47 @@ async function stream(
   });
 }
 
-/** A line for each message of the call. */
+/**
+ * A line for each message of the call, in one piece at any size: clients parse each HTTP chunk or WebSocket frame by
+ * itself. A line that waits for its client counts in `unread` if possible, so that a pause holds up no other call.
+ */
 async function* resultLines(
   { output }: DescMethod,
   call: LocalStreamCall,
-  reservation: Reservation,
+  room: ConversionRoom,
+  unread: Reservation,
   pacing: Pacing,
 ): AsyncGenerator<Uint8Array, undefined> {
   for (;;) {
     const message = await call.receive();
     if (message === undefined) return;
-    const bytes = await heldBytes(message, reservation);
-    await pacing.pace();
-    const unsent = [RESULT_START];
-    for await (const piece of pacedJson(output, bytes, "proto_escaped", pacing)) {
-      // The client has left, and no budget counts this message any more.
-      if (reservation.isOver) return;
-      unsent.push(piece);
-      if (bytes.length > GATEWAY_WHOLE_LINE_SIZE_MAX) yield* unsent.splice(0);
-    }
-    yield concatBytes([...unsent.splice(0), RESULT_END]);
-    reservation.give(CONNECT_COPIES * bytes.length);
+    const held = await room.holdWhole(message);
+    const line = await lineOf(output, await gatherMessage(message), room, pacing);
+    if (line === undefined) return;
+    // The connection copies it.
+    const unreadSize = 2 * line.length;
+    const isLasting = unread.tryHold(unreadSize);
+    if (isLasting) room.give(held);
+    yield line;
+    if (isLasting) unread.give(unreadSize);
+    else room.give(held);
   }
+}
+
+/** Undefined: the client has left, and no budget counts this message any more. */
+async function lineOf(
+  output: DescMethod["output"],
+  message: Uint8Array,
+  room: Reservation,
+  pacing: Pacing,
+): Promise<Uint8Array | undefined> {
+  await pacing.pace();
+  const pieces = [RESULT_START];
+  for await (const piece of pacedJson(output, message, "proto_escaped", pacing)) {
+    if (room.isOver) return undefined;
+    pieces.push(piece);
+  }
+  return concatBytes([...pieces, RESULT_END]);
 }
 
 /**
@@ -250,11 +276,12 @@ async function forward(
   descriptor: DescMethod,
   request: Request,
   call: LocalStreamCall,
-  maxRequestSize: number,
+  options: GatewayOptions,
   reservation: Reservation,
   pacing: Pacing,
 ): Promise<void> {
-  const values = new JsonValues();
+  const { maxRequestSize } = options;
+  const values = new JsonValues(jsonLimits(options).valuesMax);
   let held = 0;
   const reader = request.body?.getReader();
   try {
@@ -274,9 +301,9 @@ async function forward(
       }
       reservation.give(held);
       held = 0;
-      if (chunk.done || values.pendingSize > GATEWAY_BODY_SIZE_MAX) break;
+      if (chunk.done || values.pendingSize > STREAMED_JSON_SIZE_MAX) break;
       if (!reservation.tryHold(values.pendingSize)) {
-        call.cancel(TOO_MANY_BYTES);
+        call.cancel(NO_BUFFER_SPACE);
         return;
       }
       held = values.pendingSize;
@@ -293,10 +320,12 @@ async function forward(
 async function wholeRequest(
   descriptor: DescMethod,
   request: Request,
-  maxRequestSize: number,
-  reservation: Reservation,
+  options: GatewayOptions,
+  room: RequestRoom,
 ): Promise<Uint8Array> {
-  const values = new JsonValues();
+  const { maxRequestSize } = options;
+  const { valuesMax, sizeMax } = jsonLimits(options);
+  const values = new JsonValues(valuesMax);
   let message: Message | undefined;
   let size = 0;
   const reader = request.body?.getReader();
@@ -304,8 +333,9 @@ async function wholeRequest(
     const { done, value: chunk } = await reader?.read() ?? { done: true as const, value: undefined };
     if (!done) {
       size += chunk.length;
-      if (size > GATEWAY_BODY_SIZE_MAX) throw tooLarge(size, GATEWAY_BODY_SIZE_MAX);
-      if (!reservation.tryHold(chunk.length)) throw TOO_MANY_BYTES;
+      if (size > sizeMax) throw tooLarge(size, sizeMax);
+      const wait = room.add(chunk.length);
+      if (wait !== undefined) await wait;
     }
     if (message === undefined) {
       if (!done) values.feed(chunk);
@@ -319,14 +349,6 @@ async function wholeRequest(
   return bytes;
 }
 
-/** Counts a message and its JSON. The caller releases both. */
-async function heldBytes(message: LocalMessage, reservation: Reservation): Promise<Uint8Array> {
-  const size = message instanceof Uint8Array ? message.length : message.size;
-  if (reservation.tryHold(CONNECT_COPIES * size)) return await gatherMessage(message);
-  if (!(message instanceof Uint8Array)) message.close();
-  throw TOO_MANY_BYTES;
-}
-
 const ANSWER_HEADERS = { "content-type": JSON_TYPE, "grpc-metadata-content-type": "application/grpc" };
 
 /** A body that holds its reservation until the client has taken it. */
@@ -337,10 +359,6 @@ function bodyResponse(bytes: Uint8Array, reservation: Reservation, pacing: Pacin
 
 /** A large answer. It is read and converted only as fast as the client takes it. */
 function largeResponse(descriptor: DescMethod, body: MessageBody, reservation: Reservation, pacing: Pacing): Response {
-  if (!reservation.tryHold(PIECED_ANSWER_COST)) {
-    body.close();
-    throw TOO_MANY_BYTES;
-  }
   const stream = answerStream(jsonPieces(descriptor.output, body, "proto"), pacing, () => {
     body.close();
     reservation.end();

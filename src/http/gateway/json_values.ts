@@ -3,7 +3,7 @@
  * follows a value is not looked at) and with the texts of its errors.
  */
 
-import { JSON_VALUES_MAX, TOO_MANY_VALUES } from "../connect/mod.ts";
+import { tooManyValues } from "../connect/mod.ts";
 
 /** Nesting of a JSON request (Go's decoder: 10,000), so that reading it cannot exhaust the stack; deeper is malformed. */
 const GATEWAY_JSON_DEPTH_MAX = 3001;
@@ -58,6 +58,11 @@ export class JsonValues {
   #word = "";
   #wordIndex = 0;
   #error: JsonSyntaxError | undefined;
+  readonly #valuesMax: number;
+
+  constructor(valuesMax: number = Infinity) {
+    this.#valuesMax = valuesMax;
+  }
 
   /** Bytes of the value that is not complete yet. */
   get pendingSize(): number {
@@ -71,7 +76,7 @@ export class JsonValues {
       const grown = new Uint8Array(Math.max(2 * this.#buffer.length, pending + chunk.length));
       grown.set(this.#buffer.subarray(this.#start, this.#length));
       this.#buffer = grown;
-    } else {
+    } else if (this.#start > 0) {
       this.#buffer.copyWithin(0, this.#start, this.#length);
     }
     this.#buffer.set(chunk, pending);
@@ -80,7 +85,7 @@ export class JsonValues {
     this.#start = 0;
   }
 
-  /** The next complete value, undefined until there is one. Throws JsonSyntaxError, from then on each time; or TOO_MANY_VALUES. */
+  /** The next complete value, undefined until there is one. Throws JsonSyntaxError, from then on each time; or `tooManyValues`. */
   next(): Uint8Array | undefined {
     if (this.#error !== undefined) throw this.#error;
     while (this.#position < this.#length) {
@@ -227,7 +232,7 @@ export class JsonValues {
   }
 
   #beginValue(byte: number): boolean {
-    if (++this.#valueCount > JSON_VALUES_MAX) throw TOO_MANY_VALUES;
+    if (++this.#valueCount > this.#valuesMax) throw tooManyValues(this.#valuesMax);
     if (byte === 0x7b) {
       this.#enclose(OBJECT_KEY, byte);
       this.#state = KEY_OR_CLOSE;

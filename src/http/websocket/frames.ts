@@ -5,7 +5,7 @@
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { GATEWAY_BODY_SIZE_MAX } from "../limits.ts";
+import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 
 /** First allocation for a message that arrives in pieces; it doubles as bytes arrive. */
@@ -124,7 +124,7 @@ export class FrameReader {
     if (this.#headerSize < this.#maskStart + MASK_SIZE) return;
     const view = this.#headerView;
     const size = length === 127 ? Number(view.getBigUint64(2)) : length === 126 ? view.getUint16(2) : length;
-    if (!this.#isControl && this.#messageSize + size > GATEWAY_BODY_SIZE_MAX) return this.#close(CloseCode.TOO_BIG);
+    if (!this.#isControl && this.#messageSize + size > STREAMED_JSON_SIZE_MAX) return this.#close(CloseCode.TOO_BIG);
     this.#isInPayload = true;
     this.#payloadRead = 0;
     this.#payloadLeft = size;
@@ -172,7 +172,7 @@ export class FrameReader {
     const isWhole = held === 0 && this.#isFinal && size === this.#payloadLeft;
     const capacity = isWhole
       ? size
-      : Math.min(Math.max(size, 2 * held, WEBSOCKET_MESSAGE_BUFFER_FIRST), GATEWAY_BODY_SIZE_MAX);
+      : Math.min(Math.max(size, 2 * held, WEBSOCKET_MESSAGE_BUFFER_FIRST), STREAMED_JSON_SIZE_MAX);
     if (!this.#reservation.tryHold(capacity - held)) return false;
     const grown = new Uint8Array(capacity);
     if (held > 0) grown.set(this.#message.subarray(0, this.#messageSize));

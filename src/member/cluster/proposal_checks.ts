@@ -5,8 +5,8 @@ import type { Logger } from "../../io/log.ts";
 import { idText, type Membership } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
 
-/** Bytes of proposals of other members that may be looked at in steps at the same time; of more, some are lost. */
-export const LONG_PROPOSALS_SIZE_MAX = 8 * 1024 * 1024;
+/** Bytes of other members' proposals that wait to be checked in steps, beyond which further ones are lost. */
+export const LONG_PROPOSALS_SIZE_MAX = 128 * 1024 * 1024;
 /** Milliseconds for which a proposal that cannot be carried out is refused without a line in the log, after one with. */
 const PROPOSAL_COMPLAINT_MS = 60_000;
 
@@ -22,7 +22,8 @@ export class ProposalChecks {
   readonly #parts: ProposalChecksParts;
   /** Monotonic milliseconds at which a proposal was last complained of. */
   #complainedMs = -Infinity;
-  /** Bytes of the proposals that are being looked at in the background. */
+  /** Checked one at a time, since a decoded transaction takes many times its bytes. */
+  readonly #waiting: Job[] = [];
   #waitingSize = 0;
 
   constructor(parts: ProposalChecksParts) {
@@ -35,13 +36,16 @@ export class ProposalChecks {
     const { done, value: isSound } = steps.next();
     if (done === true) return isSound ? take() : undefined;
     const size = message.entries.reduce((sum, { data }) => sum + data.length, 0);
-    // As if it had been lost on its way: whoever asked for it hears that the time is over.
-    if (this.#waitingSize + size > LONG_PROPOSALS_SIZE_MAX) return;
+    // As if it had been lost on its way: its client gets a timeout.
+    if (this.#waitingSize >= LONG_PROPOSALS_SIZE_MAX) return;
     this.#waitingSize += size;
-    this.#parts.runJob(jobOf(steps, (isSound) => {
+    const job = jobOf(steps, (isSound) => {
       this.#waitingSize -= size;
+      this.#waiting.shift();
+      if (this.#waiting.length > 0) this.#parts.runJob(this.#waiting[0]);
       if (isSound) take();
-    }));
+    });
+    if (this.#waiting.push(job) === 1) this.#parts.runJob(job);
   }
 
   *#steps({ from, entries }: Message): Steps<boolean> {

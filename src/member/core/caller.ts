@@ -23,4 +23,4 @@ export type Proof = "none" | "simple token" | "jwt" | "oidc" | "certificate";
 export const ANYBODY: Caller = { proof: "none", credential: undefined, identify: () => NOBODY };
 
 /** What a waiting request needs of its call: the budget for its response, and whether the client still waits. */
-export type WaitingCall = Pick<Call, "budget" | "isClosed" | "startMs"> & Partial<Pick<Call, "metadata">>;
+export type WaitingCall = Pick<Call, "budget" | "isClosed" | "startMs" | "onCancel"> & Partial<Pick<Call, "metadata">>;

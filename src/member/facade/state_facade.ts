@@ -18,6 +18,7 @@ import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";
 import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
+import { ResultSizes } from "./result_sizes.ts";
 import { StateAccess } from "./state_access.ts";
 import { StateLeases, type StateLeasesParts } from "./state_leases.ts";
 import {
@@ -66,6 +67,7 @@ export class StateFacade {
   readonly access: StateAccess;
   readonly logins: Logins;
   readonly inspection: Inspection;
+  readonly resultSizes: ResultSizes;
   readonly maintenance: MaintenanceWrites;
   readonly namespaces: NamespaceGate;
   readonly namespaceAdministration: NamespaceAdministration;
@@ -87,6 +89,7 @@ export class StateFacade {
     this.access = new StateAccess(parts.replica, parts.requests);
     this.logins = new Logins(parts);
     this.inspection = new Inspection(parts);
+    this.resultSizes = new ResultSizes(this.#keyspace);
     this.maintenance = new MaintenanceWrites({
       keyspace: this.#keyspace,
       proposeOwn: parts.requests.propose,
@@ -139,9 +142,9 @@ export class StateFacade {
     this.#reads.rangePart(caller, call, request, options, settle);
   }
 
-  /** Executes a transaction that only reads, all of it at one revision. `request` has to own its bytes. */
-  readTxn(caller: Caller, call: WaitingCall, request: TxnRequest, settle: TxnSettle): void {
-    this.#reads.txn(caller, call, request, settle);
+  /** Executes a transaction that only reads, all of it at one revision. `request` has to own its bytes, and `held` is for the result. */
+  readTxn(caller: Caller, call: WaitingCall, request: TxnRequest, held: Reservation, settle: TxnSettle): void {
+    this.#reads.txn(caller, call, request, held, settle);
   }
 
   /**

@@ -7,15 +7,15 @@ import {
   type FoundRange,
   isPermittedSoFar,
   isSerializable,
-  operationCount,
   type Outcome,
   readTxn,
   RESPONSE_COPY_SIZE_MAX,
   type SmallRange,
 } from "../../state/apply/mod.ts";
 import type { Requester } from "../../state/auth/mod.ts";
-import { Reservation, type TimeAccount } from "../../transport/admission/mod.ts";
+import { Reservation, type TimeAccount, Use } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
+import { retryWithRoom } from "../../transport/rpc/call/mod.ts";
 import type { RangeJob } from "../../state/mvcc/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import {
@@ -29,9 +29,6 @@ import {
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
-/** Bytes that a comparison or an operation of a read-only transaction takes until it is answered. A client sends it in ten. */
-export const TXN_OPERATION_COST = 1536;
-
 export interface StateReadsParts {
   readonly clock: Clock;
   readonly statistics: Statistics;
@@ -41,7 +38,7 @@ export interface StateReadsParts {
   readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
 
-/** "answer_too_large": the client already holds as much as it may. */
+/** "answer_too_large": there is no room for the result. A range waits for room, so it fails only if there can be none. */
 export type ReadError = ApplyError | MemberError;
 
 /**
@@ -69,6 +66,8 @@ export type TxnSettle = (outcome: Outcome | undefined, held: Reservation | undef
 
 /** Work on a range before anything is set up to go on with it later. */
 const SMALL_RANGE_BUDGET = 100;
+/** A result up to this size needs no reservation even if its client holds much. */
+const TINY_RESULT_SIZE_MAX = 1024;
 
 /** Reads of keys: they wait until the state is new enough, and long ones are done in steps. */
 export class StateReads {
@@ -113,15 +112,11 @@ export class StateReads {
   }
 
   /** See StateFacade.readTxn. */
-  txn(caller: Caller, call: WaitingCall, request: TxnRequest, settle: TxnSettle): void {
+  txn(caller: Caller, call: WaitingCall, request: TxnRequest, held: Reservation, settle: TxnSettle): void {
     const { clock, statistics } = this.#parts;
     const sinceMs = clock.monotonicMs();
     const count = (hasSucceeded: boolean): void =>
       statistics.requestSeconds.observe(READ_ONLY_TXN, hasSucceeded, clock.monotonicMs() - sinceMs);
-    const held = new Reservation(call.budget);
-    if (!held.tryHold(TXN_OPERATION_COST * operationCount(request))) {
-      return settle(failed("answer_too_large"), undefined);
-    }
     const run = (error: MemberError | undefined): void => {
       const startMs = clock.monotonicMs();
       if (error !== undefined) {
@@ -146,26 +141,44 @@ export class StateReads {
     settle: RangeSettle,
     sinceMs: number,
     startMs: number,
+    granted?: Reservation,
   ): void {
     const { store } = this.#parts.replica.keyspace;
+    const copySizeMax = call.budget.isTight ? TINY_RESULT_SIZE_MAX : RESPONSE_COPY_SIZE_MAX;
     const denied = this.#check(caller, request);
-    const key = denied === undefined ? store.getAtOnce(request, RESPONSE_COPY_SIZE_MAX) : undefined;
+    const key = denied === undefined && granted === undefined ? store.getAtOnce(request, copySizeMax) : undefined;
     if (key !== undefined) {
       this.#countRange(true, sinceMs, startMs);
       return this.#answer(startMs, settle, key, undefined, undefined);
     }
     const job = denied ?? this.#open(request, true);
     if (typeof job === "string") {
+      granted?.end();
       this.#countRange(false, sinceMs, startMs);
       return this.#answer(startMs, settle, undefined, undefined, job);
     }
     // Most are small, done at once and copied: they hold nothing longer than this turn.
-    if (job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= RESPONSE_COPY_SIZE_MAX && job.isInMemory) {
+    if (granted === undefined && job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= copySizeMax && job.isInMemory) {
       this.#countRange(true, sinceMs, startMs);
       return this.#answer(startMs, settle, job, undefined, undefined);
     }
-    const held = new Reservation(call.budget);
+    this.#finishRange(caller, call, keep(request), settle, sinceMs, startMs, job, granted);
+  }
+
+  /** A range that finds no room starts again, at the revision of that time, once there is room. */
+  #finishRange(
+    caller: Caller,
+    call: WaitingCall,
+    request: RangeRequest,
+    settle: RangeSettle,
+    sinceMs: number,
+    startMs: number,
+    job: RangeJob,
+    held: Reservation = new Reservation(call.budget, Use.RESULT),
+  ): void {
+    const again = (granted: Reservation): void => this.#range(caller, call, request, settle, sinceMs, startMs, granted);
     this.#finish(call, job, held, (found, error) => {
+      if (error === "answer_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
       this.#countRange(found !== undefined, sinceMs, startMs);
       this.#answer(startMs, settle, found, found && held, error);
     });

@@ -1,7 +1,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { LeaseCheckpointRequestSchema, LeaseRevokeRequestSchema } from "../../gen/etcdserverpb/lease_pb.ts";
-import { LEASE_CHECKPOINTS_MAX, type LeaseCheckpoint } from "../../state/lease/mod.ts";
+import { LEASE_CHECKPOINTS_MAX, LEASE_EXPIRED_MAX, type LeaseCheckpoint } from "../../state/lease/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { MemberError, Statistics } from "../core/mod.ts";
@@ -37,8 +37,10 @@ export interface LeaseDutiesParts {
 /** The lease's TTL in seconds, 0 where there is no such lease; or why that is not known. */
 export type RenewalSettle = (ttl: number, error: MemberError | undefined) => void;
 
-/** etcd looks for expired leases this often, and revokes at most LEASE_EXPIRED_MAX each time. */
+/** etcd looks for expired leases this often. */
 const LEASE_INTERVAL_MS = 500;
+/** While more have expired than one batch holds, the leader checks this often whether the last batch was applied. */
+const BATCH_POLL_MS = 2;
 /** A leader that gave no answer is asked again after this (etcd's figure). */
 const ASK_RETRY_MS = 50;
 
@@ -57,6 +59,7 @@ interface Renewal {
 export class LeaseDuties {
   readonly #parts: LeaseDutiesParts;
   #timer: Timer | undefined;
+  #batchTimer: Timer | undefined;
   /** Renewals, by lease, that wait until it is revoked, granted or checkpointed. */
   readonly #waiting = new Map<bigint, Renewal[]>();
   /** Leases whose checkpoints are about to be forgotten, so that they can be renewed. */
@@ -68,12 +71,13 @@ export class LeaseDuties {
   }
 
   start(): void {
-    this.#timer = this.#parts.clock.every(LEASE_INTERVAL_MS, () => this.#revokeExpired());
+    this.#timer = this.#parts.clock.every(LEASE_INTERVAL_MS, () => this.#tick());
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#batchTimer?.cancel();
     const waiting = [...this.#waiting.values()].flat();
     this.#waiting.clear();
     for (const { settle } of waiting) settle(0, "stopped");
@@ -207,19 +211,40 @@ export class LeaseDuties {
     return status === undefined ? -1 : status.ttl;
   }
 
-  #revokeExpired(): void {
-    const { clock, keyspace, isLeader, isHandingOver, proposeAsLeader, statistics } = this.#parts;
-    if (isLeader() && !isHandingOver()) {
-      for (const ID of keyspace.lessor.expired(clock.monotonicMs())) {
-        // One that gets lost is reported by the lessor again.
-        const body = toBinary(LeaseRevokeRequestSchema, create(LeaseRevokeRequestSchema, { ID }));
-        proposeAsLeader(RaftOperation.LEASE_REVOKE, body);
-        statistics.leasesExpiredCount++;
-      }
+  #tick(): void {
+    if (this.#mayRevoke) {
+      this.#revokeExpired();
       this.#checkpoint();
     }
     this.#forgetting.clear();
     this.#retrySome();
+  }
+
+  get #mayRevoke(): boolean {
+    return this.#parts.isLeader() && !this.#parts.isHandingOver();
+  }
+
+  /** Proposes one batch of revocations. If more are due, the next follows as soon as this one is applied. */
+  #revokeExpired(): void {
+    const { clock, keyspace, proposeAsLeader, statistics } = this.#parts;
+    const expired = keyspace.lessor.expired(clock.monotonicMs());
+    for (const ID of expired) {
+      // One that gets lost is reported by the lessor again.
+      const body = toBinary(LeaseRevokeRequestSchema, create(LeaseRevokeRequestSchema, { ID }));
+      proposeAsLeader(RaftOperation.LEASE_REVOKE, body);
+      statistics.leasesExpiredCount++;
+    }
+    this.#batchTimer?.cancel();
+    if (expired.length === LEASE_EXPIRED_MAX) this.#continueAfter(expired.at(-1)!);
+  }
+
+  #continueAfter(id: bigint): void {
+    const { clock, keyspace } = this.#parts;
+    this.#batchTimer = clock.after(BATCH_POLL_MS, () => {
+      if (!this.#mayRevoke) return;
+      if (keyspace.lessor.has(id)) this.#continueAfter(id);
+      else this.#revokeExpired();
+    });
   }
 
   /** Writes down what is left of long leases, so that a new leader does not begin their time again. */

@@ -20,11 +20,11 @@ export class HeldProposals {
   hold({ type, entries }: Message, nowMs: number): boolean {
     if (type !== MessageType.PROPOSAL || entries.some((entry) => entry.type !== EntryType.NORMAL)) return false;
     this.#dropStale(nowMs);
-    let size = this.#size;
-    for (const { data } of entries) size += data.length;
-    if (this.#held.length >= FORWARDED_HELD_MAX || size > FORWARDED_HELD_SIZE_MAX) return false;
-    for (const { data } of entries) this.#held.push({ data, sinceMs: nowMs });
-    this.#size = size;
+    if (this.#held.length >= FORWARDED_HELD_MAX || this.#size >= FORWARDED_HELD_SIZE_MAX) return false;
+    for (const { data } of entries) {
+      this.#held.push({ data, sinceMs: nowMs });
+      this.#size += data.length;
+    }
     return true;
   }
 

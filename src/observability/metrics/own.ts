@@ -116,6 +116,7 @@ function budgetMetrics(budget: Budget): Metric[] {
       "Number of requests and connections rejected by a limit.",
       Object.entries(budget.refusals).map(([limit, value]) => ({ labels: { limit }, value })),
     ),
+    gauge("keelson_buffer_waiting_calls", "Client calls that wait for buffer space.", budget.waitingCount),
     gauge("keelson_client_connections", "Open client connections.", budget.connections.used),
     gauge("keelson_client_calls", "Open client calls.", budget.calls.used),
     gauge(

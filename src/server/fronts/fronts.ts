@@ -2,7 +2,7 @@ import { Worker } from "node:worker_threads";
 import { assert } from "../../base/assert.ts";
 import { Budget } from "../../transport/admission/mod.ts";
 import { newTally } from "../../base/tally.ts";
-import { type ClientAddress, type ClientServerOptions, divide } from "../../http/mod.ts";
+import { type ClientAddress, type ClientServerOptions, divide, logRefusedBytes } from "../../http/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { systemClock, systemEntropy, systemWaker, threadUrl } from "../../io/system/mod.ts";
 import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
@@ -62,6 +62,7 @@ export class Fronts {
   start(options: ClientServerOptions): void {
     const { clock, isServing = () => true } = options;
     const { plan, methods } = divide(options);
+    logRefusedBytes(this.budget, options.log);
     this.#isServing = isServing;
     this.#tellServing();
     for (const front of this.#fronts) {

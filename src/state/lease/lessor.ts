@@ -1,5 +1,4 @@
 import { assert } from "../../base/assert.ts";
-import { LEASE_EXPIRED_MAX } from "./limits.ts";
 import { Attachments } from "./attachments.ts";
 import { type Lease, LEASE_TTL_MAX, NO_LEASE } from "./lease.ts";
 import { LeaseListing } from "./listing.ts";
@@ -9,6 +8,8 @@ import { Revocation } from "./revocation.ts";
 import { type LeaseCheckpoint, Schedule } from "./schedule.ts";
 import { type LeaseSnapshot, LeaseTable } from "./table.ts";
 
+/** Expired leases that are reported at once. Their revocations stay well below the backlog at which writes are refused. */
+export const LEASE_EXPIRED_MAX = 2000;
 /** Remaining times proposed in one entry; the rest goes into the next entry. */
 export const LEASE_CHECKPOINTS_MAX = 1000;
 
@@ -232,8 +233,8 @@ export class Lessor {
   }
 
   /**
-   * Ids of leases to revoke, soonest expired first. To be asked every 500 ms: at most LEASE_EXPIRED_MAX at a time, which
-   * is half the revoke rate. Each is given once until the retry interval has passed.
+   * Ids of leases to revoke, soonest expired first.
+   * Each is given once until the retry interval has passed.
    */
   expired(now: number, limit: number = LEASE_EXPIRED_MAX): bigint[] {
     return this.#schedule === undefined ? [] : this.#schedule.expired(now, limit, this.#options.retryMs);

@@ -1,17 +1,16 @@
 /**
  * What a server has for its clients (bytes, connections, calls, requests a second), and how it is divided.
  *
- *     Budget                     one per server: every door counts here
+ *     Budget                     one per server, for all protocols
  *       ClientAccount            all connections of one client address, and all of one user
- *         BudgetShare            one per connection; whoever holds something for its client counts it here
+ *         BudgetShare            one per connection
  *
- * A client that asks and never reads makes the server hold its answers. No connection, and no client with any number of
- * connections, may take everything: see `hasRoom`. Each connection's first bytes come out of a part that nothing else
- * may use, so that there is room for the small calls of the next one, however much the others hold.
+ * No connection, and no client with any number of connections, may take everything. Each connection's first bytes come
+ * out of a pool that nothing else may use, so that its small calls have room however much the others hold.
  *
- * How to count bytes: take with `tryReserve` before allocating, answer RESOURCE_EXHAUSTED where it says no, and `release`
- * the same amount once, however the call ended. `Reservation` does that for one call. What is held already and cannot be
- * refused is counted with `reserve`.
+ * How to count bytes: take them before allocating, and release the same amount once, however the call ended.
+ * `Reservation` does that for one call, and can wait for room. `tryReserve` is for what cannot wait, and `reserve` for what
+ * is held already.
  *
  * A connection counts for its address, and also for the user who has called on it last, once there is one: who counts as
  * "the client" of an operator's limits is that user, or else the address.
@@ -22,229 +21,50 @@
  * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's. Bytes
  * and connections are added up in a `Tally`. Calls and requests a second are judged by the core thread, which sees them all.
  */
-import { ClientAccount, ClientAccounts, clientAddress } from "./client_account.ts";
-import { TALLY_UNIT_SIZE } from "./limits.ts";
-import { msUntil, RateMeter } from "./rate_meter.ts";
+import type { ClientAccount } from "./client_account.ts";
+import { type ClientLimit, type Pool, Pools, TRANSIT_FRACTION } from "./pools.ts";
+import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
-import { Amount, type Tally } from "../../base/tally.ts";
+import type { WaitQueue } from "./wait_queue.ts";
 
-/** Bytes that all connections of a server may have buffered; above it a call is answered RESOURCE_EXHAUSTED and new streams are refused. */
-export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
-/** The least that an operator may set for that: a few requests of the size that etcd lets through. */
-export const BUFFERED_BYTES_MIN = 16 * 1024 * 1024;
+/** Reservations up to this size do not wait behind large ones. */
+const SMALL_SIZE_MAX = 64 * 1024;
 /**
- * The first bytes that a connection holds, up to this size or this share of the budget, come out of a part of it that is
- * kept for them: a client that holds little is served however much the others hold (see base/budget).
+ * How much a client may hold of what the others leave, by the kind of memory that it asks for. Each kind leaves room for
+ * the next. Above the first, even small responses count as in transit.
  */
-export const BUDGET_FIRST_SIZE_MAX = 16 * 1024;
-const BUDGET_FIRST_SIZE_FRACTION = 1 / 64;
-const BUDGET_FIRST_POOL_FRACTION = 1 / 4;
+const Fraction = { QUEUED: 0.4, LASTING: 2 / 3, LARGE: 0.7, SMALL: 0.72, CALLS: 3 / 4 } as const;
 /** Milliseconds after which a client may try again that was refused because it, or all clients, hold too much... */
 export const CLIENT_WAIT_MS = 1000;
 /** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
-/** Clients that are named with what the server holds for them: those with the most, and only from this size on. */
-const CLIENT_METRICS_MAX = 10;
-const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
 
 /** Bytes held for one client, against a bound. */
 export interface MemoryBudget {
   /** False, and nothing is taken, where `size` more bytes would exceed the bound. */
   tryReserve(size: number): boolean;
   release(size: number): void;
+  /** The client holds so much that responses have to wait for a reservation before they are made. */
+  readonly isTight?: boolean;
+  /** Counts and logs that the client did not get memory, or lost it. */
+  noteRefusal?(): void;
   /** The scheduler's account for the same client. Undefined: work for it is background work. */
   readonly time?: TimeAccount;
 }
 
-/** What an operator bounds beside the bytes. Default of each: Infinity. */
-export interface ClientLimits {
-  readonly connectionsMax?: number;
-  /** Calls that are open at the same time. */
-  readonly callsMax?: number;
-  /** A second; a request that moves many bytes counts for several. */
-  readonly requestsMax?: number;
-  /** The same for one client, and the bytes of its connections beyond the first ones of each. */
-  readonly clientConnectionsMax?: number;
-  readonly clientCallsMax?: number;
-  readonly clientRequestsMax?: number;
-  readonly clientBytesMax?: number;
-}
-
-/** What a client may have had too much of. */
-const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
-export type ClientLimit = typeof CLIENT_LIMITS[number];
-
-/** The counters of a budget: the refusals for each limit, then this one. */
-const PEAK_COUNTER = CLIENT_LIMITS.length;
-
 /** Why a client has to wait with a call, and for how long. */
 export interface Wait {
-  readonly limit: ClientLimit;
+  readonly limit: Exclude<ClientLimit, "bytes">;
   readonly waitMs: number;
 }
 
-/** A part of the budget: what one may take of it depends on what is left. */
-class Pool extends Amount {
-  readonly limit: number;
-
-  constructor(limit: number, ...amount: ConstructorParameters<typeof Amount>) {
-    super(...amount);
-    this.limit = limit;
-  }
-}
-
-const NO_LIMITS: Required<ClientLimits> = {
-  connectionsMax: Infinity,
-  callsMax: Infinity,
-  requestsMax: Infinity,
-  clientConnectionsMax: Infinity,
-  clientCallsMax: Infinity,
-  clientRequestsMax: Infinity,
-  clientBytesMax: Infinity,
-};
-
-export class Budget {
-  readonly limit: number;
-  readonly limits: Required<ClientLimits>;
-  /** The first bytes of each connection, up to `firstSize`, and whatever connections hold beyond them. */
-  readonly firstPool: Pool;
-  readonly furtherPool: Pool;
-  readonly firstSize: number;
-  readonly connections: Pool;
-  readonly calls: Pool;
-  readonly requests = new RateMeter();
-  /** Whether a call can be one too many, and whether that depends on the time. */
-  readonly limitsCalls: boolean;
-  readonly limitsRequests: boolean;
-  readonly #counters: BigInt64Array;
-  readonly #addresses: ClientAccounts;
-  readonly #users: ClientAccounts;
-  readonly #tenants: ClientAccounts;
-  #peak = 0;
-
-  constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
-    this.#counters = tally?.counters ?? new BigInt64Array(PEAK_COUNTER + 1);
-    this.#addresses = new ClientAccounts("address", tally);
-    this.#users = new ClientAccounts("user", tally);
-    this.#tenants = new ClientAccounts("tenant", tally);
-    this.limit = limit;
-    this.limits = { ...NO_LIMITS, ...limits };
-    this.firstSize = Math.min(BUDGET_FIRST_SIZE_MAX, Math.floor(limit * BUDGET_FIRST_SIZE_FRACTION));
-    const firstLimit = Math.floor(limit * BUDGET_FIRST_POOL_FRACTION);
-    this.firstPool = new Pool(firstLimit, tally, 0, TALLY_UNIT_SIZE);
-    this.furtherPool = new Pool(limit - firstLimit, tally, 1, TALLY_UNIT_SIZE);
-    const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
-      this.limits;
-    this.connections = new Pool(connectionsMax, tally, 2, 1);
-    this.calls = new Pool(callsMax, undefined, 0, 1);
-    this.limitsRequests = Math.min(requestsMax, clientRequestsMax) < Infinity;
-    this.limitsCalls = this.limitsRequests || Math.min(callsMax, clientConnectionsMax, clientCallsMax) < Infinity;
-  }
-
-  get used(): number {
-    return this.firstPool.used + this.furtherPool.used;
-  }
-
-  /** The most that was ever used at once. */
-  get peak(): number {
-    return Math.max(this.#peak, Number(this.#counters[PEAK_COUNTER]));
-  }
-
-  /** How often clients were refused something. */
-  get refusals(): Record<ClientLimit, number> {
-    const [connections, calls, requests, bytes] = Array.from(this.#counters, Number);
-    return { connections, calls, requests, bytes };
-  }
-
-  /** For BudgetShare. */
-  noteRefusal(limit: ClientLimit): void {
-    Atomics.add(this.#counters, CLIENT_LIMITS.indexOf(limit), 1n);
-  }
-
-  /** Addresses, users and tenants that are known. */
-  get accountCount(): number {
-    return this.#addresses.size + this.#users.size + this.#tenants.size;
-  }
-
-  /** For BudgetShare, after each change. */
-  notePeak(): void {
-    if (this.used <= this.#peak) return;
-    this.#peak = this.used;
-    this.#counters[PEAK_COUNTER] = BigInt(Math.floor(this.peak));
-  }
-
-  /** The client addresses for which the most is held, and not little, the largest first. */
-  largestClients(): { readonly address: string; readonly size: number }[] {
-    const found: { readonly address: string; readonly size: number }[] = [];
-    for (const { name, first, further } of this.#addresses.values()) {
-      const size = first.used + further.used;
-      if (size >= CLIENT_METRICS_SIZE_MIN) found.push({ address: name, size });
-    }
-    return found.sort((a, b) => b.size - a.size).slice(0, CLIENT_METRICS_MAX);
-  }
-
-  /**
-   * Counts a new connection from `remoteAddress` (as `ByteStream.remoteAddress`) until `disconnect`. False: it is one too
-   * many, is not counted, and must be closed.
-   */
-  tryConnect(remoteAddress: string): boolean {
-    const address = this.#addresses.get(clientAddress(remoteAddress));
-    const { connections } = this;
-    // Counted first: otherwise two threads could both take the last connection.
-    address.connections.add(1);
-    connections.add(1);
-    // As in `hasRoom`: two thirds of all connections for one address, however many it asks for.
-    if (Math.floor((address.connections.used - 1) / 2) <= connections.limit - connections.used) return true;
-    this.noteRefusal("connections");
-    this.disconnect(remoteAddress);
-    return false;
-  }
-
-  disconnect(remoteAddress: string): void {
-    const address = this.#addresses.get(clientAddress(remoteAddress));
-    address.connections.add(-1);
-    this.connections.add(-1);
-    this.#addresses.forgetIfUnused(address);
-  }
-
-  /** The scheduler's account for the TLS handshake of a connection that `tryConnect` has counted. */
-  handshakesOf(remoteAddress: string): TimeAccount {
-    return this.#addresses.get(clientAddress(remoteAddress)).handshakes;
-  }
-
+export class Budget extends Pools {
   /** The share of a new connection from `remoteAddress`, until it is closed. */
   share(remoteAddress: string): BudgetShare {
-    const address = this.#addresses.get(clientAddress(remoteAddress));
+    const address = this.address(remoteAddress);
     address.shareCount++;
     return new BudgetShare(this, address);
-  }
-
-  /** For BudgetShare. */
-  user(name: string): ClientAccount {
-    return this.#users.get(name);
-  }
-
-  /** For BudgetShare. */
-  tenant(id: string): ClientAccount {
-    return this.#tenants.get(id);
-  }
-
-  /** For BudgetShare. */
-  forgetTenantIfUnused(tenant: ClientAccount): void {
-    this.#tenants.forgetIfUnused(tenant);
-  }
-
-  /** For BudgetShare: accounts for which one that was closed, or holds less, has counted. */
-  forgetIfUnused(address: ClientAccount, client: ClientAccount): void {
-    this.#addresses.forgetIfUnused(address);
-    if (client !== address) this.#users.forgetIfUnused(client);
-  }
-
-  /** For BudgetShare. */
-  pruneAccounts(nowMs: number): void {
-    this.#addresses.prune(nowMs);
-    this.#users.prune(nowMs);
   }
 }
 
@@ -256,8 +76,10 @@ export class BudgetShare implements MemoryBudget {
   onUser: ((name: string | undefined) => void) | undefined = undefined;
   /** The same for `setTenant`. */
   onTenant: ((id: string | undefined) => void) | undefined = undefined;
+  /** Responses for this connection that the core thread holds. */
+  remoteBodyCount = 0;
   readonly time: TimeAccount;
-  readonly #budget: Budget;
+  readonly #budget: Pools;
   readonly #address: ClientAccount;
   /** The user who calls on this connection, or its address. */
   #client: ClientAccount;
@@ -265,11 +87,15 @@ export class BudgetShare implements MemoryBudget {
   #vote: TenantVote | undefined = undefined;
   /** It counts among those on which `#client` calls. */
   #isUsed = false;
+  /** Bytes for calls, of which the first are in the first pool; lasting bytes; bytes in transit; the overdraft. */
   #used = 0;
+  #lasting = 0;
+  #transit = 0;
+  #overdraft = 0;
   #callCount = 0;
   #isClosed = false;
 
-  constructor(budget: Budget, address: ClientAccount) {
+  constructor(budget: Pools, address: ClientAccount) {
     this.#budget = budget;
     this.#address = address;
     this.#client = address;
@@ -277,7 +103,17 @@ export class BudgetShare implements MemoryBudget {
   }
 
   get used(): number {
-    return this.#used;
+    return this.#used + this.#lasting + this.#transit + this.#overdraft;
+  }
+
+  /** Whether it holds memory that other calls may be waiting for. */
+  get isInTransit(): boolean {
+    return this.#transit + this.#overdraft + this.remoteBodyCount > 0;
+  }
+
+  get isTight(): boolean {
+    const { furtherPool, looseSize } = this.#budget;
+    return furtherPool.used >= looseSize && (this.#used >= looseSize || !this.#clientHasRoom(0, Fraction.QUEUED));
   }
 
   get tenant(): NamedTenant | undefined {
@@ -290,24 +126,84 @@ export class BudgetShare implements MemoryBudget {
   }
 
   tryReserve(size: number): boolean {
-    const budget = this.#budget;
-    const { firstSize, firstPool, furtherPool } = budget;
-    const client = this.#client;
+    if (!this.hasRoomFor(size)) {
+      this.noteRefusal();
+      return false;
+    }
+    this.#change(this.#used + size);
+    return true;
+  }
+
+  /** Whether `tryReserve` would succeed. */
+  hasRoomFor(size: number): boolean {
+    const { firstSize, firstPool, furtherPool } = this.#budget;
     const used = this.#used + size;
     const first = Math.min(used, firstSize);
     const moreFirst = first - Math.min(this.#used, firstSize);
     const more = size - moreFirst;
-    if (
-      moreFirst > 0 && !hasRoom(firstPool, first, this.#firstOfClient, moreFirst) ||
-      more > 0 && (!hasRoom(furtherPool, used - first, this.#furtherOfClient, more) ||
-          client.further.used + more > budget.limits.clientBytesMax)
-    ) {
-      budget.noteRefusal("bytes");
-      return false;
-    }
-    this.#change(used);
-    return true;
+    if (moreFirst > 0 && !hasRoom(firstPool, first, this.#ofClient(firstOf), moreFirst)) return false;
+    if (more <= 0) return true;
+    return hasRoom(furtherPool, used - first, this.#ofClient(callsOf), more) &&
+      this.#clientHasRoom(more, Fraction.CALLS);
   }
+
+  /** Whether the server has room, whatever this client's share: for a response that cannot be made again. */
+  canOverrun(size: number): boolean {
+    const { firstPool, furtherPool, limit } = this.#budget;
+    return firstPool.used + furtherPool.used + size <= limit;
+  }
+
+  noteRefusal(): void {
+    this.#budget.noteRefusal("bytes");
+    this.#budget.onBytesRefused?.(this.#address.name);
+  }
+
+  // --- For Reservation.
+
+  get queues(): readonly WaitQueue[] {
+    return this.#budget.queues;
+  }
+
+  get resultSizeMax(): number {
+    return this.#budget.limit + this.#budget.limits.resultExcessMax;
+  }
+
+  isSmall(size: number): boolean {
+    return size <= SMALL_SIZE_MAX;
+  }
+
+  hasLastingRoom(size: number): boolean {
+    return this.#clientHasRoom(size, Fraction.LASTING) || this.#isAmongFirst(this.#lasting, size);
+  }
+
+  /** `total`: what the reservation will hold with `size` more. */
+  hasTransitRoom(size: number, total: number): boolean {
+    if (this.#isAmongFirst(this.#transit, size)) return true;
+    const { transitPool, limits } = this.#budget;
+    // Small reservations may take more than large ones, so a connection full of large calls still serves them.
+    const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
+    return hasRoom(transitPool, weight * (this.#transit + size), weight * this.#ofClient(transitOf), size) &&
+      weight * (this.#client.transit.used + size) <= limits.clientBytesMax * TRANSIT_FRACTION &&
+      this.#clientHasRoom(size, isSmall ? Fraction.SMALL : Fraction.LARGE);
+  }
+
+  addLasting(size: number): void {
+    this.#lasting += size;
+    this.#count(0, size, size, 0);
+  }
+
+  addTransit(size: number): void {
+    this.#transit += size;
+    this.#count(0, size, 0, size);
+  }
+
+  addOverdraft(size: number): void {
+    this.#overdraft += size;
+    this.#budget.overdrafts.add(size);
+    this.#budget.notePeak();
+  }
+
+  // --- Calls and clients.
 
   /** Counts what is held already and cannot be refused, such as an output buffer that the socket did not take. */
   reserve(size: number): void {
@@ -316,7 +212,6 @@ export class BudgetShare implements MemoryBudget {
 
   release(size: number): void {
     this.#change(this.#used - size);
-    if (this.#isClosed) this.#forgetUnusedAccounts();
   }
 
   /** Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no room, and nothing is counted. */
@@ -341,11 +236,8 @@ export class BudgetShare implements MemoryBudget {
     this.#placeTime();
     this.onUser?.(name);
     if (client === this.#address) return;
-    const first = Math.min(this.#used, this.#budget.firstSize);
-    client.shareCount++;
     client.callCount += this.#callCount;
-    client.first.add(first);
-    client.further.add(this.#used - first);
+    this.#countFor(client, 1);
   }
 
   /** Notes that a permitted request was for this tenant; undefined: for none. */
@@ -413,20 +305,30 @@ export class BudgetShare implements MemoryBudget {
     this.#forgetUnusedAccounts();
   }
 
-  /** What the connection's client holds of each pool, for `hasRoom`. */
-  get #firstOfClient(): number {
-    return this.#tenant?.first.used ?? Math.max(this.#address.first.used, this.#client.first.used);
+  /** What the connection's client holds of a pool. */
+  #ofClient(sizeOf: (account: ClientAccount) => number): number {
+    if (this.#tenant !== undefined) return sizeOf(this.#tenant);
+    return Math.max(sizeOf(this.#address), sizeOf(this.#client));
   }
 
-  get #furtherOfClient(): number {
-    return this.#tenant?.further.used ?? Math.max(this.#address.further.used, this.#client.further.used);
+  #clientHasRoom(more: number, fraction: number): boolean {
+    const { furtherPool, limits } = this.#budget;
+    const held = this.#ofClient(furtherOf);
+    return held + more <= fraction * (furtherPool.limit - furtherPool.used + held) &&
+      (this.#client.further.used + more) * Fraction.CALLS <= fraction * limits.clientBytesMax;
   }
 
-  #countFor(tenant: ClientAccount, sign: 1 | -1): void {
+  /** A connection's first bytes of each kind are granted however much its client holds. */
+  #isAmongFirst(held: number, more: number): boolean {
+    return held + more <= this.#budget.firstSize && this.canOverrun(more);
+  }
+
+  /** Adds the connection with all that it holds to an account, or removes it. */
+  #countFor(account: ClientAccount, sign: 1 | -1): void {
     const first = Math.min(this.#used, this.#budget.firstSize);
-    tenant.shareCount += sign;
-    tenant.first.add(sign * first);
-    tenant.further.add(sign * (this.#used - first));
+    const further = this.#used - first + this.#lasting + this.#transit;
+    account.shareCount += sign;
+    addTo(account, sign * first, sign * further, sign * this.#lasting, sign * this.#transit);
   }
 
   #placeTime(): void {
@@ -438,7 +340,7 @@ export class BudgetShare implements MemoryBudget {
     if (this.#tenant !== undefined) this.#budget.forgetTenantIfUnused(this.#tenant);
   }
 
-  #wait(limit: ClientLimit, waitMs: number): Wait {
+  #wait(limit: Wait["limit"], waitMs: number): Wait {
     this.#budget.noteRefusal(limit);
     return { limit, waitMs };
   }
@@ -449,11 +351,8 @@ export class BudgetShare implements MemoryBudget {
     if (this.#isUsed) client.usedConnectionCount--;
     this.#isUsed = false;
     if (client === this.#address) return;
-    const first = Math.min(this.#used, this.#budget.firstSize);
-    client.shareCount--;
     client.callCount -= this.#callCount;
-    client.first.add(-first);
-    client.further.add(first - this.#used);
+    this.#countFor(client, -1);
     this.#budget.forgetIfUnused(this.#address, client);
   }
 
@@ -466,31 +365,42 @@ export class BudgetShare implements MemoryBudget {
   }
 
   #change(used: number): void {
-    const budget = this.#budget;
-    const address = this.#address;
-    const client = this.#client;
+    const { firstSize } = this.#budget;
     const more = used - this.#used;
-    const moreFirst = Math.min(used, budget.firstSize) - Math.min(this.#used, budget.firstSize);
+    const moreFirst = Math.min(used, firstSize) - Math.min(this.#used, firstSize);
     this.#used = used;
-    address.first.add(moreFirst);
-    address.further.add(more - moreFirst);
-    if (client !== address) {
-      client.first.add(moreFirst);
-      client.further.add(more - moreFirst);
-    }
-    if (this.#tenant !== undefined) {
-      this.#tenant.first.add(moreFirst);
-      this.#tenant.further.add(more - moreFirst);
-    }
-    budget.firstPool.add(moreFirst);
-    budget.furtherPool.add(more - moreFirst);
-    if (more > 0) budget.notePeak();
+    this.#count(moreFirst, more - moreFirst, 0, 0);
   }
+
+  #count(first: number, further: number, lasting: number, transit: number): void {
+    const budget = this.#budget;
+    addTo(this.#address, first, further, lasting, transit);
+    if (this.#client !== this.#address) addTo(this.#client, first, further, lasting, transit);
+    if (this.#tenant !== undefined) addTo(this.#tenant, first, further, lasting, transit);
+    budget.firstPool.add(first);
+    budget.furtherPool.add(further);
+    if (transit !== 0) budget.transitPool.add(transit);
+    if (first + further > 0) return budget.notePeak();
+    if (further < 0) budget.reviewQueues();
+    if (this.#isClosed) this.#forgetUnusedAccounts();
+  }
+}
+
+const firstOf = (account: ClientAccount): number => account.first.used;
+const furtherOf = (account: ClientAccount): number => account.further.used;
+const callsOf = (account: ClientAccount): number => account.further.used - account.lasting.used - account.transit.used;
+const transitOf = (account: ClientAccount): number => account.transit.used;
+
+function addTo(account: ClientAccount, first: number, further: number, lasting: number, transit: number): void {
+  account.first.add(first);
+  account.further.add(further);
+  if (lasting !== 0) account.lasting.add(lasting);
+  if (transit !== 0) account.transit.add(transit);
 }
 
 /**
  * Whether a connection may hold `held` of a pool, `more` of that new, while its client holds `clientHeld` so far: what it
- * holds, and half of what its client holds, must not exceed what is left for everybody else. One connection thus gets two
+ * holds, and half of what its client holds, must not exceed what is left for the others. One connection thus gets two
  * fifths of a pool, and all connections of one client get two thirds. A fixed share would be smaller, as it has to be
  * divided by the greatest number of clients, and most of the time there are few.
  */

@@ -18,6 +18,9 @@ export class ClientAccount {
   /** Bytes of either pool. */
   readonly first: Amount;
   readonly further: Amount;
+  /** The parts of `further` that are lasting, and in transit. */
+  readonly lasting: Amount;
+  readonly transit: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
   /** The part of its time for connections that have no share yet. */
@@ -30,6 +33,8 @@ export class ClientAccount {
     this.connections = new Amount(tally, `connections of ${kind} ${name}`, 1);
     this.first = new Amount(tally, `first bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.further = new Amount(tally, `further bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.lasting = new Amount(tally, `lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.transit = new Amount(tally, `bytes in transit of ${kind} ${name}`, TALLY_UNIT_SIZE);
   }
 
   get isUnused(): boolean {

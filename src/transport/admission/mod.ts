@@ -3,21 +3,26 @@
  *
  * It knows nothing of protocols or of what requests mean.
  *
- * Read: client_account (rate_meter), tenancy, budget, reservation, login_attempts, scheduler (time_account).
+ * Invariants about memory
+ * 1. A client that makes progress is not refused memory in transit (requests, results, conversions): it waits its turn.
+ * 2. Waiting cannot deadlock: each stage of a call has one overdraft, and no call waits for an earlier stage.
+ * 3. Memory in transit and watchers leave room for their client's small calls, and every client leaves room for others.
+ * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
+ * 5. What is held stays within the budget and one overdraft per stage and thread.
+ *
+ * Read: client_account (rate_meter), tenancy, wait_queue, pools, budget, reservation, login_attempts, scheduler (time_account).
  */
 
+export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
 export {
-  Budget,
-  BudgetShare,
   BUFFERED_BYTES_MIN,
-  CLIENT_WAIT_MS,
   type ClientLimits,
-  type MemoryBudget,
   RPC_BUFFERED_BYTES_MAX,
-  type Wait,
-} from "./budget.ts";
+  STALL_MS,
+  STALL_PROGRESS_MIN,
+} from "./pools.ts";
 export { clientAddress } from "./client_account.ts";
 export { LoginAttempts } from "./login_attempts.ts";
-export { Reservation } from "./reservation.ts";
+export { Reservation, Use } from "./reservation.ts";
 export { type ClientJob, type Pacing, Scheduler } from "./scheduler.ts";
 export { TimeAccount } from "./time_account.ts";

@@ -1,6 +1,7 @@
-/** What one call holds: bytes of the server's budget, and whatever else has to be let go of with them. */
+/** What one call holds: bytes of the server's budget, and other resources that are released with them. */
 
-import type { MemoryBudget } from "./budget.ts";
+import { BudgetShare, type MemoryBudget } from "./budget.ts";
+import type { Waiter, WaitQueue } from "./wait_queue.ts";
 
 /** Something that is closed once, by its only owner; closing it again changes nothing. */
 export interface Closable {
@@ -8,50 +9,184 @@ export interface Closable {
 }
 
 /**
- * The one owner of all that is held for a call. Who begins one ends it, whatever becomes of the call; until then it may be
- * handed on with the answer, whose last reader ends it. Work that goes on after the end (an entry of the log has to be
- * applied, whether its client is still there or not) finds `isOver` and holds nothing more.
+ * What memory is for. The first three are in transit: they are the stages of a call, and can be waited for. A call may wait
+ * at one stage while it holds memory of an earlier one, never of a later one. The others are granted at once or refused.
  */
-export class Reservation {
+export const Use = {
+  /** A request, from its first byte to its response. */
+  REQUEST: 0,
+  /** What a read or a write has found, until it is sent. */
+  RESULT: 1,
+  /** The copies made while a response is converted for HTTP. */
+  CONVERSION: 2,
+  /** Held for as long as the client likes, as by watchers. */
+  LASTING: 3,
+  /** The bookkeeping of an open call. */
+  CALL: 4,
+} as const;
+export type Use = typeof Use[keyof typeof Use];
+
+/**
+ * The one owner of all that is held for a call. Its creator ends it, whatever becomes of the call, or hands it on with the
+ * response, whose last reader ends it. Work that continues after the end (an entry has to be applied even if its client
+ * has left) finds `isOver` and holds nothing more.
+ */
+export class Reservation implements Waiter {
+  /** The work cannot wait or be repeated, so it may exceed its client's share while the server has room. */
+  isOwed = false;
+  /** The total that `tryHold` or `tryExpect` last found no room for. */
+  neededSize = 0;
   readonly #budget: MemoryBudget;
+  readonly #use: Use;
+  /** Undefined: `#budget` counts everything alike. */
+  readonly #share: BudgetShare | undefined;
   #held = 0;
+  /** The part of `#held` that is outside the pools, and the part that was expected and is not used yet. */
+  #overdraft = 0;
+  #spare = 0;
+  #isOverdrawn = false;
   #isOver = false;
   #kept: Closable[] | undefined = undefined;
+  #onGranted: (() => void) | undefined = undefined;
 
-  constructor(budget: MemoryBudget) {
+  constructor(budget: MemoryBudget, use: Use = Use.CALL) {
     this.#budget = budget;
+    this.#use = use;
+    this.#share = use !== Use.CALL && budget instanceof BudgetShare ? budget : undefined;
   }
 
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** False, and nothing is held, where the server may not hold so much more. Less than nothing gives back. */
+  /** False, and nothing is held, if there is no room for so much more. A negative size gives back. */
   tryHold(size: number): boolean {
-    if (this.#isOver || !this.#budget.tryReserve(size)) return false;
-    this.#held += size;
+    if (!this.tryExpect(size)) return false;
+    if (size < 0) this.give(-size);
+    else this.#spare -= size;
     return true;
+  }
+
+  /** Makes sure that `tryHold` will succeed for so many bytes. False: there is no room at present. */
+  tryExpect(size: number): boolean {
+    if (this.#isOver) return false;
+    if (size <= this.#spare || this.#tryTake(size - this.#spare)) return true;
+    this.neededSize = this.#held + size - this.#spare;
+    return false;
+  }
+
+  /**
+   * As `tryExpect`, but waits its turn if necessary, and then returns a promise. That also resolves if the reservation ends.
+   * It ends at once if the size can never be granted. One wait at a time.
+   */
+  expect(size: number): Promise<void> | undefined {
+    const share = this.#share;
+    const more = size - this.#spare;
+    if (this.#isOver || more <= 0) return;
+    if (share === undefined || this.#isOverdrawn) return this.#tryTake(more) ? undefined : this.end();
+    this.neededSize = this.#held + more;
+    if (this.neededSize > this.sizeMax) {
+      share.noteRefusal();
+      return this.end();
+    }
+    const queue = this.#queue;
+    if ((!queue.has(share) || share.isSmall(this.neededSize)) && this.#tryTake(more)) return;
+    if (queue.tryOverdraw()) return this.#overdraw();
+    queue.add(share, this);
+    return new Promise((resolve) => this.#onGranted = resolve);
+  }
+
+  /** The size of a request or a conversion follows from a message that exists. That of a result has no such limit. */
+  get sizeMax(): number {
+    return this.#use === Use.RESULT ? this.#share?.resultSizeMax ?? Infinity : Infinity;
   }
 
   give(size: number): void {
     if (this.#isOver) return;
-    this.#held -= size;
-    this.#budget.release(size);
+    this.#release(size);
+    if (this.#held === 0) this.#endOverdraft();
   }
 
-  /** Closes `resource` at the end, or at once where that has been. */
+  /** Closes `resource` at the end, or at once if that has passed. */
   keep(resource: Closable): void {
     if (this.#isOver) resource.close();
     else (this.#kept ??= []).push(resource);
   }
 
-  /** Gives all back; later calls do nothing. */
-  end(): void {
+  /** Releases everything; later calls do nothing. */
+  end(): undefined {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#budget.release(this.#held);
+    if (this.#onGranted !== undefined) this.#stopWaiting();
+    if (this.#held > 0) this.#release(this.#held);
+    this.#endOverdraft();
     if (this.#kept === undefined) return;
     for (const resource of this.#kept) resource.close();
     this.#kept = undefined;
+  }
+
+  /** For the queue. */
+  tryGrant(): boolean {
+    if (!this.#tryTake(this.neededSize - this.#held)) return false;
+    this.#stopWaiting();
+    return true;
+  }
+
+  /** For the queue. */
+  grantOverdraft(): void {
+    this.#overdraw();
+    this.#stopWaiting();
+  }
+
+  get #queue(): WaitQueue {
+    return this.#share!.queues[this.#use];
+  }
+
+  #tryTake(size: number): boolean {
+    const share = this.#share;
+    if (share === undefined) {
+      if (!this.#budget.tryReserve(size)) return false;
+    } else if (this.#use === Use.LASTING) {
+      if (!share.hasLastingRoom(size)) return false;
+      share.addLasting(size);
+    } else if (this.#isOverdrawn) {
+      if (this.#held + size > this.sizeMax) return false;
+      share.addOverdraft(size);
+      this.#overdraft += size;
+    } else {
+      if (!share.hasTransitRoom(size, this.#held + size) && !(this.isOwed && share.canOverrun(size))) return false;
+      share.addTransit(size);
+    }
+    this.#held += size;
+    this.#spare += size;
+    return true;
+  }
+
+  #release(size: number): void {
+    const share = this.#share;
+    this.#held -= size;
+    if (share === undefined) return this.#budget.release(size);
+    if (this.#use === Use.LASTING) return share.addLasting(-size);
+    const repaid = Math.min(size, this.#overdraft);
+    this.#overdraft -= repaid;
+    if (repaid > 0) share.addOverdraft(-repaid);
+    share.addTransit(repaid - size);
+  }
+
+  #overdraw(): undefined {
+    this.#isOverdrawn = true;
+    this.#tryTake(this.neededSize - this.#held);
+  }
+
+  #endOverdraft(): void {
+    if (!this.#isOverdrawn) return;
+    this.#isOverdrawn = false;
+    this.#queue.endOverdraft();
+  }
+
+  #stopWaiting(): void {
+    this.#queue.remove(this.#share!, this);
+    this.#onGranted!();
+    this.#onGranted = undefined;
   }
 }

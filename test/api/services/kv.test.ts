@@ -227,10 +227,10 @@ describe("a large response", () => {
     expect(server.budget.used).toBe(0);
   });
 
-  test("is refused when too much of them is held already", async () => {
+  test("is refused if it needs more than the whole budget", async () => {
     const server = await withLargeContent(1000);
     const error = await server.errorOf(KV.method.range, EVERYTHING);
-    expect(error).toStartWith("8 keelson: too much response data");
+    expect(error).toStartWith("8 keelson: the response would need more memory");
     expect(server.budget.used).toBe(0);
     expect(await server.errorOf(KV.method.range, { key: utf8("key00000") })).toBe("no error");
   });

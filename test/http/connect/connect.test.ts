@@ -4,6 +4,7 @@ import { Code as ConnectCode, ConnectError, createClient, type Transport } from 
 import { compressionGzip, createConnectTransport as createNodeTransport } from "@connectrpc/connect-node";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:test";
+import { Reservation, Use } from "../../../src/transport/admission/mod.ts";
 import { KV, PutRequestSchema, RangeResponseSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch, WatchRequestSchema, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { StatusSchema } from "../../../src/gen/google/rpc/status_pb.ts";
@@ -231,31 +232,26 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
       expect(server.budget.peak).toBeLessThan(BUDGET);
     });
 
-    test("a large answer is refused where too much is buffered already", async () => {
-      const other = server.budget.share("other");
-      other.reserve(BUDGET - 50_000);
-      try {
-        const body = bodyOf(rangeResponse(1, 1_000_000));
-        onRange = (call) => call.replyBody(body);
-        const error = await errorOf(kv().range({}));
-        await until(() => body.closed > 0);
-        expect([error.code, body.closed]).toEqual([ConnectCode.ResourceExhausted, 1]);
-      } finally {
-        other.release(BUDGET - 50_000);
-      }
+    test("a large response waits while others have all the room for its conversion", async () => {
+      const release = takeAllRoom(Use.CONVERSION);
+      onRange = (call) => call.replyBody(bodyOf(rangeResponse(1, 1_000_000)));
+      const response = kv().range({});
+      await until(() => server.budget.waitingCount === 1);
+      release();
+      expect((await response).kvs[0].value.length).toBe(1_000_000);
     });
 
-    test("a request is refused where too much is buffered already", async () => {
-      const other = server.budget.share("other");
-      other.reserve(BUDGET - 50_000);
-      try {
-        const error = await errorOf(kv().put({ value: new Uint8Array(200_000) }));
-        // On HTTP/2 the engine may be the first to refuse, by resetting the stream: that depends on how the bytes arrive.
-        const byEngine = protocol === "Connect on HTTP/2" ? [ConnectCode.Internal] : [];
-        expect([ConnectCode.ResourceExhausted, ...byEngine]).toContain(error.code);
-      } finally {
-        other.release(BUDGET - 50_000);
-      }
+    test("a large request waits while others have all the room, and holds nothing once its client has left", async () => {
+      const release = takeAllRoom(Use.REQUEST);
+      const leaving = new AbortController();
+      const put = { key: Uint8Array.of(1), value: new Uint8Array(200_000) };
+      const [first, second] = [kv().put(put), errorOf(kv().put(put, { signal: leaving.signal }))];
+      await until(() => server.budget.waitingCount === 2);
+      leaving.abort();
+      await second;
+      release();
+      await first;
+      await until(() => server.budget.used === 0);
     });
 
     test("a request that is too large is refused", async () => {
@@ -263,6 +259,18 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
       expect(error.code).toBe(ConnectCode.ResourceExhausted);
     });
   });
+}
+
+/** Takes the memory in transit, and the overdraft of one stage. Returns what releases them. */
+function takeAllRoom(use: Use): () => void {
+  const other = server.budget.share("other"), { limit } = server.budget.transitPool;
+  other.addTransit(limit);
+  const overdraft = new Reservation(other, use);
+  overdraft.expect(100_000);
+  return () => {
+    overdraft.end();
+    other.addTransit(-limit);
+  };
 }
 
 test("a client that leaves in the middle of a large answer lets go of it", async () => {

@@ -1,3 +1,4 @@
+import { connect } from "node:net";
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startServer, type TestServer } from "../support.ts";
 import { type GatewayAnswer, gatewayAnswer } from "./answers.ts";
@@ -19,7 +20,7 @@ test("every request of the table is answered as etcd 3.7.1 answered it", async (
     if (!Bun.deepEquals(answer, expected)) differences.push({ request, expected, answer });
   }
   expect(differences).toEqual([]);
-}, 30_000);
+});
 
 test.each(["/v3/kv/txn", "/etcdserverpb.KV/Txn"])(
   "%s refuses JSON of too many values before it reads them",
@@ -33,7 +34,6 @@ test.each(["/v3/kv/txn", "/etcdserverpb.KV/Txn"])(
     });
     expect([answer.status, await answer.text()]).toEqual([429, expect.stringContaining("may have 100000 values")]);
   },
-  30_000,
 );
 
 test("a number is read in a time that grows with its length, not with its square", async () => {
@@ -58,17 +58,22 @@ test("over Connect a very long number is refused before it is read, and a value 
   expect(await ask(`"value":"${digits}"`)).not.toContain("invalid_argument");
 });
 
-test("a watch response of several megabytes is one line, although it is sent in pieces", async () => {
+test("a watch response of several megabytes is one HTTP chunk", async () => {
   const post = (path: string, body: unknown) =>
     fetch(`${server.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
   const key = btoa("large"), value = btoa("v".repeat(900_000));
   let revision = 0;
   for (let i = 0; i < 3; i++) revision = Number((await (await post("kv/put", { key, value })).json()).header.revision);
+  const body = JSON.stringify({ create_request: { key, start_revision: revision - 2 } });
+  const socket = connect(Number(new URL(server.url).port), "127.0.0.1").setEncoding("latin1");
+  socket.write(`POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
   let text = "";
-  const answer = await post("watch", { create_request: { key, start_revision: revision - 2 } });
-  for await (const chunk of answer.body!.pipeThrough(new TextDecoderStream())) {
-    text += chunk;
-    if (text.length > 3 * value.length && text.endsWith("\n")) break;
+  for await (const received of socket) {
+    text += received;
+    if (text.length > 3 * value.length && text.endsWith("\n\r\n")) break;
   }
-  expect(JSON.parse(text.split("\n")[1]).result.events).toMatchObject(Array(3).fill({ kv: { key, value } }));
+  // Sizes and chunks alternate, and the first chunk confirms the watch.
+  const [, , , chunk, ...rest] = text.split("\r\n\r\n")[1].split("\r\n");
+  expect(rest).toEqual([""]);
+  expect(JSON.parse(chunk).result.events).toMatchObject(Array(3).fill({ kv: { key, value } }));
 });

@@ -36,17 +36,16 @@ test("a transaction of many operations that another member passes on is looked a
   check("short, twice the same key", proposal(["a", "a"]));
   check("long", proposal(keys));
   check("long, twice the same key", proposal([...keys, "key 7"]));
-  expect([taken, jobs.length]).toEqual([["short"], 2]);
+  expect([taken, jobs.length]).toEqual([["short"], 1]);
 
-  // What there is no room for gets lost, until the others are done.
-  const large = proposal(keys, new Uint8Array(LONG_PROPOSALS_SIZE_MAX / keys.length));
-  check("too much", large);
-  expect(jobs.length).toBe(2);
-  for (const job of jobs.splice(0)) {
+  // One of any size is accepted. What comes behind it is lost, until the others are done.
+  check("large", proposal(keys, new Uint8Array(Math.ceil(LONG_PROPOSALS_SIZE_MAX / keys.length))));
+  check("too much", proposal(keys));
+  for (const job of jobs) {
     let stepCount = 1;
     while (job.step() !== "done") stepCount++;
     expect(stepCount).toBeGreaterThan(8);
   }
-  expect(taken).toEqual(["short", "long"]);
+  expect(taken).toEqual(["short", "long", "large"]);
   expect(log.with("rejected an invalid proposal").length).toBe(1);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { Reservation } from "../../../src/transport/admission/mod.ts";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Budget } from "../../../src/transport/admission/budget.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -10,7 +11,7 @@ import { TestMember } from "../../harness/member.ts";
 test("a facade does for a caller what this one may do, and nothing for nobody once access control is on", async () => {
   const server = await TestMember.start();
   const { facade, keyspace: { auth } } = server.member;
-  const call = { budget: new Budget().share("test"), isClosed: false };
+  const call = { budget: new Budget().share("test"), isClosed: false, onCancel() {} };
   const key = utf8("k");
   const range = decodeRangeRequest(toBinary(RangeRequestSchema, create(RangeRequestSchema, { key })));
   const read = { request: { case: "requestRange", value: { key } } } as const;
@@ -26,7 +27,7 @@ test("a facade does for a caller what this one may do, and nothing for nobody on
         })
       ),
       new Promise((resolve) =>
-        facade.readTxn(caller, call, txn, (outcome, held) => {
+        facade.readTxn(caller, call, txn, new Reservation(call.budget), (outcome, held) => {
           held?.end();
           resolve(outcome?.error);
         })

@@ -1,10 +1,12 @@
 import { expect, test } from "bun:test";
+import { fromBinary } from "@bufbuild/protobuf";
+import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { LeaseDuties } from "../../../src/member/leases/lease_duties.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
-test("a revocation settles the renewals of its own lease, and looks at no other", () => {
+function leader(proposeAsLeader: (operation: number, body: Uint8Array) => void = () => {}) {
   const clock = new SimulatedClock();
   const keyspace = new Keyspace({ electionTimeoutMs: 1000, revokeRetryMs: 7000, hashSeed: 0 });
   const { lessor } = keyspace;
@@ -17,7 +19,7 @@ test("a revocation settles the renewals of its own lease, and looks at no other"
     confirmLeadership: (settle) => settle(true),
     isCaughtUp: () => true,
     hasLeader: () => true,
-    proposeAsLeader: () => {},
+    proposeAsLeader,
     linearizableRead: (callback) => callback(undefined),
     askLeaderToRenew: () => Promise.resolve(undefined),
     askLeaderForTtl: () => Promise.resolve(undefined),
@@ -25,6 +27,31 @@ test("a revocation settles the renewals of its own lease, and looks at no other"
     statistics: new Statistics(),
   });
   lessor.promote(0, 0);
+  return { clock, lessor, duties };
+}
+
+test("expired leases are revoked as fast as their revocations are applied, a batch at a time", async () => {
+  const proposed: bigint[] = [];
+  const { clock, lessor, duties } = leader((_, body) => proposed.push(fromBinary(LeaseRevokeRequestSchema, body).ID));
+  for (let id = 1n; id <= 9000n; id++) lessor.grant(id, 2, -10_000);
+  duties.start();
+  await clock.advance(600);
+  const batchSizes: number[] = [];
+  while (proposed.length > 0) {
+    batchSizes.push(proposed.length);
+    for (const id of proposed.splice(0)) {
+      const revocation = lessor.startRevoke(id)!;
+      revocation.step(1);
+      revocation.finish();
+    }
+    await clock.advance(10);
+  }
+  expect(batchSizes).toEqual([2000, 2000, 2000, 2000, 1000]);
+  duties.stop();
+});
+
+test("a revocation settles the renewals of its own lease, and looks at no other", () => {
+  const { lessor, duties } = leader();
   // They have expired long ago, so each renewal waits for the revocation of its lease.
   for (let id = 1n; id <= 100n; id++) lessor.grant(id, 2, -10_000);
   const settled: string[] = [];

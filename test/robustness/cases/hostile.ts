@@ -10,7 +10,7 @@ import process from "node:process";
 import { type Case, check, type Context, megabytes } from "../context.ts";
 import { delay, type Server, within } from "../server.ts";
 import { fromBinary } from "@bufbuild/protobuf";
-import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/budget.ts";
+import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/pools.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch, WatchRequestSchema, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 

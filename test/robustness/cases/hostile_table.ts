@@ -1,23 +1,16 @@
 /**
  * Clients that flood, never read, trickle or stay silent, over every protocol of the client port. Each row is one try on a
- * fresh member, and measures the growth of the process and the latency of a well-behaved client. `--write-docs` writes the
- * table into docs/hostile-clients.md, `--long` gives every request rows of its own, and KEELSON_ROWS selects rows by a
- * regular expression.
+ * fresh member, and measures the growth of the process and the latency of a well-behaved client. `--long` gives every
+ * request rows of its own, which takes an hour, and KEELSON_ROWS selects rows by a regular expression.
+ *
+ * A member has 20,000 keys. The hostile connections share one address. The well-behaved client has another; it sends a put
+ * and a linearizable read, and pauses for 5 ms. It and the member run at a higher priority than the hostile client.
  */
 import process from "node:process";
 import { type Case, check } from "../context.ts";
 import { type Scenario, scenarios } from "../hostile/scenarios.ts";
 import { Subjects } from "../hostile/subject.ts";
-import {
-  checkPageLists,
-  faultsOf,
-  megabytes,
-  nameOf,
-  type Row,
-  summaryOf,
-  tableOf,
-  writePage,
-} from "../hostile/table.ts";
+import { faultsOf, megabytes, nameOf, type Row, summaryOf, tableOf } from "../hostile/table.ts";
 import { delay } from "../server.ts";
 
 const WARM_UP_MS = 300;
@@ -31,7 +24,7 @@ export const hostileTable: Case = {
   nightly: "takes four to five minutes",
   isTimed: true,
   async run(context) {
-    const { isLong, writesDocs } = context.settings;
+    const { isLong } = context.settings;
     const filter = process.env["KEELSON_ROWS"];
     const subjects = await Subjects.create(context);
     const rows: Row[] = [], quietCallsMs: number[] = [];
@@ -44,8 +37,6 @@ export const hostileTable: Case = {
     check(rows.length > 0, `no row matches KEELSON_ROWS=${filter}`);
     const quietMs = p99Of(quietCallsMs), table = tableOf(rows, quietMs);
     console.log(`\n${table}`);
-    if (filter === undefined && writesDocs) writePage(table);
-    else if (filter === undefined && !isLong) checkPageLists(rows);
     const faults = rows.flatMap(faultsOf);
     check(faults.length === 0, `${faults.length} limits are exceeded:\n${faults.join("\n")}`);
     return summaryOf(rows, quietMs);

@@ -1,9 +1,5 @@
-/** The measurements as a table, on the terminal and in docs/hostile-clients.md. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/budget.ts";
-import { check } from "../context.ts";
-import { PROJECT_DIRECTORY } from "../server.ts";
+/** The measurements as a table. */
+import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/pools.ts";
 
 /** How much the process may grow during an attack: its budget for clients, and this much beside it. */
 const GROWTH_MAX = RPC_BUFFERED_BYTES_MAX + (64 << 20);
@@ -59,21 +55,4 @@ export function tableOf(rows: readonly Row[], quietMs: number): string {
 
 export function megabytes(size: number): string {
   return `${Math.round(size / 2 ** 20)} MB`;
-}
-
-const PAGE = join(PROJECT_DIRECTORY, "docs", "hostile-clients.md");
-const HEADING = "## Results\n\n";
-
-/** Replaces the last section of the page. */
-export function writePage(table: string): void {
-  const page = readFileSync(PAGE, "utf8");
-  check(page.includes(HEADING), `docs/hostile-clients.md has no heading "${HEADING.trim()}"`);
-  writeFileSync(PAGE, page.slice(0, page.indexOf(HEADING)) + HEADING + table);
-}
-
-export function checkPageLists(rows: readonly Row[]): void {
-  const lines = readFileSync(PAGE, "utf8").split("\n");
-  const listed = lines.map((line) => line.split("|").slice(1, 4).map((cell) => cell.trim()).join(", "));
-  const missing = rows.map(nameOf).find((name) => !listed.includes(name));
-  check(missing === undefined, `docs/hostile-clients.md lacks "${missing}": update it with --write-docs`);
 }

@@ -213,12 +213,12 @@ test("an expired lease is reported once, and again when the retry interval has p
 
 test("expired leases come in portions, soonest expired first", () => {
   const leases = primary();
-  for (let i = 0; i < 1200; i++) leases.grant(BigInt(i + 1), 10 + (i % 7), 0);
+  for (let i = 0; i < 4800; i++) leases.grant(BigInt(i + 1), 10 + (i % 7), 0);
   const first = leases.expired(60_000);
-  expect(first.length).toBe(500);
+  expect(first.length).toBe(2000);
   const all = [...first, ...leases.expired(60_000), ...leases.expired(60_000)];
-  expect(all.length).toBe(1200);
-  expect(new Set(all).size).toBe(1200);
+  expect(all.length).toBe(4800);
+  expect(new Set(all).size).toBe(4800);
   const ttls = all.map((id) => leases.timeToLive(id, 0)!.grantedTtl);
   expect(ttls).toEqual([...ttls].sort((a, b) => a - b));
   expect(leases.expired(60_000)).toEqual([]);
@@ -269,29 +269,12 @@ test("a promotion goes on from what the last checkpoint left", () => {
   expect(leases.timeToLive(1n, 0)!.ttl).toBe(100);
 });
 
-test("fewer leases than the revoke rate stay where they fall", () => {
-  const leases = lessor();
-  for (let i = 1; i <= 999; i++) leases.grant(BigInt(i), 10, 0);
-  promote(leases, 0, 0);
-  for (let i = 1; i <= 999; i++) expect(leases.timeToLive(BigInt(i), 0)!.ttl).toBe(10);
-});
-
-test("a pile of leases is spread so that no second expires more than three quarters of the revoke rate", () => {
+test("a promotion extends no lease because of the number of others", () => {
   const leases = lessor();
   for (let i = 1; i <= 5000; i++) leases.grant(BigInt(i), 10, 0);
   promote(leases, 0, 0);
-  const perSecond = new Map<number, number>();
-  for (let i = 1; i <= 5000; i++) {
-    const { ttl } = leases.timeToLive(BigInt(i), 0)!;
-    expect(ttl).toBeGreaterThanOrEqual(10);
-    perSecond.set(ttl!, (perSecond.get(ttl!) ?? 0) + 1);
-  }
-  expect(Math.max(...perSecond.values())).toBeLessThanOrEqual(751);
-  expect(perSecond.size).toBeGreaterThanOrEqual(6);
-  // Every one of them is still found by its expiry.
-  const found = new Set<bigint>();
-  for (let now = 0; now <= 60_000; now += 500) for (const id of leases.expired(now, 5000)) found.add(id);
-  expect(found.size).toBe(5000);
+  expect(leases.expired(9999)).toEqual([]);
+  expect(new Set(leases.expired(10_000, Infinity)).size).toBe(5000);
 });
 
 test("a promotion of many leases takes many steps, in which they can be renewed and revoked", () => {
@@ -303,18 +286,9 @@ test("a promotion of many leases takes many steps, in which they can be renewed 
   revoke(leases, 1n);
   let steps = 1;
   while (!leases.stepPromotion(100)) steps++;
-  // Each lease is taken, compared and scheduled.
-  expect(steps).toBeGreaterThan(500);
-  expect(leases.expired(10_000, 5000).length).toBe(750);
+  expect(steps).toBeGreaterThanOrEqual(200);
+  expect(leases.expired(10_000, Infinity).length).toBe(19_998);
   expect(leases.timeToLive(20_000n, 5000)!.ttl).toBe(10);
-});
-
-test("leases that lie apart are not moved by a pile before them", () => {
-  const leases = lessor();
-  for (let i = 1; i <= 1500; i++) leases.grant(BigInt(i), 10, 0);
-  leases.grant(9999n, 600, 0);
-  promote(leases, 0, 0);
-  expect(leases.timeToLive(9999n, 0)!.ttl).toBe(600);
 });
 
 // --- checkpoints

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { Budget, BUDGET_FIRST_SIZE_MAX, type BudgetShare } from "../../../src/transport/admission/budget.ts";
+import { Budget, type BudgetShare } from "../../../src/transport/admission/budget.ts";
+import { BUDGET_FIRST_SIZE_MAX } from "../../../src/transport/admission/pools.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 
 const MIB = 1024 * 1024;

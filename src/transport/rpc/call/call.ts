@@ -141,6 +141,8 @@ interface MethodName {
   readonly path: string;
   /** Counters of its calls, for whichever door serves them. Default: nobody counts. */
   readonly figures?: CallFigures;
+  /** A call may wait for other clients without a time limit. Its handler counts what it keeps of the request. */
+  readonly mayBlock?: true;
 }
 
 type MethodHandler =

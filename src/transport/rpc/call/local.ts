@@ -11,7 +11,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
-import { tryLater } from "./retry_info.ts";
+import { NO_BUFFER_SPACE } from "./room.ts";
 import {
   type Call,
   Code,
@@ -49,7 +49,6 @@ export interface LocalCallOptions {
   readonly budget?: MemoryBudget;
 }
 
-const NO_ROOM = tryLater("server has no buffer space left for this stream");
 const UNBOUNDED: MemoryBudget = { tryReserve: () => true, release() {} };
 export const NO_METADATA: Metadata = {
   get: () => undefined,
@@ -352,7 +351,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
     }
     if (!this.budget.tryReserve(costOf(message))) {
       if (!(message instanceof Uint8Array)) message.close();
-      this.abort(NO_ROOM);
+      this.abort(NO_BUFFER_SPACE);
       return true;
     }
     this.#responses.push(message);

@@ -3,7 +3,7 @@
  *
  * It knows nothing of HTTP or of etcd.
  *
- * Read: call, figures, retry_info, forward, local, tracing.
+ * Read: call, figures, retry_info, room, forward, local, tracing.
  */
 
 export {
@@ -34,4 +34,5 @@ export {
   wholeMessage,
 } from "./local.ts";
 export { retryAfterHeader, retryAfterMs, tryLater } from "./retry_info.ts";
+export { NO_BUFFER_SPACE, RESPONSE_DROPPED, RESULT_TOO_LARGE, retryWithRoom } from "./room.ts";
 export type { Span, Tracer } from "./tracing.ts";

@@ -1,8 +1,15 @@
 import { AssertionError } from "../../../base/assert.ts";
-import type { MemoryBudget } from "../../admission/mod.ts";
+import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type Call, Code, type MessageBody, RpcError, statusOf, tryLater } from "../call/mod.ts";
-import { type AbortCause, ErrorCode, type Http2Stream, type StreamHandler } from "../http2/mod.ts";
+import { type Call, Code, type MessageBody, NO_BUFFER_SPACE, RpcError, statusOf } from "../call/mod.ts";
+import {
+  type AbortCause,
+  ErrorCode,
+  HTTP2_STREAM_COST,
+  HTTP2_STREAM_WINDOW_SIZE,
+  type Http2Stream,
+  type StreamHandler,
+} from "../http2/mod.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
 import { gunzip, gzip } from "./gzip.ts";
 import type { GrpcRequest, RequestMetadata } from "./request.ts";
@@ -13,8 +20,6 @@ import { OK_TRAILERS, statusFields } from "./status.ts";
 const GRPC_COMPRESSED_MESSAGE_MAX = 1024 * 1024;
 /** Messages of one stream that are taken in one turn; the rest follows in later turns. */
 export const GRPC_MESSAGES_PER_TURN = 256;
-/** First allocation for a message that spans frames; it doubles as bytes really arrive, whatever size the client announced. */
-export const GRPC_MESSAGE_BUFFER_FIRST = 1024;
 
 /** The prefix of a message: one byte of flags, four of size. */
 const PREFIX_SIZE = 5;
@@ -30,8 +35,6 @@ function setPrefix(flags: number, size: number): void {
   prefix[3] = size >>> 8;
   prefix[4] = size;
 }
-
-const NO_BUFFER_SPACE = tryLater("server has no buffer space left for this call");
 
 /**
  * The common part of all calls: it cuts messages out of the request's bytes, and makes sure that a call ends exactly
@@ -53,7 +56,12 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   /** The beginning of a message that is not complete. */
   #partial: Uint8Array = EMPTY_BYTES;
   #partialSize = 0;
-  /** Counted for as long as the call is open: its handler may keep the request until it answers. */
+  /** Room for the message that is being received or handled, unless the cost of the stream covers it. */
+  #room: Reservation | undefined = undefined;
+  /** The stream is paused for that room, and by the handler. */
+  #isWaiting = false;
+  #isPaused = false;
+  /** Counted for as long as the call is open. */
   #keptSize = 0;
   /** What its figures know the call by; negative: it has not started, and is not counted. */
   #begun = -1;
@@ -110,7 +118,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   onData(source: Uint8Array, start: number, end: number): number {
     if (this.#partialSize > 0) {
       start = this.#completePartial(source, start, end);
-      if (this.#partialSize > 0) return end;
+      if (this.#partialSize > 0) return start;
     }
     for (let taken = 0; start < end; taken++) {
       if (this.isClosed || this.ignoresMessages) return end;
@@ -120,12 +128,12 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
       const size = this.#messageSize(source, start);
       if (size < 0) return end;
       if (left < PREFIX_SIZE + size) break;
+      if (size > HTTP2_STREAM_COST && !this.#admit(size)) return start;
       const messageStart = start + PREFIX_SIZE;
       start = messageStart + size;
       this.#takeFramed(source[messageStart - PREFIX_SIZE], source.subarray(messageStart, start));
     }
-    if (start < end && !this.isClosed && !this.ignoresMessages) this.#completePartial(source, start, end);
-    return end;
+    return start < end && !this.isClosed && !this.ignoresMessages ? this.#completePartial(source, start, end) : end;
   }
 
   onEnd(): void {
@@ -138,8 +146,12 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   onAbort(cause: AbortCause): void {
     if (this.isClosed) return;
     if (cause === "stopping") this.cancel(new RpcError(Code.UNAVAILABLE, this.shared.stopMessage), true);
-    else if (cause === "exhausted") this.cancel(NO_BUFFER_SPACE, true);
-    else this.cancel(new RpcError(Code.CANCELED, "context canceled"), false);
+    else if (cause !== "exhausted") this.cancel(new RpcError(Code.CANCELED, "context canceled"), false);
+    else {
+      // No handler has seen the call, and clients repeat such a call by themselves.
+      if (this.#begun < 0 && this.stream.isPaused) this.stream.reset(ErrorCode.REFUSED_STREAM);
+      this.cancel(NO_BUFFER_SPACE, true);
+    }
   }
 
   onDeadline(): void {
@@ -161,51 +173,79 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   /**
+   * Takes room for the next message. False: the stream is paused until there is room. The size of a compressed message is
+   * known only once it has arrived; it then waits as `packed`.
+   */
+  #admit(size: number, packed?: Uint8Array): boolean {
+    const room = this.#room ??= new Reservation(this.budget, Use.REQUEST);
+    const wait = room.expect(size);
+    if (wait === undefined) return true;
+    this.#isWaiting = true;
+    this.stream.pause();
+    const kept = packed?.slice();
+    void wait.then(() => {
+      if (this.isClosed) return;
+      if (kept !== undefined) this.#takeFramed(IS_COMPRESSED, kept);
+      this.#isWaiting = false;
+      if (!this.#isPaused) this.stream.resume();
+    });
+    return false;
+  }
+
+  /** As in StreamCall. */
+  pause(): void {
+    this.#isPaused = true;
+    this.stream.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (!this.#isWaiting) this.stream.resume();
+  }
+
+  /**
    * Adds bytes to the partial message, and delivers it once it is complete. Returns the position of the first unused
    * byte.
    */
   #completePartial(source: Uint8Array, start: number, end: number): number {
-    while (true) {
-      let wanted = PREFIX_SIZE;
-      if (this.#partialSize >= PREFIX_SIZE) {
-        const size = this.#messageSize(this.#partial, 0);
-        if (size < 0) return end;
-        wanted += size;
-      }
-      if (this.#partialSize >= PREFIX_SIZE && this.#partialSize === wanted) break;
-      if (start === end) return start;
-      const taken = Math.min(wanted - this.#partialSize, end - start);
-      if (!this.#reservePartial(this.#partialSize + taken, wanted)) return end;
-      this.#partial.set(source.subarray(start, start + taken), this.#partialSize);
-      this.#partialSize += taken;
-      start += taken;
+    if (this.#partial.length <= PREFIX_SIZE) {
+      if (this.#partial.length === 0) this.#partial = new Uint8Array(PREFIX_SIZE);
+      start = this.#fillPartial(source, start, end);
+      if (this.#partialSize < PREFIX_SIZE) return start;
+      const size = this.#messageSize(this.#partial, 0);
+      if (size < 0) return end;
+      if (!this.#admit(size)) return start;
+      const prefix = this.#partial;
+      this.#partial = new Uint8Array(PREFIX_SIZE + size);
+      this.#partial.set(prefix);
+      this.stream.isReceiving = true;
+      if (size > HTTP2_STREAM_WINDOW_SIZE) this.stream.widen();
     }
-    const message = this.#partial.subarray(PREFIX_SIZE, this.#partialSize);
-    const flags = this.#partial[0];
-    // Released before the handler gets it, because the handler may end the call. Nothing else arrives meanwhile.
-    this.#releasePartial();
-    this.#takeFramed(flags, message);
+    start = this.#fillPartial(source, start, end);
+    const framed = this.#partial;
+    if (this.#partialSize < framed.length) return start;
+    this.#dropPartial();
+    this.#takeFramed(framed[0], framed.subarray(PREFIX_SIZE));
     return start;
   }
 
-  #reservePartial(size: number, sizeMax: number): boolean {
-    const capacity = this.#partial.length;
-    if (capacity >= size) return true;
-    const grown = Math.max(size, Math.min(sizeMax, Math.max(GRPC_MESSAGE_BUFFER_FIRST, capacity * 4)));
-    if (!this.budget.tryReserve(grown - capacity)) {
-      this.cancel(NO_BUFFER_SPACE, true);
-      return false;
-    }
-    const buffer = new Uint8Array(grown);
-    buffer.set(this.#partial.subarray(0, this.#partialSize));
-    this.#partial = buffer;
-    return true;
+  #fillPartial(source: Uint8Array, start: number, end: number): number {
+    const size = Math.min(this.#partial.length - this.#partialSize, end - start);
+    this.#partial.set(source.subarray(start, start + size), this.#partialSize);
+    this.#partialSize += size;
+    return start + size;
   }
 
-  #releasePartial(): void {
-    this.budget.release(this.#partial.length);
+  #dropPartial(): void {
+    this.stream.isReceiving = false;
     this.#partial = EMPTY_BYTES;
     this.#partialSize = 0;
+  }
+
+  /** The handler has taken the message, and keeps nothing of it that it does not count itself. */
+  protected releaseMessage(): void {
+    this.#room?.end();
+    this.#room = undefined;
   }
 
   #takeFramed(flags: number, message: Uint8Array): void {
@@ -224,7 +264,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
         this.refuse(error.code, error.message);
         return;
       }
-      this.#takeWhole(plain);
+      if (plain.length <= HTTP2_STREAM_COST || this.#admit(plain.length, message)) this.#takeWhole(plain);
     }
   }
 
@@ -323,7 +363,8 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.isClosed = true;
     if (this.#begun >= 0) this.request.figures.end(code, this.#begun);
     if (this.deadlineSlot >= 0) this.shared.deadlines.remove(this);
-    if (this.#partial.length > 0) this.#releasePartial();
+    if (this.#partialSize > 0) this.#dropPartial();
+    this.#room?.end();
     if (this.#keptSize > 0) this.budget.release(this.#keptSize);
   }
 

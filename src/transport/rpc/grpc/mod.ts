@@ -6,8 +6,8 @@
  * Invariants
  * 1. A call ends once: by its handler's answer, or by cancellation, which the handler hears of if it has not answered.
  * 2. A message too large is refused by its prefix, before anything of it is kept.
- * 3. What is kept of incomplete messages grows as bytes arrive, never as sizes are announced, and counts in the budget.
- *    A complete request counts, too, until its call has ended, as its handler may keep it.
+ * 3. A message that is large or arrives in parts is taken only once there is room for all of it; its stream is paused until
+ *    then. A unary request counts until its call has ended, as its handler may keep it.
  * 4. No call owns a timer: deadlines share one wheel.
  *
  * To read in this order: timeout, status, gzip, request; deadlines, shared; call, unary_call, stream_call; router.

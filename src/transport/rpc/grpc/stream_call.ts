@@ -1,10 +1,8 @@
-import { Code, type MessageBody, type Method, type RpcError, type StreamCall, tryLater } from "../call/mod.ts";
+import { Code, type MessageBody, type Method, NO_BUFFER_SPACE, type RpcError, type StreamCall } from "../call/mod.ts";
 import { GrpcCall } from "./call.ts";
 
 /** What a streaming call counts beside its stream: its handler keeps a state of its own. */
 export const GRPC_STREAM_COST = 1024;
-
-const NO_BUFFER_SPACE = tryLater("server has no buffer space left for this stream");
 
 type StreamingMethod = Exclude<Method, { kind: "unary" }>;
 
@@ -31,14 +29,6 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
 
   onHalfClose(listener: () => void): void {
     this.#halfCloseListener = listener;
-  }
-
-  pause(): void {
-    this.stream.pause();
-  }
-
-  resume(): void {
-    this.stream.resume();
   }
 
   get queuedSize(): number {
@@ -94,6 +84,7 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
   }
 
   protected takeMessage(message: Uint8Array): void {
+    this.releaseMessage();
     const method = this.request.method as StreamingMethod;
     if (method.kind !== "server_streaming") {
       try {

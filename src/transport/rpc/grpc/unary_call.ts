@@ -1,5 +1,4 @@
-import { HTTP2_STREAM_COST } from "../http2/mod.ts";
-import { Code, type MessageBody, type Method, type UnaryCall } from "../call/mod.ts";
+import { Code, type MessageBody, type Method, RESPONSE_DROPPED, type UnaryCall } from "../call/mod.ts";
 import { GrpcCall } from "./call.ts";
 
 type UnaryMethod = Extract<Method, { kind: "unary" }>;
@@ -9,7 +8,7 @@ export class GrpcUnaryCall extends GrpcCall implements UnaryCall {
     if (this.isClosed) return;
     this.stream.sendHeaders(this.request.responseHeaders);
     if (this.sendMessage(message) === undefined) {
-      this.fail(Code.RESOURCE_EXHAUSTED, "server has no buffer space left for this reply");
+      this.fail(Code.RESOURCE_EXHAUSTED, RESPONSE_DROPPED.message);
       return;
     }
     this.endOk();
@@ -28,11 +27,11 @@ export class GrpcUnaryCall extends GrpcCall implements UnaryCall {
   /** Starts the handler at the first message, as grpc-go does. A second message is ignored. */
   protected takeMessage(message: Uint8Array): void {
     this.ignoresMessages = true;
-    // The cost of a stream already covers small requests.
-    if (message.length > HTTP2_STREAM_COST && !this.keep(message.length)) return;
     this.begin();
+    const method = this.request.method as UnaryMethod;
+    if (method.mayBlock) this.releaseMessage();
     try {
-      const pending = (this.request.method as UnaryMethod).handle(this, message);
+      const pending = method.handle(this, message);
       if (GrpcCall.isPromise(pending)) this.#watch(pending);
     } catch (error) {
       this.threw(error);

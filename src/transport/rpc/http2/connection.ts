@@ -1,10 +1,5 @@
-import {
-  HTTP2_CONNECTION_WINDOW_SIZE,
-  HTTP2_CONTROL_CREDIT_MAX,
-  HTTP2_CONTROL_CREDIT_PER_SECOND,
-  HTTP2_STREAM_WINDOW_SIZE,
-} from "./limits.ts";
-import type { BudgetShare, ClientJob } from "../../admission/mod.ts";
+import { HTTP2_CONTROL_CREDIT_MAX, HTTP2_CONTROL_CREDIT_PER_SECOND } from "./limits.ts";
+import { type BudgetShare, type ClientJob, STALL_MS, STALL_PROGRESS_MIN } from "../../admission/mod.ts";
 import type { Job } from "../../../base/steps.ts";
 import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
 import { ConnectionError } from "./connection_error.ts";
@@ -17,7 +12,7 @@ import { Pings } from "./pings.ts";
 import { DEFAULT_WINDOW_SIZE, ErrorCode, MAX_STREAM_ID, Setting } from "../common/mod.ts";
 import { SendTurns } from "./send_turns.ts";
 import type { Shared } from "./shared.ts";
-import { StreamTable } from "./stream.ts";
+import { type Http2Stream, StreamTable } from "./stream.ts";
 
 /** Output waiting for the socket above which a connection is no longer read: a client that does not read may not ask either. */
 export const HTTP2_OUTPUT_BACKLOG_MAX = 256 * 1024;
@@ -30,7 +25,7 @@ const HTTP2_DRAIN_PING_TIMEOUT_MS = 1000;
  * first.
  */
 const HTTP2_LINGER_MS = 1000;
-/** One output buffer that the client's socket does not take for so long: the connection is dropped (grpc-go: TCP_USER_TIMEOUT, 20 s). */
+/** A connection whose socket takes no output for so long is dropped, unless it has a stream that may stall. */
 export const HTTP2_WRITE_STALL_MS = 60_000;
 /** A queue that the client's window has not let move for so long is dropped with its stream (CANCEL), unless both sides of that stay open. */
 export const HTTP2_REPLY_STALL_MS = 5 * 60_000;
@@ -65,6 +60,8 @@ export class Http2Connection implements ByteStreamListener {
   /** Whether reading from the client has stopped because the client does not read. */
   #isBacklogged = false;
   #isSendQueued = false;
+  /** What the streams had sent at the last search for stalls. */
+  #sweptSize = 0;
 
   constructor(shared: Shared, socket: ByteStream, share: BudgetShare, onClosed: (connection: Http2Connection) => void) {
     const { clock } = shared;
@@ -91,12 +88,11 @@ export class Http2Connection implements ByteStreamListener {
   start(initialBytes: Uint8Array): void {
     const { headerListSizeMax, concurrentStreamsMax } = this.#shared;
     const settings: [number, number][] = [
-      [Setting.INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW_SIZE],
       [Setting.MAX_HEADER_LIST_SIZE, headerListSizeMax],
     ];
     if (concurrentStreamsMax < 0xffff_ffff) settings.push([Setting.MAX_CONCURRENT_STREAMS, concurrentStreamsMax]);
     this.#writer.settings(settings);
-    this.#writer.windowUpdate(0, HTTP2_CONNECTION_WINDOW_SIZE - DEFAULT_WINDOW_SIZE);
+    this.#writer.windowUpdate(0, this.#shared.connectionWindow - DEFAULT_WINDOW_SIZE);
     this.#socket.listen(this);
     if (initialBytes.length > 0) this.onData(initialBytes);
   }
@@ -225,8 +221,8 @@ export class Http2Connection implements ByteStreamListener {
 
   // --- Life and death.
 
-  /** Once a second. */
-  tick(nowMs: number, sweepsStalls: boolean): void {
+  /** Once a second. `isStuck`: see `Budget.isStuck`. */
+  tick(nowMs: number, sweepsStalls: boolean, isStuck: boolean): void {
     const inStateMs = nowMs - this.#stateSinceMs;
     if (this.#state === ENDED) {
       if (inStateMs >= HTTP2_LINGER_MS) this.#socket.destroy();
@@ -237,21 +233,39 @@ export class Http2Connection implements ByteStreamListener {
       return;
     }
     if (this.#state === DRAINING && inStateMs >= HTTP2_DRAIN_PING_TIMEOUT_MS) this.#finishDrain();
-    if (this.#writer.blockedMs(nowMs) >= HTTP2_WRITE_STALL_MS || !this.#pings.keepAlive(nowMs)) this.#drop();
-    else if (sweepsStalls) this.#sweepStalls(nowMs);
+    const isUnread = this.#writer.blockedMs(nowMs) >= HTTP2_WRITE_STALL_MS &&
+      !this.#streams.values().some(({ mayStall }) => mayStall);
+    if (isUnread || !this.#pings.keepAlive(nowMs)) return this.#drop();
+    this.#streams.restoreWindows();
+    if (sweepsStalls) this.#sweepStalls(nowMs, isStuck);
   }
 
-  #sweepStalls(nowMs: number): void {
+  #sweepStalls(nowMs: number, isStuck: boolean): void {
+    const isSending = this.#turns.sentSize > this.#sweptSize;
+    this.#sweptSize = this.#turns.sentSize;
     for (const stream of this.#streams.values()) {
-      if (!stream.hasQueue || stream.mayStall) continue;
-      if (stream.queuedSize !== stream.stalledSize) {
-        stream.stalledSize = stream.queuedSize;
-        stream.stalledSinceMs = nowMs;
-      } else if (nowMs - stream.stalledSinceMs >= HTTP2_REPLY_STALL_MS) {
+      const isUnread = stream.hasQueue && !stream.isAwaitingBody && !(stream.isInTurn && isSending);
+      const waitsForClient = isUnread || stream.isReceiving && !stream.isRemoteEnded && !stream.isPaused;
+      const movedSize = stream.sentSize + (isUnread ? 0 : stream.receivedSize);
+      if (!waitsForClient) stream.movedMs = NaN;
+      else if (Number.isNaN(stream.movedMs) || Math.abs(movedSize - stream.movedSize) >= STALL_PROGRESS_MIN) {
+        stream.movedMs = nowMs;
+        stream.movedSize = movedSize;
+      } else if (isStuck && nowMs - stream.movedMs >= STALL_MS && this.#isInTheWay(stream)) {
+        this.#budget.noteRefusal();
+        // etcd's clients resume their watches after this code.
+        if (stream.endsAtDrain) stream.reset(ErrorCode.INTERNAL_ERROR);
+        stream.evict();
+      } else if (isUnread && !stream.mayStall && nowMs - stream.movedMs >= HTTP2_REPLY_STALL_MS) {
         stream.reset(ErrorCode.CANCEL);
         stream.handler!.onAbort("reset");
       }
     }
+  }
+
+  /** Whether ending a stalled stream may release memory that calls wait for. A watch's own queue is not such memory. */
+  #isInTheWay(stream: Http2Stream): boolean {
+    return this.#budget.isInTransit && (stream.isReceiving || stream.isUnbuffered || stream.hasBody);
   }
 
   /** Starts a graceful end: tells the client, serves what it has sent, then ends. */

@@ -3,6 +3,7 @@ import type { MemoryBudget } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { HttpExchange, HttpField, StreamSecurity } from "../../../io/net.ts";
 import type { HeaderList } from "./field.ts";
+import { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import { ErrorCode } from "../common/mod.ts";
 import type { AbortCause, Application, Http2Stream, StreamHandler } from "./stream.ts";
 
@@ -50,6 +51,7 @@ class Http2Exchange implements HttpExchange {
   readonly remoteAddress: string;
   readonly security: StreamSecurity | undefined;
   readonly #stream: Http2Stream;
+  #takenSize = 0;
   isEnded = false;
   dataListener: ((chunk: Uint8Array) => void) | undefined;
   endListener: (() => void) | undefined;
@@ -59,6 +61,7 @@ class Http2Exchange implements HttpExchange {
   constructor(stream: Http2Stream) {
     const { headers } = stream;
     this.#stream = stream;
+    stream.isReceiving = stream.isUnbuffered = true;
     this.method = headers.method!;
     this.scheme = headers.scheme ?? "http";
     this.path = headers.path ?? "";
@@ -77,6 +80,14 @@ class Http2Exchange implements HttpExchange {
 
   get isClosed(): boolean {
     return this.isEnded || this.#stream.isClosed;
+  }
+
+  /** The application takes this much only once it has room for a large request. */
+  take(chunk: Uint8Array): void {
+    const wasSmall = this.#takenSize <= HTTP2_STREAM_WINDOW_SIZE;
+    this.#takenSize += chunk.length;
+    this.dataListener?.(chunk);
+    if (wasSmall && this.#takenSize > HTTP2_STREAM_WINDOW_SIZE) this.#stream.widen();
   }
 
   onData(listener: (chunk: Uint8Array) => void): void {
@@ -104,7 +115,11 @@ class Http2Exchange implements HttpExchange {
   }
 
   respond(status: number, headers: readonly HttpField[]): void {
-    if (!this.isClosed) this.#stream.sendHeaders([[":status", String(status)], ...headers]);
+    if (this.isClosed) return;
+    this.#stream.isReceiving = false;
+    // A response of unknown length may be a watch. The others among them have time limits of their own.
+    this.#stream.mayStall = !headers.some(([name]) => name === "content-length");
+    this.#stream.sendHeaders([[":status", String(status)], ...headers]);
   }
 
   write(chunk: Uint8Array): boolean {
@@ -124,6 +139,7 @@ class Http2Exchange implements HttpExchange {
   end(trailers?: readonly HttpField[]): void {
     if (this.isClosed) return;
     this.isEnded = true;
+    this.#stream.mayStall = false;
     this.#stream.end(trailers);
     // The answer may wait for its client for long. Nothing that made it has to wait too.
     this.#stream.handler = ANSWERED;
@@ -150,7 +166,7 @@ class ExchangeHandler implements StreamHandler {
   }
 
   onData(source: Uint8Array, start: number, end: number): number {
-    this.#exchange.dataListener?.(source.subarray(start, end));
+    this.#exchange.take(source.subarray(start, end));
     return end;
   }
 

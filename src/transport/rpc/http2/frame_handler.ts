@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { HTTP2_CONNECTION_WINDOW_SIZE, HTTP2_CONTROL_CREDIT_PER_CALL, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
+import { HTTP2_CONTROL_CREDIT_PER_CALL, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
 import { ConnectionError } from "./connection_error.ts";
 import { CreditBucket } from "./credit.ts";
 import type { HeaderList } from "./field.ts";
@@ -49,7 +49,7 @@ export class FrameHandler {
   readonly #onDrainAnswer: () => void;
   readonly #decoder: HpackDecoder;
   readonly #block: HeaderBlock;
-  #receiveWindow = HTTP2_CONNECTION_WINDOW_SIZE;
+  #receiveWindow: number;
   #consumedSize = 0;
   /** SETTINGS_INITIAL_WINDOW_SIZE of the client. */
   #streamWindow = DEFAULT_WINDOW_SIZE;
@@ -57,6 +57,7 @@ export class FrameHandler {
   /** `credit` is spent by frames that serve no call. `onDrainAnswer`: the client has seen that it is to go elsewhere. */
   constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainAnswer: () => void) {
     this.#shared = shared;
+    this.#receiveWindow = shared.connectionWindow;
     this.#streams = streams;
     this.#pings = pings;
     this.#credit = credit;
@@ -131,7 +132,7 @@ export class FrameHandler {
     // The connection's window is given back at once, as grpc-go does, so that a stream that stands still does not hold
     // up the others: what it may send is bounded by its own window, and what is buffered by the budget.
     this.#consumedSize += length;
-    if (this.#consumedSize >= HTTP2_CONNECTION_WINDOW_SIZE / 4) {
+    if (this.#consumedSize >= this.#shared.connectionWindow / 4) {
       this.#streams.writer.windowUpdate(0, this.#consumedSize);
       this.#receiveWindow += this.#consumedSize;
       this.#consumedSize = 0;
@@ -148,7 +149,9 @@ export class FrameHandler {
     const size = end - dataStart;
     if (stream.isRemoteEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
     stream.receiveWindow -= length;
-    if (stream.receiveWindow < 0) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
+    if (stream.receiveWindow < 0 && length > 0 && stream.receiveWindow < -this.#streams.windowSlack) {
+      return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
+    }
     stream.receivedSize += size;
     const contentLength = stream.headers.contentLength;
     if (contentLength >= 0 && (stream.receivedSize > contentLength || (isEnd && stream.receivedSize < contentLength))) {
@@ -157,8 +160,8 @@ export class FrameHandler {
     if (size > 0) this.#credit.regain(1);
     else if (!isEnd) this.#credit.spend(1);
     if (isEnd) stream.isRemoteEnded = true;
-    if (size > 0) stream.deliver(bytes, dataStart, end, length);
-    else stream.consume(length);
+    if (size > 0) stream.deliver(bytes, dataStart, end);
+    else stream.refillWindow();
     if (isEnd && !stream.isClosed) stream.deliverEnd();
   }
 
@@ -303,6 +306,7 @@ export class FrameHandler {
     if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "SETTINGS on a stream");
     if (flags & Flag.ACK) {
       if (length !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS acknowledgement with content");
+      if (this.#streams.unacknowledgedCount > 0) this.#streams.unacknowledgedCount--;
       return this.#credit.spend(1);
     }
     if (length % 6 !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS of wrong size");
@@ -354,7 +358,7 @@ export class FrameHandler {
     if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PING on a stream");
     if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
     this.#credit.spend(1);
-    if ((flags & Flag.ACK) === 0) this.#pings.answer(bytes, start, this.#streams.size > 0);
+    if ((flags & Flag.ACK) === 0) this.#pings.answer(bytes, start);
     else if (this.#pings.isDrainAnswer(bytes, start)) this.#onDrainAnswer();
   }
 

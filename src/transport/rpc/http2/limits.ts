@@ -1,8 +1,14 @@
 /** Limits shared by several files of this folder. */
 
-/** Bytes that a client may send on a stream before the handler has taken them; then it waits for WINDOW_UPDATE. */
-export const HTTP2_STREAM_WINDOW_SIZE = 1024 * 1024;
-/** The same for all streams of a connection. */
+/**
+ * Bytes that a client may send on a stream before the handler has taken them; then it waits for WINDOW_UPDATE. They arrive
+ * whether or not there is room for their message, so the window is the protocol's default, as in grpc-go.
+ */
+export const HTTP2_STREAM_WINDOW_SIZE = 65_535;
+/** The same once a large request has been admitted, and for new streams while many of their connection wait. */
+export const HTTP2_WIDE_WINDOW_SIZE = 1024 * 1024;
+export const HTTP2_NARROW_WINDOW_SIZE = 1024;
+/** The same for all streams of a connection, unless the budget is small: so much may arrive before windows can be narrowed. */
 export const HTTP2_CONNECTION_WINDOW_SIZE = 8 * 1024 * 1024;
 /** A connection holds an output buffer only from the first byte of a turn to its flush. */
 export const HTTP2_OUTPUT_BUFFER_SIZE = 64 * 1024;

@@ -10,8 +10,8 @@
  * 3. A stream's handler hears nothing after `onAbort` or after it ended the stream itself.
  * 4. A socket has at most one write in flight; what is produced in one turn leaves in one write, up to a turn's share.
  * 5. Reading, and sending what streams have queued, run in the client's time (admission/scheduler); order is kept.
- * 6. Whatever is buffered for a stream is counted in the budget, and given back when the stream closes
- *    (base/budget says how it is divided).
+ * 6. Whatever is buffered for a stream is counted in the budget, and given back when the stream closes.
+ *    A stream's window is wide only while there is room for its request, so flow control makes the others wait.
  * 7. Bytes handed to a handler are valid until it returns; bytes handed to a stream are copied before the call returns.
  *
  * To read in this order: ../common, huffman, static_table, field, hpack, encoder; what is sent: block, flush_queue,
@@ -22,6 +22,7 @@ export { HeaderTemplate } from "./encoder.ts";
 export { ANSWERED, exchangeApplication, HTTP_HEADER_SIZE_MAX, type OnExchange } from "./exchange.ts";
 export { fieldKind, type HeaderField, type HeaderList } from "./field.ts";
 export { CLIENT_PREFACE, ErrorCode } from "../common/mod.ts";
+export { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 export { Http2Server } from "./server.ts";
 export type { Http2ServerOptions } from "./shared.ts";
 export { type AbortCause, type Application, Http2Stream, type StreamHandler } from "./stream.ts";

@@ -18,18 +18,14 @@ const KEEPALIVE_PING = new Uint8Array(8);
 
 /** grpc-go forgives two pings that come too soon and ends the connection at the third. */
 const PING_STRIKES_MAX = 2;
-/** Between pings of a client without calls, whatever the operator allows others. */
-const IDLE_PING_INTERVAL_MS = 2 * 60 * 60 * 1000;
 
 export interface PingOptions {
   /** A connection on which nothing was read for so long is pinged; 0 never. */
   readonly keepaliveIntervalMs: number;
   /** ... and dropped if nothing is read for so long after it; 0 never. */
   readonly keepaliveTimeoutMs: number;
-  /** Pings that come sooner than this are strikes. */
+  /** Pings that come sooner than this are strikes. Unlike in etcd, that also holds for clients without calls. */
   readonly pingIntervalMinMs: number;
-  /** Whether that interval holds for clients without calls, too. */
-  readonly permitsPingWithoutStream: boolean;
 }
 
 /** Pings in both directions: the client's are answered, and judged as grpc-go does; ours find out whether it lives. */
@@ -59,7 +55,7 @@ export class Pings {
   }
 
   /** Answers the client's ping in `bytes[start, start + 8)`. Pings are forgiven where a call was served since the last one. */
-  answer(bytes: Uint8Array, start: number, hasStreams: boolean): void {
+  answer(bytes: Uint8Array, start: number): void {
     if (this.#isProbeHeld || !isSame(BANDWIDTH_PROBE, bytes, start)) {
       this.#writer.frame(FrameType.PING, Flag.ACK, 0, bytes.subarray(start, start + 8));
     } else {
@@ -77,8 +73,7 @@ export class Pings {
       this.#strikes = 0;
       return;
     }
-    const { pingIntervalMinMs, permitsPingWithoutStream } = this.#options;
-    if (sinceMs < (hasStreams || permitsPingWithoutStream ? pingIntervalMinMs : IDLE_PING_INTERVAL_MS)) this.#strikes++;
+    if (sinceMs < this.#options.pingIntervalMinMs) this.#strikes++;
     if (this.#strikes > PING_STRIKES_MAX) {
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too_many_pings");
     }

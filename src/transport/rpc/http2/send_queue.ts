@@ -5,6 +5,9 @@ import { HTTP2_BLOCK_SIZE } from "./limits.ts";
 import type { MessageBody } from "../call/mod.ts";
 import { Block } from "./block.ts";
 
+/** A response up to this size is never refused: it takes no more than its stream, for which there was room. */
+const UNREFUSED_SIZE_MAX = 1024;
+
 /** A part of a queue: copied bytes, or a body read as it is sent. */
 class QueueItem {
   readonly block: Block | undefined;
@@ -33,6 +36,8 @@ export abstract class SendQueue {
   isAwaitingBody = false;
   /** Nothing more is sent or received. */
   isClosed = false;
+  /** Bytes that have left the queue. */
+  sentSize = 0;
   /** All has been written: the stream ends behind what is queued. */
   protected isEnding = false;
   readonly #buffers: BufferPool;
@@ -61,6 +66,11 @@ export abstract class SendQueue {
     return this.#first !== undefined || this.isEnding;
   }
 
+  get hasBody(): boolean {
+    for (let item = this.#first; item !== undefined; item = item.next) if (item.body !== undefined) return true;
+    return false;
+  }
+
   /** A slice of the queue was sent. */
   abstract onSent(): void;
 
@@ -70,15 +80,19 @@ export abstract class SendQueue {
   /** A body failed amid its message. */
   abstract onBodyFailed(): void;
 
-  /** Queues copies of both. False: the budget has no room for them, and nothing was taken. */
-  protected enqueue(head: Uint8Array, body: Uint8Array): boolean {
+  /**
+   * Queues copies of both. False: the budget has no room for them, and nothing was taken. `isOwed`: they may exceed the
+   * client's share.
+   */
+  protected enqueue(head: Uint8Array, body: Uint8Array, isOwed: boolean): boolean {
     const size = head.length + body.length;
     let block = this.#last?.block;
     if (block === undefined || block.room < size) {
       // Most queues are a single answer, whose block need not be larger.
       const isAlone = this.#first === undefined;
       const capacity = isAlone ? size : BufferPool.capacityFor(Math.max(size, HTTP2_BLOCK_SIZE));
-      if (!this.budget.tryReserve(capacity)) return false;
+      if (isOwed && (capacity <= UNREFUSED_SIZE_MAX || this.budget.canOverrun(capacity))) this.budget.reserve(capacity);
+      else if (!this.budget.tryReserve(capacity)) return false;
       block = new Block(isAlone ? new Uint8Array(capacity) : this.#buffers.take(capacity));
       this.#add(new QueueItem(block, undefined));
     }
@@ -130,6 +144,7 @@ export abstract class SendQueue {
       }
     }
     this.#size -= size;
+    this.sentSize += size;
     return size;
   }
 

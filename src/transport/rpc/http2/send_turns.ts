@@ -17,6 +17,8 @@ const HTTP2_SLICE_SIZE = 16 * 1024;
 export class SendTurns {
   /** What the client allows all streams together. */
   window = DEFAULT_WINDOW_SIZE;
+  /** Bytes that streams have sent in their turns. */
+  sentSize = 0;
   readonly #writer: FrameWriter;
   readonly #credit: CreditBucket;
   #first: SendQueue | undefined = undefined;
@@ -94,6 +96,7 @@ export class SendTurns {
     // A client that grants a few bytes at a time makes work for nothing, and gets no credit for it.
     if (size < sizeMax || size >= HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.regain(1);
     this.window -= size;
+    this.sentSize += size;
     stream.sendWindow -= size;
     if (stream.queuedSize > 0) this.add(stream);
     stream.onSent();

@@ -6,7 +6,7 @@ import { Http2Connection } from "./connection.ts";
 import { type Http2ServerOptions, Shared } from "./shared.ts";
 
 const TICK_MS = 1000;
-/** Ticks from one search for stalled answers to the next. */
+/** Ticks from one search for stalled streams to the next, unless calls wait for memory. */
 const STALL_SWEEP_TICKS = 15;
 
 /** Serves HTTP/2 on byte streams that were accepted, and sniffed, elsewhere. */
@@ -94,8 +94,9 @@ export class Http2Server {
 
   #tick(): void {
     const nowMs = this.#shared.clock.monotonicMs();
-    const sweepsStalls = ++this.#tickCount % STALL_SWEEP_TICKS === 0;
-    for (const connection of [...this.#connections]) connection.tick(nowMs, sweepsStalls);
+    const sweepsStalls = ++this.#tickCount % STALL_SWEEP_TICKS === 0 || this.budget.waitingCount > 0;
+    const isStuck = this.budget.isStuck(nowMs);
+    for (const connection of [...this.#connections]) connection.tick(nowMs, sweepsStalls, isStuck);
   }
 
   #checkEmpty(): void {

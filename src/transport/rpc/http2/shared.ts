@@ -1,6 +1,8 @@
 import { Budget, Scheduler } from "../../admission/mod.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { BufferPool } from "../../../base/buffer_pool.ts";
+import { DEFAULT_WINDOW_SIZE } from "../common/mod.ts";
+import { HTTP2_CONNECTION_WINDOW_SIZE } from "./limits.ts";
 import { FlushQueue } from "./flush_queue.ts";
 import { type PingOptions, ProbeTimer } from "./pings.ts";
 import type { Application } from "./stream.ts";
@@ -25,12 +27,12 @@ export class Shared implements PingOptions {
   readonly application: Application;
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly connectionWindow: number;
   readonly concurrentStreamsMax: number;
   readonly headerListSizeMax: number;
   readonly keepaliveIntervalMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly pingIntervalMinMs: number;
-  readonly permitsPingWithoutStream: boolean;
   readonly buffers: BufferPool = new BufferPool();
   readonly flushes: FlushQueue = new FlushQueue();
   readonly probes: ProbeTimer;
@@ -41,12 +43,16 @@ export class Shared implements PingOptions {
     this.application = options.application;
     this.clock = options.clock;
     this.budget = options.budget ?? new Budget();
+    const { looseSize } = this.budget;
+    this.connectionWindow = Math.max(
+      2 * DEFAULT_WINDOW_SIZE,
+      Math.min(HTTP2_CONNECTION_WINDOW_SIZE, Math.floor(looseSize)),
+    );
     this.concurrentStreamsMax = options.concurrentStreamsMax ?? HTTP2_CONCURRENT_STREAMS_MAX;
     this.headerListSizeMax = options.headerListSizeMax ?? HTTP2_HEADER_LIST_SIZE_MAX;
     this.keepaliveIntervalMs = options.keepaliveIntervalMs ?? 2 * 60 * 60 * 1000;
     this.keepaliveTimeoutMs = options.keepaliveTimeoutMs ?? 20_000;
     this.pingIntervalMinMs = options.pingIntervalMinMs ?? 5000;
-    this.permitsPingWithoutStream = options.permitsPingWithoutStream ?? false;
     this.probes = new ProbeTimer(options.clock);
     this.scheduler = Scheduler.of(options.clock);
   }

@@ -1,14 +1,19 @@
 import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
 import type { BufferPool } from "../../../base/buffer_pool.ts";
 import { IdMap } from "../../../base/id_map.ts";
-import { HTTP2_BLOCK_SIZE, HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
+import {
+  HTTP2_BLOCK_SIZE,
+  HTTP2_NARROW_WINDOW_SIZE,
+  HTTP2_STREAM_WINDOW_SIZE,
+  HTTP2_WIDE_WINDOW_SIZE,
+} from "./limits.ts";
 import type { ByteStream, HttpField, StreamSecurity } from "../../../io/net.ts";
 import type { MessageBody } from "../call/mod.ts";
 import { Block } from "./block.ts";
 import type { HeaderTemplate } from "./encoder.ts";
 import type { HeaderList } from "./field.ts";
 import type { FrameWriter } from "./frame_writer.ts";
-import { ErrorCode } from "../common/mod.ts";
+import { ErrorCode, Setting } from "../common/mod.ts";
 import { SendQueue } from "./send_queue.ts";
 import type { SendTurns } from "./send_turns.ts";
 
@@ -19,10 +24,12 @@ const HTTP2_CLOSED_STREAMS_KEPT = 128;
 /** A stream's queue above which `send` asks the sender to hold back, and the size at which it may go on. */
 export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
 const HTTP2_SEND_LOW_WATER = 64 * 1024;
+/** Bytes that a connection's paused streams hold, above which its streams get narrow windows. */
+const HTTP2_HELD_SIZE_MAX = 256 * 1024;
 
 /**
  * Why a stream ended before its handler was done: the client reset it, the connection went away, the server stops, or
- * there is no room left for what the client sends.
+ * the memory that it needs or holds cannot be spared.
  */
 export type AbortCause = "reset" | "lost" | "stopping" | "exhausted";
 
@@ -63,13 +70,17 @@ export class Http2Stream extends SendQueue {
   /** The client has sent END_STREAM. */
   isRemoteEnded: boolean;
   areHeadersSent = false;
-  receiveWindow = HTTP2_STREAM_WINDOW_SIZE;
+  receiveWindow: number;
   /** Body bytes received, to be compared with content-length. */
   receivedSize = 0;
 
-  /** Since when the queue has been seen at `stalledSize`. */
-  stalledSinceMs = 0;
-  stalledSize = 0;
+  /** Memory is reserved for a request that is not complete. */
+  isReceiving = false;
+  /** `write` returns false while anything is queued: the writer holds the memory for what it has written. */
+  isUnbuffered = false;
+  /** For the search for stalls: when the stream last made progress, and the bytes that it had moved by then. */
+  movedMs = NaN;
+  movedSize = 0;
   /**
    * A stream that goes on until its client ends it, such as a watch, may stand still as long as the client likes: all that
    * it has queued is a bounded number of bytes. An answer may not: it may hold much more.
@@ -82,11 +93,12 @@ export class Http2Stream extends SendQueue {
   #needsDrain = false;
   #trailers: HeaderTemplate | readonly HttpField[] | undefined = undefined;
 
-  /** Bytes taken by the handler and not yet given back to the client as window. */
-  #consumedSize = 0;
+  /** What the client may have sent that the handler has not taken. */
+  #windowSize = HTTP2_STREAM_WINDOW_SIZE;
   #isPaused = false;
   /** What the handler has not taken yet. */
   #held: Block[] = NOTHING_HELD;
+  #heldSize = 0;
   #isEndHeld = false;
   #isDelivering = false;
   /** What is held is delivered in a later turn. */
@@ -104,6 +116,7 @@ export class Http2Stream extends SendQueue {
     this.#table = table;
     this.headers = headers;
     this.cost = cost;
+    this.receiveWindow = table.initialWindow;
     this.isRemoteEnded = isRemoteEnded;
   }
 
@@ -139,7 +152,7 @@ export class Http2Stream extends SendQueue {
       turns.send(this, head, body);
       return true;
     }
-    return this.enqueue(head, body) ? this.#awaitTurn() : undefined;
+    return this.enqueue(head, body, !this.endsAtDrain) ? this.#awaitTurn() : undefined;
   }
 
   /** Sends `head` and then `body`, which is read as the client's window opens. False: hold back until `onDrain`. */
@@ -154,7 +167,7 @@ export class Http2Stream extends SendQueue {
 
   #awaitTurn(): boolean {
     this.#table.turns.add(this);
-    if (this.queuedSize >= HTTP2_SEND_HIGH_WATER) this.#needsDrain = true;
+    if (this.isUnbuffered || this.queuedSize >= HTTP2_SEND_HIGH_WATER) this.#needsDrain = true;
     return !this.#needsDrain;
   }
 
@@ -187,7 +200,7 @@ export class Http2Stream extends SendQueue {
   onSent(): void {
     if (this.isQueueEmpty && this.isEnding) {
       this.#finish();
-    } else if (this.#needsDrain && this.queuedSize <= HTTP2_SEND_LOW_WATER) {
+    } else if (this.#needsDrain && this.queuedSize <= (this.isUnbuffered ? 0 : HTTP2_SEND_LOW_WATER)) {
       this.#needsDrain = false;
       this.handler!.onDrain();
     }
@@ -220,26 +233,34 @@ export class Http2Stream extends SendQueue {
     if (!this.#isDelivering) this.#deliverHeld();
   }
 
-  /** For the connection: body bytes arrived, `windowSize` counts their padding too. */
-  deliver(source: Uint8Array, start: number, end: number, windowSize: number): void {
-    const taken = this.#isPaused || this.#held.length > 0 ? start : this.#pass(source, start, end);
-    if (this.isClosed) return;
-    this.consume(windowSize - (end - taken));
-    if (taken === end) return;
-    if (!this.#hold(source, taken, end)) {
-      this.handler!.onAbort("exhausted");
-      this.reset(ErrorCode.ENHANCE_YOUR_CALM);
-    } else if (!this.#isPaused) this.#deferDelivery();
+  /** There is room for a large request: the client need not wait for a round trip after every window. */
+  widen(): void {
+    this.#windowSize = HTTP2_WIDE_WINDOW_SIZE;
+    this.refillWindow();
   }
 
-  /** `size` bytes were taken: gives them back to the client as window, a quarter at a time. */
-  consume(size: number): void {
-    if (this.isRemoteEnded || this.isClosed) return;
-    this.#consumedSize += size;
-    if (this.#consumedSize < HTTP2_STREAM_WINDOW_SIZE / 4) return;
-    this.#table.writer.windowUpdate(this.id, this.#consumedSize);
-    this.receiveWindow += this.#consumedSize;
-    this.#consumedSize = 0;
+  /** For the connection: body bytes arrived. */
+  deliver(source: Uint8Array, start: number, end: number): void {
+    const taken = this.#isPaused || this.#held.length > 0 ? start : this.#pass(source, start, end);
+    if (this.isClosed) return;
+    if (taken < end && !this.#hold(source, taken, end)) return this.evict();
+    this.refillWindow();
+    if (taken < end && !this.#isPaused) this.#deferDelivery();
+  }
+
+  /** Gives what the handler has taken back to the client as window, a quarter at a time. */
+  refillWindow(): void {
+    if (this.isRemoteEnded || this.isClosed || this.#isPaused) return;
+    const missing = this.#windowSize - this.receiveWindow - this.#heldSize;
+    if (missing < this.#windowSize / 4) return;
+    this.#table.writer.windowUpdate(this.id, missing);
+    this.receiveWindow += missing;
+  }
+
+  /** Ends the stream for lack of memory. */
+  evict(): void {
+    this.handler!.onAbort("exhausted");
+    this.reset(ErrorCode.ENHANCE_YOUR_CALM);
   }
 
   /** For the connection: END_STREAM arrived. */
@@ -256,6 +277,7 @@ export class Http2Stream extends SendQueue {
   }
 
   #hold(source: Uint8Array, start: number, end: number): boolean {
+    this.#countHeld(end - start);
     const last = this.#held.at(-1);
     if (last !== undefined && last.room > 0) {
       const part = Math.min(last.room, end - start);
@@ -272,12 +294,18 @@ export class Http2Stream extends SendQueue {
     return true;
   }
 
+  #countHeld(size: number): void {
+    this.#heldSize += size;
+    this.#table.countHeld(size);
+  }
+
   #deliverHeld(): void {
     while (this.#held.length > 0 && !this.#isPaused) {
       const block = this.#held[0];
       const taken = this.#pass(block.bytes, block.start, block.end);
       if (this.isClosed) return;
-      this.consume(taken - block.start);
+      this.#countHeld(block.start - taken);
+      this.refillWindow();
       block.start = taken;
       if (block.size > 0) {
         if (!this.#isPaused) this.#deferDelivery();
@@ -287,6 +315,7 @@ export class Http2Stream extends SendQueue {
       this.budget.release(block.bytes.length);
       if (this.#held.length > 0 && !this.#table.scheduler.tryRun(this.budget.time)) return this.#deferDelivery();
     }
+    this.refillWindow();
     if (this.#isEndHeld && this.#held.length === 0 && !this.#isPaused) {
       this.#isEndHeld = false;
       this.handler!.onEnd();
@@ -306,6 +335,7 @@ export class Http2Stream extends SendQueue {
   release(): void {
     for (const block of this.#held) this.budget.release(block.bytes.length);
     this.#held = NOTHING_HELD;
+    if (this.#heldSize > 0) this.#countHeld(-this.#heldSize);
     this.clearQueue();
   }
 }
@@ -326,6 +356,12 @@ export class StreamTable {
   lastId = 0;
   /** The client was told that no stream beyond `lastId` is served. */
   isFinal = false;
+  /** Our SETTINGS_INITIAL_WINDOW_SIZE. */
+  initialWindow = HTTP2_STREAM_WINDOW_SIZE;
+  /** Our SETTINGS that the client has not acknowledged. */
+  unacknowledgedCount = 1;
+  #hasNarrowed = false;
+  #heldSize = 0;
   readonly #open = new IdMap<Http2Stream>();
   /** Ids of closed streams, negative where the client may not have known yet that it is closed. */
   readonly #closedIds = new Int32Array(HTTP2_CLOSED_STREAMS_KEPT);
@@ -361,6 +397,37 @@ export class StreamTable {
 
   add(stream: Http2Stream): void {
     this.#open.add(stream);
+  }
+
+  /** By how much the client may exceed a stream's window, since it does not know yet that the window has shrunk. */
+  get windowSlack(): number {
+    return this.#hasNarrowed && this.unacknowledgedCount > 0 ? HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE : 0;
+  }
+
+  /** Thousands of requests may wait on one connection. With the usual window, their first bytes alone would fill the budget. */
+  countHeld(size: number): void {
+    this.#heldSize += size;
+    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.initialWindow === HTTP2_NARROW_WINDOW_SIZE) return;
+    this.#hasNarrowed = true;
+    this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
+  }
+
+  /** Once a second. */
+  restoreWindows(): void {
+    if (this.#heldSize > 0 || this.initialWindow === HTTP2_STREAM_WINDOW_SIZE) return;
+    this.#setInitialWindow(HTTP2_STREAM_WINDOW_SIZE);
+  }
+
+  /** RFC 9113, section 6.9.2: the windows of open streams move by the difference. */
+  #setInitialWindow(size: number): void {
+    const difference = size - this.initialWindow;
+    this.initialWindow = size;
+    this.unacknowledgedCount++;
+    this.writer.settings([[Setting.INITIAL_WINDOW_SIZE, size]]);
+    for (const stream of this.values()) {
+      stream.receiveWindow += difference;
+      if (stream.receiveWindow <= 0) stream.refillWindow();
+    }
   }
 
   /** Forgets a stream. `isAhead`: the client may still send on it, not knowing. */

@@ -10,6 +10,7 @@ import {
   type MessageBody,
   type Metadata,
   type Method,
+  NO_BUFFER_SPACE,
   type RpcError,
   statusOf,
   type StreamCall,
@@ -19,7 +20,7 @@ import {
   UNCOUNTED,
 } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
-import { costOf, encodeStatus, NO_BUFFER_SPACE, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
+import { costOf, encodeStatus, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 
 /** A lane, with what it knows of the caller of its next call. */
 export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate"> {
@@ -123,9 +124,8 @@ export class CoreUnaryCall extends CoreCall implements UnaryCall {
   reply(message: Uint8Array): void {
     if (this.isClosed) return;
     this.figures.sent(message.length);
-    if (this.lane.trySend(ToFront.MESSAGE, this.id, 0, message)) this.close(Code.OK);
-    // The request was carried out, so the client is not asked to try again.
-    else this.fail(Code.RESOURCE_EXHAUSTED, "server has no buffer space left for this reply");
+    this.lane.send(ToFront.MESSAGE, this.id, 0, message);
+    this.close(Code.OK);
   }
 
   replyBody(body: MessageBody): void {

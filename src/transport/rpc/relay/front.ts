@@ -8,6 +8,7 @@ import {
   type Call,
   type Metadata,
   type Method,
+  NO_BUFFER_SPACE,
   NO_METADATA,
   RpcError,
   type StreamCall,
@@ -18,19 +19,10 @@ import { FrontBody } from "./front_body.ts";
 import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import {
-  CONNECTION_LOST,
-  decodeStatus,
-  encodeStatus,
-  metadataCost,
-  nextId,
-  NO_BUFFER_SPACE,
-  ToCore,
-  ToFront,
-} from "./records.ts";
+import { CONNECTION_LOST, decodeStatus, encodeStatus, metadataCost, nextId, ToCore, ToFront } from "./records.ts";
 
 /** What a front has to know of a method. */
-export type MethodShape = Pick<Method, "path" | "kind">;
+export type MethodShape = Pick<Method, "path" | "kind" | "mayBlock">;
 
 /** The connection of a client, as its lane sees it. */
 export interface FrontClient {
@@ -74,9 +66,9 @@ export class FrontRelay {
   /** Stand-ins for the methods of the core thread, which `shapes` lists in their order there. */
   methods(shapes: readonly MethodShape[]): Method[] {
     const laneOf = (call: Call) => this.#laneOfShare.get(call.budget)!;
-    return shapes.map(({ path, kind }, position): Method => {
+    return shapes.map(({ path, kind, mayBlock }, position): Method => {
       if (kind === "unary") {
-        return { path, kind, handle: (call, request) => laneOf(call).callUnary(position, call, request) };
+        return { path, kind, mayBlock, handle: (call, request) => laneOf(call).callUnary(position, call, request) };
       }
       const handle = (call: StreamCall, request = EMPTY_BYTES) => laneOf(call).callStream(position, call, request);
       return { path, kind, handle };
@@ -119,8 +111,8 @@ export class FrontLane extends Lane {
   }
 
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
-    // The door has counted the request already. A copy that waits is no reason to refuse it, unless others wait, too.
-    if (!this.#isHeld) this.send(kind, id, number, bytes);
+    // The transport has counted the request already, so its copy may exceed the client's share.
+    if (!this.#isHeld || this.share.canOverrun(bytes.length)) this.send(kind, id, number, bytes);
     else if (!super.trySend(kind, id, number, bytes)) return false;
     if (this.#isHeld || this.sentSize - this.#takenSize <= RELAY_REQUESTS_SIZE_MAX) return true;
     this.#isHeld = true;

@@ -30,6 +30,7 @@ export class FrontBody implements MessageBody {
     this.#lane = lane;
     this.#open = open;
     open.add(this);
+    lane.share.remoteBodyCount++;
   }
 
   read(target: Uint8Array): number {
@@ -67,6 +68,7 @@ export class FrontBody implements MessageBody {
     if (this.#failure !== undefined) return;
     this.#failure = reason;
     this.#open.delete(this.id);
+    this.#lane.share.remoteBodyCount--;
     this.#pieces.length = 0;
     this.#release(this.#heldSize);
     this.#lane.send(ToCore.CLOSE_BODY, this.id);
@@ -78,7 +80,8 @@ export class FrontBody implements MessageBody {
     const { share } = this.#lane;
     const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));
     let size = Math.min(this.#unfetchedSize, fairSize);
-    if (!share.tryReserve(size)) share.reserve(size = Math.min(size, RELAY_PIECE_SIZE_MIN));
+    if (!share.hasRoomFor(size)) size = Math.min(size, RELAY_PIECE_SIZE_MIN);
+    share.reserve(size);
     this.#heldSize += size;
     this.#unfetchedSize -= size;
     this.#isFetching = true;

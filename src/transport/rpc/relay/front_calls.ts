@@ -1,8 +1,8 @@
 /** A door's calls while the core thread works on them. */
 import { RELAY_ANSWER_WINDOW_SIZE, RELAY_REQUEST_WINDOW_SIZE } from "./limits.ts";
-import type { MessageBody, StreamCall, UnaryCall } from "../call/mod.ts";
+import { type MessageBody, NO_BUFFER_SPACE, type StreamCall, type UnaryCall } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
-import { costOf, NO_BUFFER_SPACE, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
+import { costOf, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 
 export interface FrontCall {
   readonly id: number;

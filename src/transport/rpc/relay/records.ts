@@ -4,7 +4,7 @@
  *     size of the bytes (4)  kind (4)  id of a call or a body (4)  number (8)  bytes
  */
 import { concatBytes, EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
-import { Code, RpcError, tryLater } from "../call/mod.ts";
+import { Code, RpcError } from "../call/mod.ts";
 
 /** What a message counts in those windows beside its bytes. */
 const RELAY_MESSAGE_COST = 64;
@@ -75,7 +75,6 @@ export function nextId(id: number, used: { has(id: number): boolean }): number {
 }
 
 export const CONNECTION_LOST = new RpcError(Code.CANCELED, "context canceled");
-export const NO_BUFFER_SPACE = tryLater("server has no buffer space left for this call");
 
 export interface Status {
   readonly code: Code;

@@ -1,6 +1,7 @@
 /** What clients make the server keep by not going on: requests without their end, handlers that wait, messages not taken. */
 import { heapStats } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
+import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
 import { Budget } from "../../../../src/transport/admission/budget.ts";
 import { concatBytes } from "../../../../src/base/bytes.ts";
 import { GRPC_MESSAGES_PER_TURN } from "../../../../src/transport/rpc/grpc/call.ts";
@@ -48,10 +49,10 @@ describe("a large request is counted", () => {
     expect(server.budget.used).toBe(0);
   });
 
-  test.each(["/t.T/List", "/t.T/Wait"])("and refused where there is no room: %s", async (path) => {
+  test("and refused if server streams whose requests do not end have used up the room", async () => {
     const { peer } = serve(methods, { budget: new Budget(10 * SIZE) });
-    const ids = Array.from({ length: 10 }, () => begin(peer, path));
-    expect(await peer.status(ids[9])).toEqual([8, "server has no buffer space left for this call"]);
+    const ids = Array.from({ length: 10 }, () => begin(peer, "/t.T/List"));
+    expect(await peer.status(ids[9])).toEqual([8, NO_BUFFER_SPACE.message]);
   });
 });
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
 import { concatBytes, utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { HTTP2_REPLY_STALL_MS } from "../../../../src/transport/rpc/http2/connection.ts";
 import { HTTP2_SEND_HIGH_WATER } from "../../../../src/transport/rpc/http2/stream.ts";
@@ -192,9 +193,9 @@ describe("pause", () => {
       opened.onCancel((cause) => causes.push(cause.code));
     })], { budget });
     const id = peer.open("/t.T/Hold");
-    for (let i = 0; i < 10; i++) peer.data(id, new Uint8Array(16_000));
+    for (let i = 0; i < 4; i++) peer.data(id, new Uint8Array(16_000));
     expect(causes).toEqual([Code.RESOURCE_EXHAUSTED]);
-    expect(await peer.status(id)).toEqual([8, "server has no buffer space left for this call"]);
+    expect(await peer.status(id)).toEqual([8, NO_BUFFER_SPACE.message]);
     expect(budget.used).toBe(0);
   });
 });
@@ -234,7 +235,7 @@ describe("sending", () => {
       for (let i = 0; i < 100; i++) call.send(new Uint8Array(10_000));
     })], { budget: new Budget(200_000) });
     const id = peer.open("/t.T/Send");
-    expect(causes).toEqual(["server has no buffer space left for this stream"]);
+    expect(causes).toEqual([NO_BUFFER_SPACE.message]);
     expect((await peer.answer(id)).reset).toBe(ErrorCode.CANCEL);
     expect(server.budget.used).toBe(0);
   });

@@ -211,7 +211,7 @@ describe("flow control", () => {
     exchanges[0].pause();
     let size = 0;
     exchanges[0].onData((chunk) => size += chunk.length);
-    const chunk = new Uint8Array(16_384);
+    const chunk = new Uint8Array(HTTP2_STREAM_WINDOW_SIZE / 5);
     for (let sent = 0; sent < HTTP2_STREAM_WINDOW_SIZE; sent += chunk.length) peer.data(1, chunk);
     expect(size).toBe(0);
     expect(peer.read().filter((one) => one.type === FrameType.WINDOW_UPDATE && one.id === 1)).toEqual([]);
@@ -234,20 +234,21 @@ describe("flow control", () => {
     expect(server.budget.used).toBe(0);
   });
 
-  test("drops an answer that its client never makes room for", async () => {
+  test("drops a response that its client never makes room for, unless it may be a watch", async () => {
     const { server, clock, exchanges } = makePlain();
     const peer = new RawPeer(server);
     peer.send(setting(Setting.INITIAL_WINDOW_SIZE, 0));
-    for (const id of [1, 3]) {
+    for (const id of [1, 3, 5]) {
       peer.request(id, requestFields("/"), true);
-      exchanges.at(-1)!.respond(200, []);
+      exchanges.at(-1)!.respond(200, id === 3 ? [["content-length", "2000"]] : []);
       exchanges.at(-1)!.write(new Uint8Array(1000));
     }
-    // The other one has more to come.
+    // The others have more to come.
     exchanges[0].end();
     await clock.advance(HTTP2_REPLY_STALL_MS + 60_000);
     peer.read();
-    expect([1, 3].map((id) => resetCode(peer.frames, id))).toEqual([ErrorCode.CANCEL, ErrorCode.CANCEL]);
+    expect([1, 3, 5].map((id) => resetCode(peer.frames, id))).toEqual([ErrorCode.CANCEL, ErrorCode.CANCEL, undefined]);
+    exchanges[2].abort();
     expect(server.budget.used).toBe(0);
   });
 });
@@ -330,7 +331,7 @@ describe("output", () => {
     const peer = new RawPeer(server);
     peer.request(1, requestFields("/"), true);
     peer.stream.isBlocked = true;
-    exchanges[0].respond(200, []);
+    exchanges[0].respond(200, [["content-length", "1"]]);
     await clock.advance(10_000);
     expect(server.budget.used).toBeGreaterThan(COST);
     expect(peer.stream.isDestroyed).toBe(false);
@@ -439,7 +440,7 @@ describe("keepalive, as grpc-go:", () => {
     expect(peer.stream.isEnded).toBe(true);
   });
 
-  test("pings at the permitted interval are fine with a call open, and strikes without one", async () => {
+  test("pings at the permitted interval are fine, with a call open or without", async () => {
     const { server, clock } = makePlain();
     const active = new RawPeer(server);
     const idle = new RawPeer(server);
@@ -449,8 +450,7 @@ describe("keepalive, as grpc-go:", () => {
       idle.send(ping);
       await clock.advance(5001);
     }
-    expect(goaway(active.read())).toBeUndefined();
-    expect(goaway(idle.read())?.text).toBe("too_many_pings");
+    expect([goaway(active.read()), goaway(idle.read())]).toEqual([undefined, undefined]);
   });
 
   test("strikes are forgotten when something was sent since the last ping", () => {

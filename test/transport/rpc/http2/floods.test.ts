@@ -124,15 +124,15 @@ describe("input that would take a turn too long is continued in later turns:", (
     let size = 0;
     exchanges[0].onData((chunk) => size += chunk.length);
     exchanges[0].pause();
-    for (let i = 0; i < 50; i++) {
-      peer.data(1, new Uint8Array(16_000));
+    for (let i = 0; i < 15; i++) {
+      peer.data(1, new Uint8Array(4096));
       await clock.settle();
     }
     exchanges[0].resume();
     expect(size).toBeGreaterThan(0);
-    expect(size).toBeLessThan(10 * 16_000);
+    expect(size).toBeLessThan(10 * 4096);
     await clock.settle();
-    expect(size).toBe(50 * 16_000);
+    expect(size).toBe(15 * 4096);
   });
 
   test("frames that serve no call", async () => {

@@ -1,0 +1,72 @@
+/**
+ * Estimates of the memory that the result of a request will hold. An entry cannot wait for memory while it is applied, so a
+ * write waits for this much before it is proposed.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import type { Steps } from "../../base/steps.ts";
+import { rangeOf, RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
+import type { Keyspace } from "../../state/keyspace/mod.ts";
+import { NO_ROW, RECORD_FULL } from "../../state/mvcc/mod.ts";
+import type { RangeRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
+
+/** A row takes 8 bytes in a list that doubles as it grows. */
+const ROW_SIZE = 16;
+
+export class ResultSizes {
+  readonly #keyspace: Keyspace;
+  #operationCount = 0;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  /** For the current records of a key or a range. */
+  ofRecords(key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES, rowsMax: number = Infinity): number {
+    const { store } = this.#keyspace;
+    if (rangeEnd.length === 0) {
+      const row = store.getRow(key, 0);
+      return row === NO_ROW ? 0 : ROW_SIZE + store.recordSize(row, RECORD_FULL);
+    }
+    const job = store.openRange({ ...rangeOf(key, rangeEnd), countOnly: true });
+    if (typeof job === "string") return 0;
+    // The index knows the count, unless an entry is half applied. A part of it is good enough then.
+    job.step(JOB_STEP_BUDGET);
+    job.close();
+    return job.count === 0 ? 0 : ROW_SIZE * Math.min(job.count, rowsMax) + RESPONSE_COPY_SIZE_MAX;
+  }
+
+  /** For the larger branch. */
+  *ofTxn({ success, failure }: TxnRequest): Steps<number> {
+    let largest = 0;
+    for (let branch = 0; branch < 2; branch++) {
+      let size = 0;
+      for (const operation of branch === 0 ? success : failure) {
+        size += operation.kind === "txn" ? yield* this.ofTxn(operation.txn) : this.#ofOperation(operation);
+        if (++this.#operationCount % TXN_STEP_OPERATIONS === 0) yield;
+      }
+      largest = Math.max(largest, size);
+    }
+    return largest;
+  }
+
+  #ofOperation(operation: Exclude<RequestOp, { readonly kind: "txn" }>): number {
+    switch (operation.kind) {
+      case "range": {
+        const { key, rangeEnd, countOnly } = operation.range;
+        return countOnly ? 0 : this.ofRecords(key, rangeEnd, rowsMaxOf(operation.range));
+      }
+      case "put":
+        return operation.put.prevKv ? this.ofRecords(operation.put.key) : 0;
+      case "delete":
+        return operation.delete.prevKv ? this.ofRecords(operation.delete.key, operation.delete.rangeEnd) : 0;
+      case "none":
+        return 0;
+    }
+  }
+}
+
+/** A limit ends the walk unless the rows are sorted first. */
+function rowsMaxOf({ limit, sortOrder }: RangeRequest): number {
+  return limit > 0 && sortOrder === 0 ? limit + 1 : Infinity;
+}

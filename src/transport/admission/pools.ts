@@ -1,0 +1,242 @@
+/** The sums and limits of a whole server, and the accounts of its clients. `budget` divides them among connections. */
+import { type ClientAccount, ClientAccounts, clientAddress } from "./client_account.ts";
+import { TALLY_UNIT_SIZE } from "./limits.ts";
+import { RateMeter } from "./rate_meter.ts";
+import type { TimeAccount } from "./time_account.ts";
+import { WaitQueue } from "./wait_queue.ts";
+import { Amount, type Tally } from "../../base/tally.ts";
+
+/** Bytes that all connections of a server may have buffered. */
+export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
+/** The least that an operator may set for that: a few requests of the size that etcd lets through. */
+export const BUFFERED_BYTES_MIN = 16 * 1024 * 1024;
+/**
+ * The first bytes that a connection holds, up to this size or this share of the budget, come out of a part of it that is
+ * kept for them: a client that holds little is served however much the others hold.
+ */
+export const BUDGET_FIRST_SIZE_MAX = 16 * 1024;
+const BUDGET_FIRST_SIZE_FRACTION = 1 / 64;
+const BUDGET_FIRST_POOL_FRACTION = 1 / 4;
+/** The part of the further pool, and of a client's own limit, that may be in transit. */
+export const TRANSIT_FRACTION = 1 / 2;
+/** A transfer has stalled if its client has read or sent fewer bytes than this for so long. */
+export const STALL_PROGRESS_MIN = 16 * 1024;
+export const STALL_MS = 10_000;
+/** Clients that are named with what the server holds for them: those with the most, and only from this size on. */
+const CLIENT_METRICS_MAX = 10;
+const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
+
+/** What an operator bounds beside the bytes. Default of each: Infinity. */
+export interface ClientLimits {
+  readonly connectionsMax?: number;
+  /** Calls that are open at the same time. */
+  readonly callsMax?: number;
+  /** A second; a request that moves many bytes counts for several. */
+  readonly requestsMax?: number;
+  /** The same for one client, and the bytes of its connections beyond the first ones of each. */
+  readonly clientConnectionsMax?: number;
+  readonly clientCallsMax?: number;
+  readonly clientRequestsMax?: number;
+  readonly clientBytesMax?: number;
+  /** Bytes that the result of one call may take beyond the whole budget. Default: 0. */
+  readonly resultExcessMax?: number;
+}
+
+/** What a client may have had too much of. */
+const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
+export type ClientLimit = typeof CLIENT_LIMITS[number];
+
+/** The counters of a budget: the refusals for each limit, then this one, then those of the queues. */
+const PEAK_COUNTER = CLIENT_LIMITS.length;
+const STAGE_COUNT = 3;
+
+/** A part of the budget: what one may take of it depends on what is left. */
+export class Pool extends Amount {
+  readonly limit: number;
+
+  constructor(limit: number, ...amount: ConstructorParameters<typeof Amount>) {
+    super(...amount);
+    this.limit = limit;
+  }
+}
+
+const NO_LIMITS: Required<ClientLimits> = {
+  connectionsMax: Infinity,
+  callsMax: Infinity,
+  requestsMax: Infinity,
+  clientConnectionsMax: Infinity,
+  clientCallsMax: Infinity,
+  clientRequestsMax: Infinity,
+  clientBytesMax: Infinity,
+  resultExcessMax: 0,
+};
+
+export class Pools {
+  readonly limit: number;
+  readonly limits: Required<ClientLimits>;
+  /** The first bytes of each connection, up to `firstSize`, and whatever connections hold beyond them. */
+  readonly firstPool: Pool;
+  readonly furtherPool: Pool;
+  readonly firstSize: number;
+  /** The part of `furtherPool` that is in transit, and what is in transit outside the pools. */
+  readonly transitPool: Pool;
+  readonly overdrafts: Amount;
+  /** By the stage of a call: see `Use`. */
+  readonly queues: readonly WaitQueue[];
+  /** While `furtherPool` holds less, no client is tight. */
+  readonly looseSize: number;
+  /** Hears that a client was refused memory. */
+  onBytesRefused: ((address: string) => void) | undefined = undefined;
+  readonly connections: Pool;
+  readonly calls: Pool;
+  readonly requests = new RateMeter();
+  /** Whether a call can be one too many, and whether that depends on the time. */
+  readonly limitsCalls: boolean;
+  readonly limitsRequests: boolean;
+  readonly #counters: BigInt64Array;
+  readonly #addresses: ClientAccounts;
+  readonly #users: ClientAccounts;
+  readonly #tenants: ClientAccounts;
+  #peak = 0;
+
+  constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
+    this.#counters = tally?.counters ?? new BigInt64Array(PEAK_COUNTER + 1 + STAGE_COUNT);
+    this.#addresses = new ClientAccounts("address", tally);
+    this.#users = new ClientAccounts("user", tally);
+    this.#tenants = new ClientAccounts("tenant", tally);
+    this.limit = limit;
+    this.limits = { ...NO_LIMITS, ...limits };
+    this.firstSize = Math.min(BUDGET_FIRST_SIZE_MAX, Math.floor(limit * BUDGET_FIRST_SIZE_FRACTION));
+    const firstLimit = Math.floor(limit * BUDGET_FIRST_POOL_FRACTION);
+    this.firstPool = new Pool(firstLimit, tally, 0, TALLY_UNIT_SIZE);
+    this.furtherPool = new Pool(limit - firstLimit, tally, 1, TALLY_UNIT_SIZE);
+    this.transitPool = new Pool(this.furtherPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
+    this.overdrafts = new Amount(tally, 4, TALLY_UNIT_SIZE);
+    this.queues = Array.from({ length: STAGE_COUNT }, (_, stage) => new WaitQueue(stage, this.#counters, tally));
+    this.looseSize = Math.min(this.furtherPool.limit, this.limits.clientBytesMax) / 8;
+    const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
+      this.limits;
+    this.connections = new Pool(connectionsMax, tally, 2, 1);
+    this.calls = new Pool(callsMax, undefined, 0, 1);
+    this.limitsRequests = Math.min(requestsMax, clientRequestsMax) < Infinity;
+    this.limitsCalls = this.limitsRequests || Math.min(callsMax, clientConnectionsMax, clientCallsMax) < Infinity;
+  }
+
+  get used(): number {
+    return this.firstPool.used + this.furtherPool.used + this.overdrafts.used;
+  }
+
+  /** Calls that wait for memory. */
+  get waitingCount(): number {
+    return this.queues.reduce((sum, { count }) => sum + count.used, 0);
+  }
+
+  /** Whether calls have waited for STALL_MS behind one that does not finish. To be asked about once a second. */
+  isStuck(nowMs: number): boolean {
+    return Math.max(...this.queues.map((queue) => queue.stuckMs(nowMs))) >= STALL_MS;
+  }
+
+  /** For BudgetShare, after memory was released. */
+  reviewQueues(): void {
+    const { queues } = this;
+    for (let stage = STAGE_COUNT - 1; stage >= 0; stage--) queues[stage].review();
+  }
+
+  /** The most that was ever used at once. */
+  get peak(): number {
+    return Math.max(this.#peak, Number(this.#counters[PEAK_COUNTER]));
+  }
+
+  /** How often clients were refused something. */
+  get refusals(): Record<ClientLimit, number> {
+    const [connections, calls, requests, bytes] = Array.from(this.#counters, Number);
+    return { connections, calls, requests, bytes };
+  }
+
+  /** For BudgetShare. */
+  noteRefusal(limit: ClientLimit): void {
+    Atomics.add(this.#counters, CLIENT_LIMITS.indexOf(limit), 1n);
+  }
+
+  /** Addresses, users and tenants that are known. */
+  get accountCount(): number {
+    return this.#addresses.size + this.#users.size + this.#tenants.size;
+  }
+
+  /** For BudgetShare, after each change. */
+  notePeak(): void {
+    if (this.used <= this.#peak) return;
+    this.#peak = this.used;
+    this.#counters[PEAK_COUNTER] = BigInt(Math.floor(this.peak));
+  }
+
+  /** The client addresses for which the most is held, and not little, the largest first. */
+  largestClients(): { readonly address: string; readonly size: number }[] {
+    const found: { readonly address: string; readonly size: number }[] = [];
+    for (const { name, first, further } of this.#addresses.values()) {
+      const size = first.used + further.used;
+      if (size >= CLIENT_METRICS_SIZE_MIN) found.push({ address: name, size });
+    }
+    return found.sort((a, b) => b.size - a.size).slice(0, CLIENT_METRICS_MAX);
+  }
+
+  /**
+   * Counts a new connection from `remoteAddress` (as `ByteStream.remoteAddress`) until `disconnect`. False: it is one too
+   * many, is not counted, and must be closed.
+   */
+  tryConnect(remoteAddress: string): boolean {
+    const address = this.#addresses.get(clientAddress(remoteAddress));
+    const { connections } = this;
+    // Counted first: otherwise two threads could both take the last connection.
+    address.connections.add(1);
+    connections.add(1);
+    // As in `hasRoom`: two thirds of all connections for one address, however many it asks for.
+    if (Math.floor((address.connections.used - 1) / 2) <= connections.limit - connections.used) return true;
+    this.noteRefusal("connections");
+    this.disconnect(remoteAddress);
+    return false;
+  }
+
+  disconnect(remoteAddress: string): void {
+    const address = this.#addresses.get(clientAddress(remoteAddress));
+    address.connections.add(-1);
+    this.connections.add(-1);
+    this.#addresses.forgetIfUnused(address);
+  }
+
+  /** The scheduler's account for the TLS handshake of a connection that `tryConnect` has counted. */
+  handshakesOf(remoteAddress: string): TimeAccount {
+    return this.#addresses.get(clientAddress(remoteAddress)).handshakes;
+  }
+
+  protected address(remoteAddress: string): ClientAccount {
+    return this.#addresses.get(clientAddress(remoteAddress));
+  }
+
+  /** For BudgetShare. */
+  user(name: string): ClientAccount {
+    return this.#users.get(name);
+  }
+
+  /** For BudgetShare. */
+  tenant(id: string): ClientAccount {
+    return this.#tenants.get(id);
+  }
+
+  /** For BudgetShare. */
+  forgetTenantIfUnused(tenant: ClientAccount): void {
+    this.#tenants.forgetIfUnused(tenant);
+  }
+
+  /** For BudgetShare: accounts for which one that was closed, or holds less, has counted. */
+  forgetIfUnused(address: ClientAccount, client: ClientAccount): void {
+    this.#addresses.forgetIfUnused(address);
+    if (client !== address) this.#users.forgetIfUnused(client);
+  }
+
+  /** For BudgetShare. */
+  pruneAccounts(nowMs: number): void {
+    this.#addresses.prune(nowMs);
+    this.#users.prune(nowMs);
+  }
+}

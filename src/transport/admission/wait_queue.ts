@@ -1,0 +1,109 @@
+import { Amount, type Tally } from "../../base/tally.ts";
+
+/** Connections in a row that have no room, after which a pass over the queue ends. The next pass begins behind them. */
+const MISSES_MAX = 32;
+/** Fixed cells and counters of a tally before those of the queues. */
+const FIRST_CELL = 5, FIRST_COUNTER = 5;
+
+/** A reservation that waits for memory. */
+export interface Waiter {
+  /** Takes the memory if its client has room for it. */
+  tryGrant(): boolean;
+  /** Takes it regardless, as the overdraft of the queue. */
+  grantOverdraft(): void;
+}
+
+/**
+ * The reservations of one thread that wait at one stage of their calls. Each connection's are served in order, and
+ * connections take turns.
+ *
+ * Waiting calls may each hold a part of the budget, and one call may need more than its client's whole share. So one
+ * reservation at a time has the overdraft: it gets whatever it asks for, outside the pools. It depends only on its client
+ * and on later stages, which have overdrafts of their own, so it ends, and the next one has its turn.
+ */
+export class WaitQueue {
+  /** Waiters of all threads. */
+  readonly count: Amount;
+  readonly #waiters = new Map<object, Set<Waiter>>();
+  readonly #counters: BigInt64Array;
+  readonly #counter: number;
+  #isOverdrawn = false;
+  #isPassDue = false;
+  #seenOverdraftCount = 0n;
+  #movedMs = Infinity;
+
+  constructor(stage: number, counters: BigInt64Array, tally: Tally | undefined) {
+    this.count = new Amount(tally, FIRST_CELL + stage, 1);
+    this.#counters = counters;
+    this.#counter = FIRST_COUNTER + stage;
+  }
+
+  has(connection: object): boolean {
+    return this.#waiters.size > 0 && this.#waiters.has(connection);
+  }
+
+  /** Takes the overdraft until `endOverdraft`, unless it is in use or due to a waiter. */
+  tryOverdraw(): boolean {
+    if (this.#isOverdrawn || this.#waiters.size > 0) return false;
+    this.#overdraw();
+    return true;
+  }
+
+  endOverdraft(): void {
+    this.#isOverdrawn = false;
+    this.review();
+  }
+
+  add(connection: object, waiter: Waiter): void {
+    const waiters = this.#waiters.get(connection);
+    if (waiters === undefined) this.#waiters.set(connection, new Set([waiter]));
+    else waiters.add(waiter);
+    this.count.add(1);
+  }
+
+  remove(connection: object, waiter: Waiter): void {
+    const waiters = this.#waiters.get(connection)!;
+    waiters.delete(waiter);
+    if (waiters.size === 0) this.#waiters.delete(connection);
+    this.count.add(-1);
+  }
+
+  /** Memory was released. */
+  review(): void {
+    if (this.#isPassDue || this.#waiters.size === 0) return;
+    this.#isPassDue = true;
+    queueMicrotask(this.#pass);
+  }
+
+  /** For how long calls have waited, on any thread, without the overdraft changing hands. To be asked regularly. */
+  stuckMs(nowMs: number): number {
+    const overdraftCount = Atomics.load(this.#counters, this.#counter);
+    if (this.count.used === 0) this.#movedMs = Infinity;
+    else if (overdraftCount !== this.#seenOverdraftCount || this.#movedMs === Infinity) this.#movedMs = nowMs;
+    this.#seenOverdraftCount = overdraftCount;
+    return Math.max(0, nowMs - this.#movedMs);
+  }
+
+  #overdraw(): void {
+    this.#isOverdrawn = true;
+    Atomics.add(this.#counters, this.#counter, 1n);
+  }
+
+  /** A connection goes to the end when it has had its turn, and the loop meets it there again. */
+  readonly #pass = (): void => {
+    this.#isPassDue = false;
+    let missCount = 0;
+    for (const [connection, waiters] of this.#waiters) {
+      if (missCount >= Math.min(MISSES_MAX, this.#waiters.size)) return;
+      this.#waiters.delete(connection);
+      this.#waiters.set(connection, waiters);
+      const [first] = waiters;
+      if (first.tryGrant()) missCount = 0;
+      else if (this.#isOverdrawn) missCount++;
+      else {
+        this.#overdraw();
+        first.grantOverdraft();
+      }
+    }
+  };
+}

@@ -1,0 +1,51 @@
+/** Calls that find no room in the budget. */
+
+import type { Job } from "../../../base/steps.ts";
+import { Reservation, type TimeAccount, Use } from "../../admission/mod.ts";
+import { type Call, Code, RpcError } from "./call.ts";
+import { tryLater } from "./retry_info.ts";
+
+/** For what cannot wait: new calls, and messages of a client that does not read. */
+export const NO_BUFFER_SPACE: RpcError = tryLater(
+  "keelson: this client holds too much memory (--max-buffered-bytes); read responses or end calls, then retry",
+);
+export const RESULT_TOO_LARGE: RpcError = new RpcError(
+  Code.RESOURCE_EXHAUSTED,
+  "keelson: the response would need more memory than all clients may use (--max-buffered-bytes); ask for fewer keys",
+);
+/** The last resort, when unread responses fill the whole budget. The client must not repeat the request. */
+export const RESPONSE_DROPPED: RpcError = new RpcError(
+  Code.RESOURCE_EXHAUSTED,
+  "keelson: the request was applied, but its response was dropped: too much response data is waiting for slow clients",
+);
+
+type WaitingCall = Pick<Call, "budget" | "onCancel">;
+
+interface Runner {
+  runJob(job: Job, account?: TimeAccount): void;
+}
+
+/**
+ * Ends `refused`, which found no room, and calls `start` in the client's time with a reservation that has room for more. The
+ * call holds no result meanwhile. `start` is never called if the call ends first. Returns false if no call may hold that much.
+ */
+export function retryWithRoom(
+  call: WaitingCall,
+  refused: Reservation,
+  runner: Runner,
+  start: (granted: Reservation) => void,
+): boolean {
+  const { neededSize, sizeMax } = refused;
+  refused.end();
+  const granted = new Reservation(call.budget, Use.RESULT);
+  // The final size is not known. Doubling keeps the repeated work below that of the last attempt.
+  const wait = granted.expect(Math.max(neededSize, Math.min(2 * neededSize, sizeMax)));
+  if (granted.isOver) return false;
+  call.onCancel(() => granted.end());
+  const step = (): "done" => {
+    if (!granted.isOver) start(granted);
+    return "done";
+  };
+  void Promise.resolve(wait).then(() => runner.runJob({ step }, call.budget.time));
+  return true;
+}

@@ -1,0 +1,103 @@
+import { expect, test } from "bun:test";
+import { Budget, type BudgetShare, Reservation, STALL_MS, Use } from "../../../src/transport/admission/mod.ts";
+import { SimulatedRandom } from "../../harness/simulated_disk.ts";
+
+const MIB = 1 << 20;
+
+/** Asks for `size`; `isGranted` says whether it has been. */
+function ask(share: BudgetShare, size: number, use: Use = Use.REQUEST) {
+  const reservation = new Reservation(share, use);
+  const wait = reservation.expect(size);
+  const asked = { isGranted: wait === undefined, end: () => reservation.end() };
+  void wait?.then(() => asked.isGranted = !reservation.isOver);
+  return asked;
+}
+
+function turn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}
+
+test("what does not fit waits, in order, and is granted as memory is released", async () => {
+  const budget = new Budget(16 * MIB), share = budget.share("a:1");
+  const calls = Array.from({ length: 30 }, () => ask(share, MIB));
+  expect(calls.filter(({ isGranted }) => isGranted).length).toBe(3);
+  expect(budget.waitingCount).toBe(27);
+  for (const call of calls) {
+    expect(call.isGranted).toBe(true);
+    call.end();
+    await turn();
+  }
+  expect([budget.used, budget.peak, budget.refusals.bytes]).toEqual([0, 3 * MIB, 0]);
+});
+
+test("a request larger than the whole budget is granted, one at a time", async () => {
+  const budget = new Budget(16 * MIB);
+  const [first, second] = [ask(budget.share("a:1"), 100 * MIB), ask(budget.share("b:1"), 100 * MIB)];
+  expect([first.isGranted, second.isGranted, ask(budget.share("c:1"), MIB).isGranted]).toEqual([true, false, true]);
+  first.end();
+  await turn();
+  expect(second.isGranted).toBe(true);
+});
+
+test("a result that could never fit is refused and logged at once", () => {
+  const budget = new Budget(16 * MIB), refused: string[] = [];
+  budget.onBytesRefused = (address) => refused.push(address);
+  const reservation = new Reservation(budget.share("a:1"), Use.RESULT);
+  expect([reservation.expect(17 * MIB), reservation.isOver, refused]).toEqual([undefined, true, ["a"]]);
+});
+
+test("small calls have room beside waiting large ones, and beside 200,000 watchers", () => {
+  const budget = new Budget(), share = budget.share("a:1");
+  const watchers = new Reservation(share, Use.LASTING);
+  let count = 0;
+  while (watchers.tryHold(512 + 100)) count++;
+  expect(count).toBeGreaterThan(200_000);
+  for (let i = 0; i < 200; i++) ask(share, MIB);
+  for (let i = 0; i < 1000; i++) expect(share.tryBeginCall(1024)).toBe(true);
+  expect(ask(share, 10_000).isGranted).toBe(true);
+});
+
+test("a waiter that leaves holds nothing, and blocks no other", async () => {
+  const budget = new Budget(16 * MIB), share = budget.share("a:1");
+  const [first, second, third] = [1, 2, 3].map(() => ask(share, 10 * MIB));
+  second.end();
+  first.end();
+  await turn();
+  expect([second.isGranted, third.isGranted, budget.used]).toEqual([false, true, 10 * MIB]);
+});
+
+test("the budget is stuck only while calls wait behind one that does not end", async () => {
+  const budget = new Budget(16 * MIB), share = budget.share("a:1");
+  const first = ask(share, 10 * MIB);
+  expect([budget.isStuck(0), budget.isStuck(STALL_MS)]).toEqual([false, false]);
+  for (let i = 0; i < 2; i++) ask(share, 10 * MIB);
+  expect([budget.isStuck(STALL_MS), budget.isStuck(2 * STALL_MS)]).toEqual([false, true]);
+  first.end();
+  await turn();
+  expect(budget.isStuck(3 * STALL_MS)).toBe(false);
+});
+
+test.each([1, 2, 3])(
+  "calls that each hold a part and wait for more, at every stage, all finish (seed %d)",
+  async (seed) => {
+    const random = new SimulatedRandom(seed);
+    const budget = new Budget(16 * MIB);
+    const shares = Array.from({ length: 12 }, (_, i) => budget.share(`client-${i % 4}:${i}`));
+    const partsMax = 4, partSizeMax = MIB;
+    const call = async (share: BudgetShare): Promise<void> => {
+      const stages = [Use.REQUEST, Use.RESULT, Use.CONVERSION].map((use) => new Reservation(share, use));
+      for (const reservation of stages) {
+        for (let count = random.below(partsMax + 1); count > 0; count--) {
+          const size = random.below(partSizeMax);
+          await reservation.expect(size);
+          expect(reservation.tryHold(size)).toBe(true);
+          await turn();
+        }
+      }
+      for (const reservation of stages) reservation.end();
+    };
+    await Promise.all(Array.from({ length: 200 }, () => call(shares[random.below(shares.length)])));
+    expect([budget.used, budget.waitingCount]).toEqual([0, 0]);
+    expect(budget.peak).toBeLessThan(budget.transitPool.limit + 3 * partsMax * partSizeMax + MIB);
+  },
+);

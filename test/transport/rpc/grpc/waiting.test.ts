@@ -1,0 +1,142 @@
+/** Requests for which there is no room wait behind flow control. */
+import { gzipSync } from "node:zlib";
+import { expect, test } from "bun:test";
+import { Budget, STALL_MS } from "../../../../src/transport/admission/mod.ts";
+import { Code, type Method, type UnaryCall } from "../../../../src/transport/rpc/call/mod.ts";
+import { ErrorCode, Flag, FrameType, Setting } from "../../../../src/transport/rpc/common/mod.ts";
+import { HTTP2_STREAM_WINDOW_SIZE } from "../../../../src/transport/rpc/http2/mod.ts";
+import { frame } from "../peer.ts";
+import { GrpcPeer, message, serve } from "./peer.ts";
+
+const MIB = 1 << 20;
+const PATH = "/test.Service/Hold";
+
+/** A client that obeys flow control and sends its requests a frame each in turn, as grpc-go does. */
+class Uploader {
+  readonly peer: GrpcPeer;
+  initialWindow = HTTP2_STREAM_WINDOW_SIZE;
+  #window = HTTP2_STREAM_WINDOW_SIZE;
+  readonly #uploads = new Map<number, { rest: Uint8Array; window: number }>();
+
+  constructor(peer: GrpcPeer) {
+    this.peer = peer;
+  }
+
+  add(framed: Uint8Array): number {
+    const id = this.peer.open(PATH);
+    this.#uploads.set(id, { rest: framed, window: this.initialWindow });
+    return id;
+  }
+
+  /** Sends until no window is open. */
+  async send(): Promise<void> {
+    for (let hasSent = true; hasSent;) {
+      hasSent = false;
+      for (const { type, flags, id, payload } of await this.peer.settled()) this.#take(type, flags, id, payload);
+      for (const [id, upload] of this.#uploads) {
+        const part = upload.rest.subarray(0, Math.max(0, Math.min(16_384, upload.window, this.#window)));
+        if (part.length === 0) continue;
+        upload.rest = upload.rest.subarray(part.length);
+        upload.window -= part.length;
+        this.#window -= part.length;
+        this.peer.data(id, part, upload.rest.length === 0);
+        hasSent = true;
+      }
+    }
+  }
+
+  #take(type: number, flags: number, id: number, payload: Uint8Array): void {
+    const view = new DataView(payload.buffer, payload.byteOffset);
+    if (type === FrameType.WINDOW_UPDATE && id !== 0) this.#uploads.get(id)!.window += view.getUint32(0);
+    if (type === FrameType.WINDOW_UPDATE && id === 0) this.#window += view.getUint32(0);
+    if (type !== FrameType.SETTINGS || flags === Flag.ACK) return;
+    if (view.getUint16(0) === Setting.INITIAL_WINDOW_SIZE) {
+      for (const upload of this.#uploads.values()) upload.window += view.getUint32(2) - this.initialWindow;
+      this.initialWindow = view.getUint32(2);
+    }
+    this.peer.send(frame(FrameType.SETTINGS, Flag.ACK, 0));
+  }
+}
+
+function start(mayBlock?: true) {
+  const budget = new Budget(16 * MIB);
+  const open: UnaryCall[] = [], sizes: number[] = [];
+  const handle = (call: UnaryCall, request: Uint8Array): void => void (open.push(call), sizes.push(request.length));
+  const method: Method = { kind: "unary", path: PATH, mayBlock, handle };
+  const served = serve([method], { budget });
+  const replyToAll = (): void => open.splice(0).forEach((call) => call.reply(new Uint8Array(0)));
+  return { ...served, budget, open, sizes, replyToAll, client: new Uploader(served.peer) };
+}
+
+test("requests of many times the budget are all served, and a small one does not wait for them", async () => {
+  const { budget, open, sizes, replyToAll, client, clock } = start();
+  const count = 300, framed = message(new Uint8Array(150_000));
+  for (let i = 0; i < count; i++) client.add(framed);
+  await client.send();
+  expect(open.length).toBeLessThan(20);
+  expect(client.initialWindow).toBe(1024);
+  client.add(message(new Uint8Array(5000)));
+  await client.send();
+  expect(sizes.at(-1)).toBe(5000);
+  while (open.length > 0) {
+    replyToAll();
+    await client.send();
+  }
+  expect([sizes.length, budget.refusals.bytes, budget.used]).toEqual([count + 1, 0, 0]);
+  await clock.advance(1000);
+  await client.send();
+  expect(client.initialWindow).toBe(HTTP2_STREAM_WINDOW_SIZE);
+});
+
+test("compressed requests wait in their compressed form", async () => {
+  const { budget, open, sizes, replyToAll, peer } = start();
+  const packed = message(gzipSync(new Uint8Array(MIB)), 1);
+  for (let i = 0; i < 20; i++) peer.data(peer.open(PATH, [["grpc-encoding", "gzip"]]), packed, true);
+  for (await peer.settled(); open.length > 0; await peer.settled()) replyToAll();
+  expect(sizes).toEqual(Array(20).fill(MIB));
+  expect(budget.peak).toBeLessThan(4 * MIB);
+});
+
+test("a call that waits for a lock keeps no other request waiting", async () => {
+  const { open, replyToAll, client } = start(true);
+  for (let i = 0; i < 8; i++) client.add(message(new Uint8Array(MIB)));
+  await client.send();
+  expect(open.length).toBe(8);
+  replyToAll();
+});
+
+test("a client that stalls in a request is refused only once others wait for its memory", async () => {
+  const { budget, sizes, replyToAll, peer, server, clock } = start();
+  const refused: string[] = [];
+  budget.onBytesRefused = (address) => refused.push(address);
+  const framed = message(new Uint8Array(3 * MIB));
+  const stalled = peer.open(PATH);
+  peer.data(stalled, framed.subarray(0, 100));
+  await clock.advance(3 * STALL_MS);
+  expect(refused).toEqual([]);
+  const other = new Uploader(new GrpcPeer(server));
+  other.add(framed);
+  await other.send();
+  await clock.advance(STALL_MS + 2000);
+  await other.send();
+  expect([sizes, refused]).toEqual([[3 * MIB], ["127.0.0.1"]]);
+  expect(await peer.status(stalled)).toEqual([
+    Code.RESOURCE_EXHAUSTED,
+    expect.stringContaining("--max-buffered-bytes"),
+  ]);
+  replyToAll();
+});
+
+test("a client that ignores the narrow window is refused in the way that lets it repeat the call", async () => {
+  const { budget, peer } = start();
+  const part = message(new Uint8Array(MIB)).subarray(0, 16_384);
+  let id = 0;
+  for (let i = 0; i < 400; i++) {
+    id = peer.open(PATH);
+    for (let j = 0; j < 3; j++) peer.data(id, part);
+    await peer.settled();
+  }
+  expect((await peer.answer(id)).reset).toBe(ErrorCode.REFUSED_STREAM);
+  expect(budget.peak).toBeLessThan(budget.limit);
+  peer.stream.listener!.onClose();
+});
