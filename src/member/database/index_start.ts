@@ -3,7 +3,7 @@
 import { WireError } from "../../base/varint.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import { ROW_BATCH_FORMAT, type Store } from "../../state/mvcc/mod.ts";
+import { ROW_BATCH_FORMAT, RowNumbers, type Store } from "../../state/mvcc/mod.ts";
 import { type BoltDatabase, descendsFrom } from "../../storage/bolt/mod.ts";
 import { IndexDamage, type IndexedState, type IndexFile } from "../../storage/index_file.ts";
 
@@ -32,7 +32,7 @@ export async function describes(state: IndexedState, indexed: IndexedDatabase): 
 /** Undefined if it gave no row. `store` is empty, and its value file is `database`. No fault of the index file makes it reject. */
 export async function restoreFromIndex(
   index: IndexFile,
-  database: IndexedDatabase,
+  database: IndexedDatabase & { readonly scheduledCompactRevision: number },
   store: Store,
   log: Logger,
 ): Promise<IndexedRows | undefined> {
@@ -56,10 +56,13 @@ export async function restoreFromIndex(
       "error": error.message,
     });
   }
-  store.endBulkRestore();
-  if (accepted === undefined || rowCount === 0) return undefined;
-  // Row ids begin with 1.
-  const last = { main: store.rowMain(rowCount), sub: store.rowSub(rowCount), isTombstone: store.isTombstone(rowCount) };
+  // Row ids begin with 1. The end of the restore may drop the last row.
+  const last = rowCount === 0
+    ? undefined
+    : { main: store.rowMain(rowCount), sub: store.rowSub(rowCount), isTombstone: store.isTombstone(rowCount) };
+  store.endBulkRestore(Math.max(database.scheduledCompactRevision, database.finishedCompactRevision));
+  if (accepted === undefined || last === undefined) return undefined;
+  store.indexedRows.set(accepted, new RowNumbers(rowCount));
   log.info("restored rows from the index file", { path, "rows": rowCount, "last-rev": last.main });
   return { last, revision: accepted.revision, storedSize: accepted.storedSize };
 }

@@ -16,6 +16,7 @@ import {
   type RevisionCursor,
   ROW_BATCH_FORMAT,
   type RowBatches,
+  RowNumbers,
   type Store,
 } from "../../state/mvcc/mod.ts";
 import { fingerprintOf } from "../../storage/bolt/mod.ts";
@@ -121,12 +122,17 @@ export class IndexWriter {
     if (clock.monotonicMs() < this.#retryAtMs) return;
     const fingerprint = fingerprintOf(database)!;
     const state = { format: ROW_BATCH_FORMAT, fingerprint, revision, storedSize, finishedCompactRevision };
-    if (index.state !== undefined && pin?.isValid === true && index.size <= 2 * INDEX_SHARE_MAX * storedSize) {
+    const indexedRows = index.state && store.indexedRows.get(index.state);
+    const open = (cursor: RevisionCursor, numbers: RowNumbers): RowBatches => {
+      store.indexedRows.set(state, numbers);
+      return store.openBatches(cursor, places, numbers);
+    };
+    if (indexedRows !== undefined && pin?.isValid === true && index.size <= 2 * INDEX_SHARE_MAX * storedSize) {
       const check = (): void => {
         pace.check();
         if (!pin.isValid) throw new WriteGivenUp("a compaction has passed over the revisions being indexed");
       };
-      const batches = store.openBatches(store.openRevisions(index.state.revision, endRow, 0), places);
+      const batches = open(store.openRevisions(index.state!.revision, endRow, 0), indexedRows.copy());
       return await write(index, state, batches, { ...pace, check });
     }
     await index.remove();
@@ -135,7 +141,7 @@ export class IndexWriter {
     this.#refusedSize = size > INDEX_SHARE_MAX * storedSize ? storedSize : 0;
     if (this.#refusedSize > 0) return;
     await requireSpace(disk, this.#directory.path, size);
-    await write(index, state, store.openBatches(store.openRevisions(0, endRow, compactRevision), places), pace);
+    await write(index, state, open(store.openRevisions(0, endRow, compactRevision), new RowNumbers()), pace);
   }
 }
 

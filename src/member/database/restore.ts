@@ -87,10 +87,11 @@ export async function readMeta(database: BoltDatabase): Promise<DatabaseMeta> {
  */
 export async function restoreState(
   database: BoltDatabase,
-  { scheduledCompactRevision, finishedCompactRevision }: DatabaseMeta,
+  meta: DatabaseMeta,
   target: RestoreTarget,
   turn: Turn = NO_TURN,
 ): Promise<Restored> {
+  const { scheduledCompactRevision, finishedCompactRevision } = meta;
   const { keyspace, membership, log } = target;
   const { store, lessor, alarms, auth } = keyspace;
   const read = (name: string) => rowsOf(database, name);
@@ -115,7 +116,7 @@ export async function restoreState(
       lessor.restore(decodeLease(bytes.subarray(start, start + size)));
     };
     while (leases !== undefined && await leases.step(addLease)) await turn();
-    revisions = await restoreRevisions(database, finishedCompactRevision, target, turn);
+    revisions = await restoreRevisions(database, meta, target, turn);
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     throw new DataDirectoryError(
@@ -141,13 +142,13 @@ export async function restoreState(
 /** Rows of the bucket `key`, read as fast as they come: they are most of what a start does. */
 async function restoreRevisions(
   database: BoltDatabase,
-  finishedCompactRevision: number,
+  meta: DatabaseMeta,
   { keyspace: { store }, valueFile, index, log }: RestoreTarget,
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
   if (valueFile !== undefined) store.addFile(valueFile, new Places(), -1);
   const indexed = valueFile && index &&
-    await restoreFromIndex(index, { database, finishedCompactRevision }, store, log);
+    await restoreFromIndex(index, { ...meta, database }, store, log);
   let { main: lastMain, sub: lastSub } = indexed?.last ?? { main: 0, sub: 0 };
   let storedSize = indexed?.storedSize ?? 0;
   const countedRevision = indexed?.revision ?? -1;

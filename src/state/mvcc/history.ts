@@ -132,26 +132,10 @@ export class History {
     chunk.setEnds(position, main);
   }
 
-  /**
-   * Links `count` rows from `firstRow` on, which were appended without a previous row, to those of the index entries that
-   * they replace (0: none). Call it in the order of the rows, before any is removed.
-   */
-  link(firstRow: number, replaced: ArrayLike<number>, count: number): void {
-    // As in key_table.ts, a short loop over the old rows lets their cache misses overlap.
-    for (let i = 0; i < count; i++) {
-      if (replaced[i] === 0) continue;
-      const previous = Math.abs(replaced[i]);
-      const chunk = this.#chunks[previous / HISTORY_CHUNK_ROWS | 0]!;
-      const position = previous & HISTORY_CHUNK_ROWS - 1;
-      assert(!chunk.isRemoved(position) && chunk.endsAt(position) === Infinity, "a row is replaced once");
-    }
-    for (let i = 0; i < count; i++) {
-      if (replaced[i] === 0) continue;
-      const previous = Math.abs(replaced[i]);
-      const position = this.get(firstRow + i);
-      this.chunk.setPrevious(position, previous);
-      this.end(previous, this.chunk.mainAt(position));
-    }
+  /** Notes the newest row of the key that follows a new key in the index; Infinity: none does. See `successorAt`. */
+  setSuccessor(row: number, successor: number): void {
+    const position = this.get(row);
+    if (this.chunk.previousAt(position) === 0) this.chunk.setSuccessor(position, successor);
   }
 
   /** Notes a point read: the row's value gets a second chance in the cache. */

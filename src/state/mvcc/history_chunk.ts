@@ -61,7 +61,13 @@ export class HistoryChunk {
   }
 
   previousAt(position: number): number {
-    return this.#numbers[position * 3 + 2];
+    const previous = this.#numbers[position * 3 + 2];
+    return previous > 0 ? previous : 0;
+  }
+
+  /** For the index file. A row without a previous one keeps, in that field, the row before which it entered the index; or 0. */
+  successorAt(position: number): number {
+    return Math.max(0, -this.#numbers[position * 3 + 2]);
   }
 
   slabAt(position: number): number {
@@ -84,13 +90,8 @@ export class HistoryChunk {
     this.#numbers[position * 3 + 1] = main;
   }
 
-  /** See History.link. */
-  setPrevious(position: number, previous: number): void {
-    this.#numbers[position * 3 + 2] = previous;
-    this.setFlags(
-      position,
-      this.flagsAt(position) & ~(NAMES_MASK & -1 << BLOCK_FIRST_SHIFT) | firstRows(this, position, previous),
-    );
+  setSuccessor(position: number, successor: number): void {
+    this.#numbers[position * 3 + 2] = -successor;
   }
 
   setFlags(position: number, flags: number): void {

@@ -197,6 +197,7 @@ export class KeyIndex {
     const leaf = this.leaf;
     const slot = this.slot;
     const prefixSize = leaf.prefix.length;
+    this.#history.setSuccessor(row < 0 ? -row : row, rowFrom(leaf, slot));
     if (leaf.count === 0) {
       leaf.prefix = bytes.slice(start, start + size);
       leaf.prefixSize = size;
@@ -392,6 +393,7 @@ export class KeyIndex {
       const row = leaf.rows[slot];
       history.locateKey(row < 0 ? -row : row);
       leaf.heads[slot] = headOf(history.keyBytes, history.keyStart, history.keySize, skip);
+      assert(slot === 0 || leaf.heads[slot - 1] <= leaf.heads[slot], "the keys of a leaf ascend");
     }
   }
 
@@ -441,6 +443,9 @@ export class KeyIndex {
     const { keyBytes, keyStart, keySize } = history;
     history.locateKey(Math.abs(left.rows[left.count - 1]));
     const common = commonSize(keyBytes, keyStart, keySize, history.keyBytes, history.keyStart, history.keySize);
+    const isAbove = common === history.keySize ||
+      keyBytes[keyStart + common] > history.keyBytes[history.keyStart + common];
+    assert(common < keySize && isAbove, "the keys of successive leaves ascend");
     return keyBytes.slice(keyStart, keyStart + common + 1);
   }
 
@@ -571,6 +576,14 @@ export class KeyIndex {
     prepareInner(left);
     this.#removeChild(depth - 1, leftSlot + 1);
   }
+}
+
+/** The row of the first entry from a slot on; Infinity if there is none. */
+function rowFrom(first: Leaf, firstSlot: number): number {
+  for (let leaf: Leaf | undefined = first, slot = firstSlot; leaf !== undefined; leaf = leaf.next, slot = 0) {
+    if (slot < leaf.count) return Math.abs(leaf.rows[slot]);
+  }
+  return Infinity;
 }
 
 /** Splits [0, count) into the fewest ranges of at most LOADED_KEYS, of about equal length. */

@@ -40,6 +40,7 @@ export { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/valu
 export { DeferredCopy } from "./values/deferred_copy.ts";
 export { Pin, PIN_LOOK_INTERVAL_MS } from "./pin.ts";
 export { DESCRIPTOR_SIZE, ROW_BATCH_FORMAT, type RowBatches } from "./restore/row_batch.ts";
+export { RowNumbers } from "./restore/row_numbers.ts";
 export type { RowWalk } from "./row_walk.ts";
 export { RevisionCursor } from "./revision_cursor.ts";
 export {

@@ -16,6 +16,7 @@ import { RangeJob } from "./range/range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { framedSize, type RecordView } from "./record.ts";
 import { RowBatches } from "./restore/row_batch.ts";
+import { RowNumbers } from "./restore/row_numbers.ts";
 import { RowRestore } from "./restore/row_restore.ts";
 import { liveRows, RowWalk } from "./row_walk.ts";
 import type { ValueFile } from "./values/value_files.ts";
@@ -50,6 +51,8 @@ export interface CompactOptions {
 const DATABASE_ROW_OVERHEAD = 17 + 16 - 2;
 
 export class Store {
+  /** For each state of an index file that this store has written or was restored from: the rows in the file. */
+  readonly indexedRows: WeakMap<object, RowNumbers> = new WeakMap();
   readonly #state: StoreState;
   readonly #write: WriteTransaction;
   readonly #restore: RowRestore;
@@ -493,9 +496,9 @@ export class Store {
     return framedSize(stubSize(view));
   }
 
-  /** The rows of a cursor for `restoreBatch`, evictable ones as stubs for these places. */
-  openBatches(cursor: RevisionCursor, places: Places): RowBatches {
-    return new RowBatches(this.#state, cursor, places);
+  /** The rows of a cursor for `restoreBatch`, evictable ones as stubs for these places. `numbers`: the file's rows so far. */
+  openBatches(cursor: RevisionCursor, places: Places, numbers: RowNumbers = new RowNumbers()): RowBatches {
+    return new RowBatches(this.#state, cursor, places, numbers);
   }
 
   /** See ValueFiles.add. The store releases the file. */
@@ -565,7 +568,7 @@ export class Store {
   }
 
   /**
-   * Appends a batch (row_batch.ts) in a bulk restore; the newest value file has the values of its stubs. The caller has verified
+   * Adds a payload (row_batch.ts) in a bulk restore; the newest value file has the values of its stubs. The caller has verified
    * that these are the bytes that were written. Returns the number of rows. Throws WireError, and adds none, if its
    * parts do not fit together.
    */
@@ -581,8 +584,9 @@ export class Store {
     this.#restore.beginBulk();
   }
 
-  endBulkRestore(): void {
-    this.#restore.endBulk();
+  /** `compactRevision`: the database's last compaction, finished or not. The keys that it removes are dropped. */
+  endBulkRestore(compactRevision: number): void {
+    this.#restore.endBulk(compactRevision);
   }
 
   /** The first row behind `row` that is its key's newest and names a lease; endRow if there is none. */

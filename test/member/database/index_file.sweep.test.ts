@@ -77,8 +77,8 @@ test.each(["extended", "replaced"])("a crash or failure at every disk operation 
       }
     }
   }
-  // Blocks, sync and header. A replacement is also created, renamed, its name synced, and then extended by no block.
-  expect(count - 1).toBe(how === "replaced" ? 8 : 3);
+  // Blocks, sync and header. A replacement is also created, given an order block, renamed, its name synced, and then extended by no block.
+  expect(count - 1).toBe(how === "replaced" ? 9 : 3);
 }, TIMEOUT_MS);
 
 test("a kill at any disk operation of a rewrite leaves an index that has all rows of the database", async () => {

@@ -1,16 +1,16 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { WireError } from "../../../src/base/varint.ts";
-import { KeyTable, QUEUED_KEYS_MAX } from "../../../src/state/mvcc/restore/key_table.ts";
-import { Places, Store } from "../../../src/state/mvcc/mod.ts";
-import { compact, finishHash, open, put, Random, remove } from "./support.ts";
+import { KeyIndex } from "../../../src/state/mvcc/key_index.ts";
+import { type CompactionJob, Places, RowNumbers, Store } from "../../../src/state/mvcc/mod.ts";
+import { compact, finish, finishHash, open, put, Random, remove } from "./support.ts";
 
 function restored(source: Store): Store {
   const store = new Store();
   store.beginBulkRestore();
   const batches = source.openBatches(source.openRevisions(0, source.endRow, 0), new Places());
   for (let batch = batches.next(); batch !== undefined; batch = batches.next()) store.restoreBatch(batch);
-  store.endBulkRestore();
+  store.endBulkRestore(-1);
   store.finishRestore(source.revision, -1);
   return store;
 }
@@ -65,21 +65,98 @@ test.each([1, 5, 57, 3300])("a bulk restore of %d keys gives the store that wrot
   expectSameStore(Array.from({ length: count }, () => concatBytes([random.pick(prefixes), ending()])));
 });
 
-test("keys that all have one hash are restored through the B-tree", () => {
-  // In each pair of words, the difference in the second cancels that in the first.
-  const pairs = [Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0), Uint8Array.of(0, 0, 0, 0x80, 0, 0, 1, 0x80)];
-  const keys = Array.from({ length: 512 }, (_, n) => concatBytes([...Array(9).keys()].map((i) => pairs[n >> i & 1])));
-  const table = new KeyTable(keys, keys.length);
-  let takenCount = 0;
-  for (const [i, key] of keys.entries()) {
-    table.add(i, 0, key.length, i + 1);
-    if ((i + 1) % QUEUED_KEYS_MAX === 0) takenCount += table.flush();
+/** A store and its index file, through compactions that lag, new files, appends, and restarts from any part of the file. */
+function runIndexedLife(seed: number): void {
+  const random = new Random(seed);
+  const keys = Array.from({ length: [8, 60, 400][seed % 3] }, (_, i) => utf8(`k${i}`));
+  let store = new Store();
+  let payloads: Uint8Array[] = [];
+  let numbers = new RowNumbers();
+  let indexedRevision = 0;
+  let compaction: CompactionJob | undefined;
+
+  function change(): void {
+    if (random.below(3) === 0) remove(store, random.pick(keys));
+    else put(store, random.pick(keys), new Uint8Array(random.pick([1, 100])));
+    // As in a member, the file has the rows before a compaction removes them.
+    if (compaction !== undefined && compaction.revision <= indexedRevision) compaction.step(random.below(4));
   }
-  expect(takenCount).toBeLessThan(keys.length);
-  expectSameStore(keys);
+
+  function writeIndex(isNew: boolean): void {
+    const { revision, endRow, compactRevision } = store;
+    const pin = store.pin(Math.max(compactRevision, 1));
+    if (isNew) [payloads, numbers] = [[], new RowNumbers()];
+    const cursor = store.openRevisions(isNew ? 0 : indexedRevision, endRow, isNew ? compactRevision : 0);
+    const batches = store.openBatches(cursor, new Places(), numbers = numbers.copy());
+    for (let payload = batches.next(); payload !== undefined; payload = batches.next()) {
+      payloads.push(payload.slice());
+      for (let i = random.below(20); i > 0; i--) change();
+    }
+    indexedRevision = revision;
+    pin.release();
+  }
+
+  /** The rows that `someOf` lacks come from the database. Returns the number of rows that it has. */
+  function restart(someOf: Uint8Array[]): [Store, number] {
+    const next = new Store();
+    next.beginBulkRestore();
+    const count = someOf.reduce((sum, payload) => sum + next.restoreBatch(payload), 0);
+    const [main, sub] = count === 0 ? [0, 0] : [next.rowMain(count), next.rowSub(count)];
+    next.endBulkRestore(store.compactRevision);
+    for (const cursor = store.openRevisions(0, store.endRow, 0); cursor.next();) {
+      const { row, valueSize } = cursor, value = new Uint8Array(valueSize);
+      if ((store.rowMain(row) - main || store.rowSub(row) - sub) <= 0) continue;
+      cursor.copyValue(value, 0, 0, valueSize);
+      next.restoreRow(store.rowMain(row), store.rowSub(row), store.isTombstone(row), value);
+    }
+    next.finishRestore(store.revision, -1);
+    return [next, count];
+  }
+
+  const observed = (each: Store) =>
+    [0, Math.max(store.compactRevision, 1)].map((revision) => [
+      finish(open(each, { revision })),
+      keys.map((key) => each.getRow(key, revision)).map((row) => row && each.rowMain(row)),
+      finishHash(each.hashKv(revision)),
+    ]);
+
+  for (let round = 0; round < 40; round++) {
+    for (let i = random.below(60); i > 0; i--) change();
+    const revision = store.revision - random.below(10);
+    if (random.below(3) === 0 && revision > Math.max(store.compactRevision, 0)) {
+      compaction = store.compact(revision, { cacheHash: false }) as CompactionJob;
+    }
+    writeIndex(round === 0 || random.below(8) === 0);
+    if (random.below(3) > 0) continue;
+    // A file that is cut short is followed by rows that a database would still have.
+    const isCut = random.below(4) === 0 && store.finishedCompactRevision < 0 && !store.isCompacting;
+    const [next, count] = restart(isCut ? payloads.slice(0, random.below(payloads.length)) : payloads);
+    const resumed = store.compactRevision > 0 ? next.compact(store.compactRevision, { cacheHash: false }) : undefined;
+    expect(observed(next)).toEqual(observed(store));
+    if (isCut || random.below(2) === 0) continue;
+    [store, numbers, compaction] = [next, new RowNumbers(count), resumed as CompactionJob | undefined];
+  }
+}
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("links and order survive compactions and restarts, seed %d", runIndexedLife);
+
+test("a start reads no key of an index file to find its position", () => {
+  const source = new Store();
+  const numbers = new RowNumbers();
+  const store = new Store();
+  store.beginBulkRestore();
+  for (const round of [0, 1]) {
+    const { revision } = source;
+    for (let i = 0; i < 5000; i++) put(source, utf8(`k${(i * 7919 + round * 2500) % 7500}`), utf8("value"));
+    const batches = source.openBatches(source.openRevisions(revision, source.endRow, 0), new Places(), numbers);
+    for (let batch = batches.next(); batch !== undefined; batch = batches.next()) store.restoreBatch(batch);
+  }
+  using find = spyOn(KeyIndex.prototype, "find");
+  store.endBulkRestore(-1);
+  expect([store.keyCount, find.mock.calls.length]).toEqual([source.keyCount, 0]);
 });
 
-test("links cross chunks of the history, and large values without a place stay in memory", () => {
+test("links cross chunks of the history, and evictable values without a place stay in memory", () => {
   const keys = Array.from({ length: 40 }, (_, i) => utf8(`key${i}`));
   const source = new Store();
   const random = new Random(1);
@@ -98,13 +175,14 @@ test("a batch whose parts do not fit together, or that is out of order, adds no 
   const batch = source.openBatches(source.openRevisions(0, source.endRow, 0), new Places()).next()!;
   const store = new Store();
   store.beginBulkRestore();
+  const order = new Uint8Array(Uint32Array.of(1, 0xffffffff).buffer);
   const counts = [0, 1, 3, 200].map((count) => batch.with(-4, count));
-  for (const bytes of [...counts, batch.with(1, batch[1] + 1), batch.subarray(0, 2)]) {
+  for (const bytes of [...counts, batch.with(1, batch[1] + 1), batch.subarray(0, 2), batch.with(-8, 2), order]) {
     expect(() => store.restoreBatch(bytes)).toThrow(WireError);
   }
   expect(store.restoreBatch(batch)).toBe(2);
   expect(() => store.restoreBatch(batch)).toThrow(WireError);
-  store.endBulkRestore();
+  store.endBulkRestore(-1);
   expect(store.sizes().rowCount).toBe(2);
 });
 

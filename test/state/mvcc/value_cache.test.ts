@@ -125,7 +125,7 @@ describe("small values", () => {
     store.addFile(disk.file, new Places(), -1);
     store.beginBulkRestore();
     store.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.places!).next()!);
-    store.endBulkRestore();
+    store.endBulkRestore(-1);
     disk.isCached = () => true;
     store.load(rows, "scan", () => {}).release();
     expect(rows.filter((row) => store.isInMemory(row)).length).toBeWithin(300, 400);
@@ -246,7 +246,7 @@ describe("a restore", () => {
       if (index > 0) return;
       to.beginBulkRestore();
       expect(to.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.places!).next()!)).toBe(100);
-      to.endBulkRestore();
+      to.endBulkRestore(-1);
     });
     expect(store.sizes().cached).toBe(0);
   });

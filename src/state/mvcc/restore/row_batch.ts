@@ -8,31 +8,44 @@
  *                  8  f64 position of the KeyValue in the database; 0 unless the record is a stub
  *                 16  u32 sub revision
  *                 20  u32 flags of the row (history_chunk.ts), and in bits 8 to 15 the size of a stub's lease field
+ *                 24  i32 link. Positive: the key's previous row. Negative: the key is new, and ~link is a row of the key that
+ *                         followed it in the index, or 0 if none did. 0: the key is new, and that row is not in the file
+ *     order        u32 row | u32 row | ... | u32 ORDER_MARK
+ *
+ * Rows are named by their numbers in the file (row_numbers.ts). A new file omits compacted rows, so the keys of its first
+ * batches have no successors: order payloads follow them, with one row of each key, in key order. With both, a start
+ * neither hashes nor sorts keys, which would be half of its time.
  *
  * Values that are not evictable are included, because a start needs them in memory.
  */
 
-import { CREATE, EVICTABLE, HAS_LEASE, STUB, TOMBSTONE } from "../history_chunk.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { CREATE, EVICTABLE, HAS_LEASE, type HistoryChunk, STUB, TOMBSTONE } from "../history_chunk.ts";
 import type { Places } from "../values/places.ts";
 import { framedSize, writeFrame } from "../record.ts";
 import type { RevisionCursor } from "../revision_cursor.ts";
+import type { RowNumbers } from "./row_numbers.ts";
 import type { StoreState } from "../state.ts";
 import { stubSize, writeStub } from "../values/stub.ts";
 
 /** Changes with this layout, with the flags in it, with that of a stub, and with the size from which a value is evictable. */
-export const ROW_BATCH_FORMAT = 3;
+export const ROW_BATCH_FORMAT = 4;
 
 export const DESCRIPTOR_MAIN = 0;
 export const DESCRIPTOR_POSITION = 8;
 export const DESCRIPTOR_SUB = 16;
 export const DESCRIPTOR_FLAGS = 20;
-export const DESCRIPTOR_SIZE = 24;
+export const DESCRIPTOR_LINK = 24;
+export const DESCRIPTOR_SIZE = 28;
+export const ORDER_MARK = 0xffffffff;
 export const ROW_COUNT_SIZE = 4;
 export const LEASE_SIZE_SHIFT = 8;
 export const BATCH_FLAGS: number = TOMBSTONE | HAS_LEASE | CREATE | STUB | EVICTABLE;
 
 /** Bytes after which a batch ends: about a millisecond of work. */
 const INDEX_PAYLOAD_SIZE = 128 * 1024;
+/** The same for the keys of an order payload. */
+const ORDER_PAYLOAD_KEYS = INDEX_PAYLOAD_SIZE / 32;
 
 export class RowBatches {
   readonly #state: StoreState;
@@ -40,16 +53,24 @@ export class RowBatches {
   readonly #places: Places;
   #bytes = new Uint8Array(0);
   readonly #descriptors = new DataView(new ArrayBuffer(INDEX_PAYLOAD_SIZE + DESCRIPTOR_SIZE));
+  readonly #numbers: RowNumbers;
+  readonly #isNewFile: boolean;
   #isDone = false;
+  /** The main revision of the last row, and the key at which the next order payload begins, if there is one. */
+  #lastMain = 0;
+  #orderKey: Uint8Array | undefined;
 
-  /** `places` are those of the cursor's rows in the database. The caller pins the rows. */
-  constructor(state: StoreState, cursor: RevisionCursor, places: Places) {
+  /** `places` are those of the cursor's rows in the database. The caller pins the rows. They are added to `numbers`. */
+  constructor(state: StoreState, cursor: RevisionCursor, places: Places, numbers: RowNumbers) {
     this.#state = state;
     this.#cursor = cursor;
     this.#places = places;
+    this.#numbers = numbers;
+    this.#isNewFile = numbers.count === 0;
+    this.#orderKey = this.#isNewFile ? EMPTY_BYTES : undefined;
   }
 
-  /** The next batch, valid until the next call; undefined after the last. */
+  /** The next payload, valid until the next call; undefined after the last. */
   next(): Uint8Array | undefined {
     let recordsSize = 0;
     let descriptorsSize = 0;
@@ -58,7 +79,7 @@ export class RowBatches {
       if (this.#isDone) break;
       recordsSize += this.#writeRow(recordsSize, descriptorsSize);
     }
-    if (descriptorsSize === 0) return undefined;
+    if (descriptorsSize === 0) return this.#nextOrder();
     const bytes = this.#reserve(recordsSize, descriptorsSize + ROW_COUNT_SIZE);
     const countOffset = recordsSize + descriptorsSize;
     bytes.set(new Uint8Array(this.#descriptors.buffer, 0, descriptorsSize), recordsSize);
@@ -88,7 +109,46 @@ export class RowBatches {
     descriptors.setFloat64(descriptor + DESCRIPTOR_POSITION, place >= 0 ? places.positionAt(place) : 0, true);
     descriptors.setUint32(descriptor + DESCRIPTOR_SUB, chunk.subAt(position), true);
     descriptors.setUint32(descriptor + DESCRIPTOR_FLAGS, flags, true);
+    descriptors.setInt32(descriptor + DESCRIPTOR_LINK, this.#linkOf(chunk, position), true);
+    this.#numbers.add(cursor.row);
+    this.#lastMain = chunk.mainAt(position);
     return size;
+  }
+
+  #linkOf(chunk: HistoryChunk, position: number): number {
+    const successor = chunk.successorAt(position);
+    if (successor === 0) return this.#numbers.numberOf(chunk.previousAt(position));
+    if (this.#isNewFile) return 0;
+    if (successor === Infinity) return ~0;
+    const number = this.#numbers.numberOf(successor);
+    return number === 0 ? 0 : ~number;
+  }
+
+  /** The index may have changed since the last one, but it still has every key of the file. */
+  #nextOrder(): Uint8Array | undefined {
+    if (this.#orderKey === undefined) return undefined;
+    const { history, index } = this.#state;
+    const words = this.#descriptors;
+    let size = 0;
+    index.seek(this.#orderKey);
+    this.#orderKey = undefined;
+    for (let count = 0, { slot } = index;; count++, slot++) {
+      while (slot === index.leaf.count && index.nextLeaf()) slot = 0;
+      if (slot === index.leaf.count) break;
+      const newest = Math.abs(index.leaf.rows[slot]);
+      if (count >= ORDER_PAYLOAD_KEYS) {
+        this.#orderKey = history.copyKey(newest);
+        break;
+      }
+      const number = this.#numbers.numberOf(newest) ||
+        this.#numbers.numberOf(history.rowAtRevision(newest, this.#lastMain));
+      if (number === 0) continue;
+      words.setUint32(size, number, true);
+      size += ROW_COUNT_SIZE;
+    }
+    history.steps = 0;
+    words.setUint32(size, ORDER_MARK, true);
+    return new Uint8Array(words.buffer, 0, size + ROW_COUNT_SIZE);
   }
 
   #reserve(at: number, size: number): Uint8Array {

@@ -1,46 +1,121 @@
-/** Ends a bulk restore: links each row to the one before it of the same key, and builds the key index. */
+/**
+ * Builds the key index of a bulk restore from the links of its rows (row_batch.ts), without reading a key. A key is named by
+ * its first row. Each new key goes directly before its successor, as it once did in the writer's index. So the keys form a
+ * tree, in which a key's parent is that successor, and their order is the tree's postorder.
+ *
+ * The writer's index has also lost keys, to compactions, and the file does not say so: the tree keeps them, in positions that
+ * later keys disregard. Each ends with a tombstone from before the database's compaction, so `finish` drops all such keys.
+ * The remaining ones were in the writer's index together, and are in order.
+ */
 
-import { TOMBSTONE } from "../history_chunk.ts";
-import { KeyTable, QUEUED_KEYS_MAX } from "./key_table.ts";
+import { assert } from "../../../base/assert.ts";
+import { freeBuffer } from "../../../base/bytes.ts";
 import type { StoreState } from "../state.ts";
 import { NO_ROW } from "../types.ts";
 
-/** The key table computes with 32 bits. */
-const TABLE_ROWS_MAX = 1 << 26;
+/** The fields of a row: its key; and of a key, its entry as in KeyIndex, and the size of its subtree (0: it is not in the tree). */
+const KEY = 0;
+const ENTRY = 1;
+const SIZE = 2;
+const FIELDS = 3;
 
-/** No row is linked or removed yet, and the index is empty. */
-export function linkRows(state: StoreState): void {
-  const endRow = Math.min(state.history.nextRow, TABLE_ROWS_MAX);
-  const table = new KeyTable(state.slabs.buffers, endRow);
-  let row = 1;
-  for (let isTaken = true; isTaken && row < endRow;) {
-    const count = Math.min(QUEUED_KEYS_MAX, endRow - row);
-    queue(state, table, row, count);
-    const takenCount = table.flush();
-    state.history.link(row, table.replaced, takenCount);
-    row += takenCount;
-    isTaken = takenCount === count;
+/** The root, which follows all keys. */
+const END = 0;
+
+export class RowLinks {
+  readonly #state: StoreState;
+  #fields: Int32Array = new Int32Array(1024 * FIELDS);
+  /** Pairs of a key and its parent, in the order in which they entered the tree. Both are offsets in `#fields`. */
+  #edges: Int32Array = new Int32Array(1024);
+  #edgesEnd = 0;
+
+  constructor(state: StoreState) {
+    this.#state = state;
+    this.#fields[END + SIZE] = 1;
   }
-  state.index.load(table.finish());
-  for (; row < state.history.nextRow; row++) linkByIndex(state, row);
+
+  /** Notes the next row. `entry` is its id, negative for a tombstone. */
+  add(entry: number, link: number): void {
+    const row = Math.abs(entry);
+    if (row * FIELDS === this.#fields.length) this.#fields = doubled(this.#fields);
+    const fields = this.#fields;
+    const key = link > 0 ? fields[link * FIELDS + KEY] : row * FIELDS;
+    assert(link <= 0 || Math.abs(fields[key + ENTRY]) === link, "a row is replaced once");
+    fields[row * FIELDS + KEY] = key;
+    fields[key + ENTRY] = entry;
+    if (link < 0) this.putBefore(row, ~link);
+  }
+
+  /** Puts the key of `row` directly before that of `successor`, if that is in the tree; by default behind all keys. */
+  putBefore(row: number, successor: number = END): void {
+    const fields = this.#fields;
+    const key = fields[row * FIELDS + KEY], parent = fields[successor * FIELDS + KEY];
+    assert(fields[key + SIZE] === 0, "a key enters the tree once");
+    if (fields[parent + SIZE] === 0) return;
+    fields[key + SIZE] = 1;
+    if (this.#edgesEnd === this.#edges.length) this.#edges = doubled(this.#edges);
+    this.#edges[this.#edgesEnd++] = key;
+    this.#edges[this.#edgesEnd++] = parent;
+  }
+
+  /** Fills the empty index. Keys that a compaction at this revision removes are left out, and their rows removed. */
+  finish(compactRevision: number): void {
+    const { history, index } = this.#state;
+    const isKept = (entry: number): boolean => !this.#removeIfCompacted(entry, compactRevision);
+    const others = this.#entriesOutsideTree().filter(isKept);
+    const entries = this.#entriesInOrder();
+    let count = 0;
+    for (let i = 0; i < entries.length; i++) if (entries[i] > 0 || isKept(entries[i])) entries[count++] = entries[i];
+    index.load(entries.subarray(0, count));
+    [this.#fields, this.#edges, entries].forEach(freeBuffer);
+    for (const entry of others) {
+      history.locateKey(Math.abs(entry));
+      const { keyBytes, keyStart, keySize } = history;
+      assert(index.find(keyBytes, keyStart, keySize) === NO_ROW, "the rows of a key are linked");
+      index.insertSearched(keyBytes, keyStart, keySize, entry);
+    }
+  }
+
+  #entriesOutsideTree(): number[] {
+    const fields = this.#fields, entries: number[] = [];
+    for (let key = FIELDS, end = this.#state.history.nextRow * FIELDS; key < end; key += FIELDS) {
+      if (fields[key + SIZE] === 0 && fields[key + KEY] === key) entries.push(fields[key + ENTRY]);
+    }
+    return entries;
+  }
+
+  /** Two passes whose cache misses overlap. Following a linked list instead took three times as long. */
+  #entriesInOrder(): Int32Array {
+    const fields = this.#fields, edges = this.#edges, end = this.#edgesEnd;
+    const entries = new Int32Array(end / 2);
+    for (let at = end - 2; at >= 0; at -= 2) fields[edges[at + 1] + SIZE] += fields[edges[at] + SIZE];
+    // Once a key has its position, SIZE is where the subtree of its next child begins.
+    fields[END + SIZE] = 0;
+    for (let at = 0; at < end; at += 2) {
+      const key = edges[at], parent = edges[at + 1];
+      const start = fields[parent + SIZE], size = fields[key + SIZE];
+      fields[parent + SIZE] = start + size;
+      fields[key + SIZE] = start;
+      entries[start + size - 1] = fields[key + ENTRY];
+    }
+    return entries;
+  }
+
+  #removeIfCompacted(entry: number, compactRevision: number): boolean {
+    const { history } = this.#state;
+    if (entry > 0 || history.mainOf(-entry) >= compactRevision) return false;
+    for (let row = -entry; row !== NO_ROW;) {
+      const position = history.get(row);
+      row = history.chunk.previousAt(position);
+      history.remove(history.chunk, position);
+    }
+    return true;
+  }
 }
 
-function queue({ history }: StoreState, table: KeyTable, firstRow: number, count: number): void {
-  for (let row = firstRow; row < firstRow + count; row++) {
-    history.locateKey(row);
-    const { chunk } = history;
-    const position = row - chunk.firstRow;
-    const entry = (chunk.flagsAt(position) & TOMBSTONE) === 0 ? row : -row;
-    table.add(chunk.slabAt(position), history.keyStart, history.keySize, entry);
-  }
-}
-
-function linkByIndex({ history, index }: StoreState, row: number): void {
-  const entry = (history.flagsOf(row) & TOMBSTONE) === 0 ? row : -row;
-  history.locateKey(row);
-  const { keyBytes, keyStart, keySize } = history;
-  const before = index.find(keyBytes, keyStart, keySize);
-  if (before === NO_ROW) return index.insertSearched(keyBytes, keyStart, keySize, entry);
-  history.link(row, [before], 1);
-  index.replaceFound(entry);
+function doubled(array: Int32Array): Int32Array {
+  const grown = new Int32Array(2 * array.length);
+  grown.set(array);
+  freeBuffer(array);
+  return grown;
 }

@@ -8,14 +8,16 @@ import { checkKeyValue, framedSize, recordSizeAt, RecordView, writeFrame } from 
 import {
   BATCH_FLAGS,
   DESCRIPTOR_FLAGS,
+  DESCRIPTOR_LINK,
   DESCRIPTOR_MAIN,
   DESCRIPTOR_POSITION,
   DESCRIPTOR_SIZE,
   DESCRIPTOR_SUB,
   LEASE_SIZE_SHIFT,
+  ORDER_MARK,
   ROW_COUNT_SIZE,
 } from "./row_batch.ts";
-import { linkRows } from "./row_links.ts";
+import { RowLinks } from "./row_links.ts";
 import { FRESH, FRESH_VALUES, MOVED } from "../slab.ts";
 import type { StoreState } from "../state.ts";
 import { STUB_CHECKSUM_OFFSET, STUB_VALUE_SIZE, stubSize, writeStub } from "../values/stub.ts";
@@ -25,8 +27,8 @@ export class RowRestore {
   readonly #state: StoreState;
   /** The row that is being added, in its source. */
   readonly #view = new RecordView();
-  /** Rows are neither linked nor indexed until `endBulk`. */
-  #isBulk = false;
+  /** During a bulk restore. Rows are not indexed until `endBulk`. */
+  #links: RowLinks | undefined;
 
   constructor(state: StoreState) {
     this.#state = state;
@@ -35,12 +37,12 @@ export class RowRestore {
   /** See Store.beginBulkRestore. */
   beginBulk(): void {
     assert(this.#state.history.rowCount === 0, "a bulk restore begins with an empty store");
-    this.#isBulk = true;
+    this.#links = new RowLinks(this.#state);
   }
 
-  endBulk(): void {
-    linkRows(this.#state);
-    this.#isBulk = false;
+  endBulk(compactRevision: number): void {
+    this.#links!.finish(compactRevision);
+    this.#links = undefined;
   }
 
   /** See Store.restoreRow. */
@@ -53,6 +55,7 @@ export class RowRestore {
     size: number,
     position: number,
   ): number {
+    assert(this.#links === undefined, "a bulk restore takes only batches");
     const { history, slabs } = this.#state;
     const view = this.#view;
     checkKeyValue(source, start, start + size);
@@ -81,12 +84,19 @@ export class RowRestore {
 
   /** See Store.restoreBatch. */
   addBatch(batch: Uint8Array): number {
-    assert(this.#isBulk, "batches are restored in bulk");
+    const links = this.#links;
+    assert(links !== undefined, "batches are restored in bulk");
     const { history, slabs } = this.#state;
     const words = new DataView(batch.buffer, batch.byteOffset, batch.length);
     const end = batch.length - ROW_COUNT_SIZE;
+    if (end >= 0 && words.getUint32(end, true) === ORDER_MARK) {
+      checkOrder(words, end, history.nextRow);
+      for (let at = 0; at < end; at += ROW_COUNT_SIZE) links.putBefore(words.getUint32(at, true));
+      return 0;
+    }
     const recordsSize = end < 0 ? 0 : end - words.getUint32(end, true) * DESCRIPTOR_SIZE;
-    checkBatch(batch, words, recordsSize, history.lastMain);
+    checkBatch(batch, words, recordsSize, history.lastMain, history.nextRow);
+    const firstRow = history.nextRow;
     slabs.reserve(recordsSize, MOVED);
     const { slab, offset } = slabs;
     slabs.buffers[slab].set(batch.subarray(0, recordsSize), offset);
@@ -95,21 +105,34 @@ export class RowRestore {
       const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
       const sub = words.getUint32(descriptor + DESCRIPTOR_SUB, true);
       const flags = words.getInt32(descriptor + DESCRIPTOR_FLAGS, true);
+      const link = words.getInt32(descriptor + DESCRIPTOR_LINK, true);
+      const previous = link > 0 ? link : NO_ROW;
+      let row: number;
       if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
         // It belongs in a slab of the value cache.
-        this.#view.read(batch, at);
-        this.addRow(main, sub, false, batch, this.#view.start, this.#view.size, 0);
+        slabs.reserve(size, FRESH_VALUES);
+        slabs.buffers[slabs.slab].set(batch.subarray(at, at + size), slabs.offset);
+        row = history.append(main, sub, flags & BATCH_FLAGS, previous, slabs.slab, slabs.offset);
         slabs.markDead(slab, size);
-        continue;
-      }
-      const row = history.append(main, sub, flags & BATCH_FLAGS, NO_ROW, slab, offset + at);
+      } else row = history.append(main, sub, flags & BATCH_FLAGS, previous, slab, offset + at);
       if ((flags & STUB) === 0) continue;
       const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
       const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
       const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
       this.#placeStub(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
     }
-    return (end - recordsSize) / DESCRIPTOR_SIZE;
+    this.#link(links, words, recordsSize, firstRow);
+    return history.nextRow - firstRow;
+  }
+
+  /** Each link misses the CPU's cache. In a short loop of their own, the misses overlap. */
+  #link(links: RowLinks, words: DataView, firstDescriptor: number, firstRow: number): void {
+    const { history } = this.#state;
+    for (let row = firstRow, at = firstDescriptor; row < history.nextRow; row++, at += DESCRIPTOR_SIZE) {
+      const link = words.getInt32(at + DESCRIPTOR_LINK, true);
+      links.add((words.getInt32(at + DESCRIPTOR_FLAGS, true) & TOMBSTONE) === 0 ? row : -row, link);
+      if (link > 0) history.end(link, words.getFloat64(at + DESCRIPTOR_MAIN, true));
+    }
   }
 
   #placeStub(row: number, savedSize: number, position: number, checksum: number): void {
@@ -126,7 +149,6 @@ export class RowRestore {
     const { history, index, slabs } = this.#state;
     const { bytes, keyStart, keyEnd } = this.#view;
     assert(main >= history.lastMain, "revisions are restored in order");
-    if (this.#isBulk) return history.append(main, sub, flags, NO_ROW, slabs.slab, slabs.offset);
     const before = Math.abs(index.find(bytes, keyStart, keyEnd - keyStart));
     const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
     const entry = (flags & TOMBSTONE) === 0 ? row : -row;
@@ -140,16 +162,27 @@ export class RowRestore {
   }
 }
 
-/** Throws WireError unless the records end where the descriptors begin, and the revisions ascend from `lastMain`. */
-function checkBatch(batch: Uint8Array, words: DataView, recordsSize: number, lastMain: number): void {
+/** Throws WireError unless the records end where the descriptors begin, the revisions ascend from `lastMain`, and links point back. */
+function checkBatch(batch: Uint8Array, words: DataView, recordsSize: number, lastMain: number, firstRow: number): void {
   const end = batch.length - ROW_COUNT_SIZE;
   let at = 0;
   let descriptor = recordsSize;
-  for (let before = lastMain; descriptor < end && at < recordsSize; descriptor += DESCRIPTOR_SIZE) {
+  for (
+    let before = lastMain, row = firstRow;
+    descriptor < end && at < recordsSize;
+    descriptor += DESCRIPTOR_SIZE, row++
+  ) {
     const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
-    if (!(main >= before)) break;
+    const link = words.getInt32(descriptor + DESCRIPTOR_LINK, true);
+    if (!(main >= before) || link >= row || ~link >= row) break;
     before = main;
     at += recordSizeAt(batch, at);
   }
   if (at === 0 || at !== recordsSize || descriptor !== end) throw new WireError("a batch of rows is malformed");
+}
+
+function checkOrder(words: DataView, end: number, endRow: number): void {
+  let at = 0;
+  while (at < end && words.getUint32(at, true) > 0 && words.getUint32(at, true) < endRow) at += ROW_COUNT_SIZE;
+  if (at !== end) throw new WireError("an order of keys is malformed");
 }
