@@ -13,13 +13,13 @@ import { readFileSync } from "node:fs";
 export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   /**
    * A function runs three times as long as by default before the slowest and best compiler works on it. With the default a
-   * member that has just started spends more processor time on compiling than the compiled code saves in its first 180,000
+   * member that has just started spends more CPU time on compiling than the compiled code saves in its first 180,000
    * puts, and restarts happen when a cluster is in trouble. Longer still, and those after the first 40,000 suffer.
    */
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "200000",
   /**
    * On a machine with much memory the heap would grow to three times what lives in it before anything is collected. With
-   * these it grows by half: 40,000 puts then take 118 MB instead of 138, at the same processor time.
+   * these it grows by half: 40,000 puts then take 118 MB instead of 138, at the same CPU time.
    */
   BUN_JSC_heapGrowthMaxIncrease: "0.5",
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",

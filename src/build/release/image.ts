@@ -9,7 +9,7 @@ import { chmod, copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } fro
 import { join, resolve } from "node:path";
 import { compress, packFolder } from "./archive.ts";
 
-/** Debian's packages of glibc that any machine with Debian can download, whatever its processor. */
+/** Debian's packages of glibc that any machine with Debian can download, whatever its CPU. */
 const GLIBC: Readonly<Record<string, { package: string; folder: string; loader: string }>> = {
   amd64: { package: "libc6-amd64-cross", folder: "usr/x86_64-linux-gnu/lib", loader: "ld-linux-x86-64.so.2" },
   arm64: { package: "libc6-arm64-cross", folder: "usr/aarch64-linux-gnu/lib", loader: "ld-linux-aarch64.so.1" },
@@ -150,7 +150,7 @@ async function fillRoot(folder: string, root: string): Promise<void> {
   await writeFile(join(root, "etc/passwd"), `root:x:0:0::/:/\nnobody:x:${USER}:${USER}::/:/\n`);
   await writeFile(join(root, "etc/group"), `root:x:0:\nnobody:x:${USER}:\n`);
   await writeFile(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
-  // Whoever runs the container, also as another user, can write there.
+  // Any user that the container runs as can write there.
   for (const name of ["data", "tmp", ETCD_DIRECTORY, "var/etcd"]) {
     await mkdir(join(root, name), { recursive: true });
     await chmod(join(root, name), 0o1777);

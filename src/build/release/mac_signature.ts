@@ -1,6 +1,6 @@
 /**
  * Ad hoc signatures for macOS. Its kernel ends a program on arm64 that has none, and everywhere one whose pages are not those that
- * were signed. Bun leaves the x64 executable with the signature of the runtime alone. "Ad hoc" names nobody who signed.
+ * were signed. Bun leaves the x64 executable with the signature of the runtime alone. "Ad hoc" names no signer.
  *
  *   executable   header, load commands ... __LINKEDIT [... signature]      numbers little-endian
  *   signature    FADE0CC0 size 1 | 0 offset | code directory               big-endian

@@ -1,5 +1,5 @@
 /**
- * Objects that only whoever has the key can read: AES-256-GCM, each object whole (frozen: in archives).
+ * Objects that only a holder of the key can read: AES-256-GCM, each object whole (frozen: in archives).
  *
  *     | nonce, 12 bytes | encrypted data | tag, 16 bytes |
  *

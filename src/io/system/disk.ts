@@ -36,7 +36,7 @@ const { O_RDONLY, O_RDWR, O_WRONLY, O_CREAT, O_EXCL } = fs.constants;
 /** On macOS O_DSYNC leaves the data in the drive's cache, so there `writeDurable` takes the two hops. */
 const O_DSYNC = process.platform === "linux" ? fs.constants.O_DSYNC : undefined;
 
-/** What file systems answer that know no such command, such as those of a network. Then fdatasync is all there is. */
+/** Errors of file systems without that command, such as network ones. Then fdatasync is all there is. */
 const WITHOUT_FLUSH: readonly number[] = [EINVAL, EOPNOTSUPP, constants.errno.ENOTSUP, constants.errno.ENOTTY];
 
 const WITHOUT_STATFS: readonly string[] = ["ENOSYS", "ENOTSUP", "EOPNOTSUPP", "EINVAL", "EPERM"];
@@ -287,7 +287,7 @@ class SystemFile implements File {
   }
 }
 
-/** The errors that libc is likely to answer here. */
+/** The errors that libc is likely to return here. */
 const ERRORS = {
   EPERM: "operation not permitted",
   ENOENT: "no such file or directory",

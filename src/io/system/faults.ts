@@ -1,14 +1,14 @@
-/** What happens when code throws and nobody catches it. */
+/** The handling of uncaught exceptions. */
 
 import process from "node:process";
 
 /**
- * Ends the process, with exit code 1, at the first exception or rejection that nobody handles. `tell` runs before, and
+ * Ends the process, with exit code 1, at the first unhandled exception or rejection. `tell` runs before, and
  * says why on the process's last line.
  *
  * Neither runtime can be left to do this. Bun prints the fault and lets the process run on while the entry module is still
- * awaited, as a server's always is. What threw had perhaps changed half of a member's state: such a member would go on to
- * vote and to answer reads. After a crash its log tells the whole truth again.
+ * awaited, as a server's always is. What threw had perhaps changed half of a member's state: such a member would continue to
+ * vote and to serve reads. After a crash its log tells the whole truth again.
  *
  * Returns what undoes this.
  */

@@ -30,8 +30,8 @@ export async function dropStartupCode(): Promise<void> {
 }
 
 /**
- * Where the program at `path` is mapped as it is in its file, by the text of /proc/self/smaps: what nobody can write to, and
- * nobody has written to. (The loader, for one, changes some pages before it takes the right away.)
+ * Where the program at `path` is mapped as it is in its file, by the text of /proc/self/smaps: the mappings that are read-only and
+ * were never written. (The loader changes some pages before it makes them read-only.)
  */
 export function unchangedMappings(mappings: string, path: string): { address: number; size: number }[] {
   const found = [];

@@ -1,5 +1,5 @@
 /**
- * The real machine behind the interfaces of `io`: disk, network, clock, entropy, digests. The only room below the edge
+ * The real machine behind the interfaces of `io`: disk, network, clock, entropy, digests. The only module below the edge
  * where `node:*`, Bun and libc may be touched, for Bun and Deno alike. It knows nothing of what is stored or sent, or when.
  *
  * Invariants
@@ -7,7 +7,7 @@
  * 2. No file is ever sparse: space is allocated, or written with zeros where the file system cannot.
  * 3. A stalling disk does not stall the event loop: reads, writes and syncs run on the thread pool. Only `readNow`
  *    does not. Slow reads of values cannot occupy the whole pool (`read_threads`).
- * 4. What a client sends stays with the system while its stream is paused or nobody listens. A listener is never called
+ * 4. What a client sends stays with the system while its stream is paused or has no listener. A listener is never called
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *

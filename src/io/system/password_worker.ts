@@ -1,6 +1,6 @@
 /**
- * The thread on which passwords are hashed: takes one PasswordTask at a time and answers it with its result. It leaves the
- * processor to everybody else who wants it.
+ * The thread on which passwords are hashed: takes one PasswordTask at a time and responds with its result. It runs at
+ * low priority.
  */
 import { randomFillSync } from "node:crypto";
 import { readFileSync } from "node:fs";

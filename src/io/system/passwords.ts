@@ -1,14 +1,14 @@
 /**
  * bcrypt on threads of their own: neither the event loop nor the runtime's thread pool, which writes the log, waits for a
- * password. The library does it in WebAssembly, as fast as compiled code. One thread for each processor, with low priority:
- * the event loop always finds a processor, and passwords have them all while it needs none.
+ * password. The library does it in WebAssembly, as fast as compiled code. One thread per core, with low priority:
+ * the event loop always finds a core, and passwords have them all while it needs none.
  */
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import { PASSWORD_SIZE_MAX, type PasswordHasher, PasswordsBusyError } from "../passwords.ts";
 import { threadUrl } from "./threads.ts";
 
-/** Passwords that wait to be hashed; one more is answered "too many requests". Each takes about 60 ms of a processor. */
+/** Passwords that wait to be hashed; one more gets "too many requests". Each takes about 60 ms of CPU time. */
 export const PASSWORDS_WAITING_MAX = 256;
 /** Milliseconds after which a thread that hashes passwords ends, if there was nothing to hash. */
 const PASSWORD_IDLE_MS = 60_000;

@@ -1,4 +1,4 @@
-/** Who is let in of those whose certificates an authority has signed: names, addresses, revocation lists, by etcd's rules and in its words. */
+/** Checks of a certificate that a CA has signed: names, addresses and CRLs, with etcd's rules and error texts. */
 
 import { lookup, reverse } from "node:dns/promises";
 import { TlsError } from "../../io/net.ts";

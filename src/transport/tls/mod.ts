@@ -1,10 +1,10 @@
 /**
- * TLS as etcd's operators know it: certificates, authorities and revocation lists from files that may change at any moment,
+ * TLS as etcd's operators know it: certificates, CAs and CRLs from files that may change at any moment,
  * and the rules by which the other side of a connection is let in. It knows nothing of sockets (`io/system` makes the
  * handshakes), flags, or users.
  *
  * 1. A file that cannot be used never replaces one that could: the old contents stay in force, and the log says so once.
- * 2. What was accepted was verified: names are compared only after an authority has vouched for the certificate.
+ * 2. What was accepted was verified: names are compared only after a CA has vouched for the certificate.
  * 3. No key or secret is ever part of a message.
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *

@@ -1,4 +1,4 @@
-/** Certificates with their keys, and authorities, in PEM files. */
+/** Certificates with their keys, and CAs, in PEM files. */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
@@ -6,7 +6,7 @@ import { type Certificate, readCertificate } from "./certificate.ts";
 import { type OnBroken, WatchedFiles } from "./watched_files.ts";
 
 export interface KeyPair {
-  /** PEM; the authorities in between may stand behind the certificate. */
+  /** PEM; intermediate CAs may follow the certificate. */
   readonly certificate: string;
   readonly key: string;
   /** The first certificate. */

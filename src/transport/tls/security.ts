@@ -34,7 +34,7 @@ export interface SecurityOptions {
   readonly clientCertificateFile: string;
   readonly clientKeyFile: string;
   /**
-   * Authorities that may have signed the other side's certificate. Naming them already demands one of every client. Without
+   * CAs that may have signed the other side's certificate. Naming them already demands one of every client. Without
    * them, those of this machine count.
    */
   readonly authoritiesFile: string;
@@ -45,7 +45,7 @@ export interface SecurityOptions {
   readonly hostNames: readonly string[];
   /** A client's certificate must be for the address that it calls from. */
   readonly checksAddresses: boolean;
-  /** The certificate was made by this member itself: nobody can vouch for the others' either. */
+  /** The certificate was made by this member itself: no CA can vouch for the others' either. */
   readonly isSelfSigned: boolean;
   readonly versionMin: TlsVersion;
   readonly versionMax: TlsVersion;
@@ -163,7 +163,7 @@ export class Security {
       settings: () => this.#refresh().settings,
       admit: (security, remoteAddress) => {
         const own = this.#check(security);
-        // A Unix socket has no address, and nobody reaches it from another machine.
+        // A Unix socket has no address, and no other machine can reach it.
         const host = hostOfPeer(remoteAddress);
         if (own === undefined || !checksAddresses || host === undefined) return;
         return checkAddress(own, host);
@@ -293,7 +293,7 @@ export class Security {
     return this.#settingsOf(pair, pair !== undefined && this.#requiresCertificate);
   }
 
-  /** Throws where the other side is to be verified and there is no authority to do it by. */
+  /** Throws where the other side is to be verified and there is no CA to verify it with. */
   #settingsOf(pair: KeyPair | undefined, verifies: boolean): TlsSettings {
     const { versionMin, versionMax, ciphers } = this.options;
     const authorities = this.#bundle ?? (verifies ? this.#ofSystem() : undefined);

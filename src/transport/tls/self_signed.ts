@@ -20,7 +20,7 @@ export async function loadCertificateLibrary(): Promise<typeof import("@peculiar
   return x509;
 }
 
-/** A certificate that is its own authority, as etcd makes it: for these names and addresses, from now on. */
+/** A self-signed certificate, as etcd makes it: for these names and addresses, from now on. */
 export async function makeCertificate(
   hosts: readonly string[],
   years: number,

@@ -5,7 +5,7 @@ export type OnBroken = (paths: readonly string[], reason: Error) => void;
 
 /**
  * What some files say together, such as a certificate and its key, and says again when they change. What is broken is never
- * put in force: an operator who exchanges a certificate before its key goes on with the old pair until both fit.
+ * put in force: if a certificate is replaced before its key, the old pair stays in use until both match.
  */
 export class WatchedFiles<T> {
   readonly paths: readonly string[];

@@ -1,4 +1,4 @@
-/** Signed tokens that were verified and are remembered, and their length; of more, and of longer ones, each use is verified anew. */
+/** Signed tokens that were verified and are remembered, and their length; of more, and of longer ones, each use is verified again. */
 const JWT_KNOWN_MAX = 10_000;
 const JWT_KNOWN_SIZE_MAX = 4096;
 

@@ -22,11 +22,11 @@ export interface ProviderRules {
   readonly usernamePrefix: string;
   /** Empty: groups do not count. */
   readonly groupsClaim: string;
-  /** Not empty, so that nobody who may choose a name at the provider becomes a group by it. */
+  /** Not empty, so that a user who may choose a name at the provider cannot become a group. */
   readonly groupsPrefix: string;
 }
 
-/** Tokens of an OpenID Connect provider, or of whoever else signs JSON Web Tokens with an issuer, an audience and an end. */
+/** Tokens of an OpenID Connect provider, or of any other signer of JWTs with an issuer, an audience and an expiry. */
 export class IssuedTokens implements ProviderTokens {
   readonly #rules: ProviderRules;
   readonly #keys: Pick<ProviderKeys, "current" | "refresh">;
@@ -49,7 +49,7 @@ export class IssuedTokens implements ProviderTokens {
     try {
       if (token.length > PROVIDER_TOKEN_SIZE_MAX) throw new Error(`the token exceeds ${PROVIDER_TOKEN_SIZE_MAX} bytes`);
       const { iss } = decodeJwt(token);
-      // A member has signed it, some time ago. Nobody has to hear of it, and the provider need not be asked for new keys.
+      // A member has signed it, some time ago. That needs no log line, and the provider need not be asked for new keys.
       if (iss === undefined) return undefined;
       if (iss !== this.#rules.issuer) {
         throw new Error(`unexpected issuer ${JSON.stringify(iss).slice(0, ISSUER_SHOWN_MAX)}`);
@@ -87,7 +87,7 @@ export class IssuedTokens implements ProviderTokens {
 /** Characters of a wrong issuer's name that the log shows. */
 const ISSUER_SHOWN_MAX = 200;
 
-/** The users that a token may stand for, those of groups in the order of their names. Throws if it names nobody. */
+/** The users that a token may stand for, those of groups in the order of their names. Throws if it names none. */
 function usernamesOf(claims: JWTPayload, rules: ProviderRules): string[] {
   const { usernameClaim, usernamePrefix, groupsClaim, groupsPrefix } = rules;
   const name = claimAt(claims, usernameClaim);

@@ -57,7 +57,7 @@ export class BunStream implements ByteStream, SocketOwner {
   open(): void {
     this.#socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
     this.#acceptor.onStream(this);
-    // The client's bytes stay in the system's buffers until somebody listens.
+    // The client's bytes stay in the system's buffers until the stream has a listener.
     if (this.#listener === undefined) this.pause();
   }
 

@@ -30,7 +30,7 @@ const HANDSHAKE_RECORD = 0x16;
 const RECORD_HEADER_SIZE = 5;
 const RECORD_SIZE_MAX = RECORD_HEADER_SIZE + 2 ** 14 + 256;
 
-/** OpenSSL's SSL_OP_NO_TICKET. A ticket of a port that demands no certificate would open the door of one that does. */
+/** OpenSSL's SSL_OP_NO_TICKET. A ticket of a port that demands no certificate would be accepted by one that does. */
 const NO_TICKETS = 0x4000;
 
 /** Time for the other side to read an alert and close. A reset before that could reach its next write first and hide the alert. */
@@ -114,11 +114,11 @@ class ServerHandshake implements SocketOwner {
     this.#gather(bytes);
   }
 
-  /** The runtime answers a record as soon as it is whole, so scheduling is of use only from then on. */
+  /** The runtime responds to a record as soon as it is whole, so scheduling is of use only from then on. */
   #gather(bytes: Uint8Array): void {
     this.#head = concatBytes([this.#head, bytes]);
     if (this.#isQueued) {
-      // An honest client now waits for an answer.
+      // An honest client now waits for a response.
       if (this.#head.length > 2 * RECORD_SIZE_MAX) this.#refuse("", tooMuch());
       return;
     }

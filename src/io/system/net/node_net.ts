@@ -47,7 +47,7 @@ function dial(to: DialTarget, signal: AbortSignal): Promise<ByteStream> {
   const target = "path" in to ? { path: to.path } : { host: to.address, port: to.port, localAddress: to.from };
   return new Promise((resolve, reject) => {
     const socket = connect({ ...target, allowHalfOpen: true, noDelay: true });
-    // Paused before any byte can arrive, so that input stays with the system until somebody listens.
+    // Paused before any byte can arrive, so that input stays with the system until the stream has a listener.
     socket.pause();
     const giveUp = () => socket.destroy();
     signal.addEventListener("abort", giveUp);

@@ -25,7 +25,7 @@ const TLS_REFRESH_MS = 1000;
 export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Server {
   let settings = tls.settings();
   if (tls.allowsCleartext) throw new Error("this runtime cannot serve TLS and cleartext on one address");
-  // Deno takes the option and goes on as if there were none.
+  // Deno accepts the option and ignores it.
   if (settings.ciphers !== undefined && "Deno" in globalThis) {
     throw new Error("this runtime cannot choose cipher suites");
   }
