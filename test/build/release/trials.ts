@@ -28,7 +28,7 @@ const SYSTEMS = [
   },
 ];
 
-/** Debian has no libstdc++ for musl, so it cannot start these. `machine` is the ELF header's e_machine. */
+/** The interop cases `platform_*` start these. `machine` is the ELF header's e_machine. */
 const MUSL_SYSTEMS = [
   { name: "linux-x64-musl", machine: 62, loader: "/lib/ld-musl-x86_64.so.1" },
   { name: "linux-arm64-musl", machine: 183, loader: "/lib/ld-musl-aarch64.so.1" },
@@ -62,7 +62,7 @@ export async function findTrials(folder: string): Promise<Trial[]> {
 
   return [
     { name: "checksums", run: () => $`sha256sum --check --quiet SHA256SUMS`.cwd(RELEASE).quiet() },
-    { name: "downloads, as the page on releases says", run: async () => await download(names, await newFolder()) },
+    { name: "downloads, as docs/install.md says", run: async () => await download(names, await newFolder()) },
     ...SYSTEMS.map(({ name, emulator, file, source }) => ({
       name,
       run: async () => {
@@ -117,8 +117,11 @@ async function download(names: readonly string[], place: string): Promise<void> 
   await $`ssh-keygen -q -t ed25519 -N "" -f key && ssh-keygen -q -Y sign -f key -n file SHA256SUMS`.cwd(place).quiet();
   await writeFile(join(place, "signers"), `keelson ${await readFile(join(place, "key.pub"), "utf8")}`);
   const { version } = JSON.parse(await readFile("package.json", "utf8"));
-  const commands = blocksOf(await readFile("docs/releases.md", "utf8"), "sh")
-    .filter((code) => /^(?:grep|ssh-keygen|npm install) /.test(code)).join("").replaceAll("VERSION", version);
+  const commands = blocksOf(await readFile("docs/install.md", "utf8"), "sh")
+    .filter((code) => /^(?:grep|ssh-keygen|npm install \.\/keelson-server-)/.test(code)).join("").replaceAll(
+      "VERSION",
+      version,
+    );
   await $`bash -euxo pipefail -c ${commands}`.cwd(place).env({ ...process.env, npm_config_offline: "true" }).quiet();
 }
 
