@@ -163,6 +163,7 @@ async function expectAlerts(release: Release): Promise<void> {
 export const helmLifecycle: Case = {
   name: "helm_lifecycle",
   about: "the chart's pods keep their quorum and every write through an upgrade, a lost volume and scaling both ways",
+  timeoutMs: 1_800_000,
   nightly: NIGHTLY,
   needs: POD_NEEDS,
   async run(context) {

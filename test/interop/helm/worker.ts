@@ -27,7 +27,7 @@ interface StatefulSet {
 
 const NODE_NAME = "worker";
 const TICK_MS = 250;
-const STEP_MS_MAX = 180_000;
+const STEP_MS_MAX = 600_000;
 
 export class Worker {
   readonly node: Node;

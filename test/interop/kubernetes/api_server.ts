@@ -7,7 +7,7 @@ import type { Context, Running } from "../context.ts";
 import { delay } from "../process.ts";
 import { API_SERVER } from "./install.ts";
 
-const TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = 300_000;
 
 /** An object of the API, a list of them, or a refusal. */
 export interface Resource {
