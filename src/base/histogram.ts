@@ -36,6 +36,26 @@ export class Histogram {
   }
 }
 
+/** Quantiles over the last `stepCount` steps of histograms that only grow. */
+export class RecentQuantiles {
+  readonly #stepCount: number;
+  /** The counts at each step, the oldest first. */
+  readonly #steps = new WeakMap<Histogram, (readonly number[])[]>();
+
+  constructor(stepCount: number) {
+    this.#stepCount = stepCount;
+  }
+
+  step(histogram: Histogram): void {
+    const steps = this.#steps.get(histogram) ?? [[]];
+    this.#steps.set(histogram, [...steps, [...histogram.counts]].slice(-this.#stepCount));
+  }
+
+  quantile(histogram: Histogram, part: number): number {
+    return histogram.quantile(part, this.#steps.get(histogram)?.[0]);
+  }
+}
+
 /** As Prometheus estimates it. `counts` has one bucket more than `bounds`, for what is above them. 0: there are no samples. */
 export function quantileOf(bounds: readonly number[], counts: readonly number[], part: number): number {
   let left = part * counts.reduce((sum, count) => sum + count, 0);

@@ -1,9 +1,10 @@
 /** The page around the screens. */
 
 import { useEffect, useRef } from "preact/hooks";
-import { followOverview, isAlone, otherMembers, overview, overviewProblem } from "./cluster.ts";
-import { AskedQuestion } from "./parts/ask.tsx";
+import { followOverview, isAlone, isHealthy, otherMembers, overview, overviewProblem } from "./cluster.ts";
+import { ask, AskedQuestion } from "./parts/ask.tsx";
 import { showCommands, ShownCommands } from "./parts/command.tsx";
+import { drafts, dropDraft } from "./drafts.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
 import { ShownNotice } from "./parts/notice.tsx";
 import { isByKeys, useShortcuts } from "./parts/shortcuts.ts";
@@ -95,15 +96,41 @@ function Top() {
       <button type="button" class="plain icon optional" aria-label="Toggle light or dark theme" onClick={switchTheme}>
         <Icon name="theme" />
       </button>
+      <DraftLink />
       {!mayWrite.value && <span class="tag">Read only</span>}
       {user !== "" && (
         <>
           <span class="cut">{user}</span>
-          <button type="button" class="plain" onClick={() => logOut()}>Sign out</button>
+          <button type="button" class="plain" onClick={signOut}>Sign out</button>
         </>
       )}
     </header>
   );
+}
+
+/** Leads to a draft that is not on the screen. */
+function DraftLink() {
+  const { screen, get } = route.value;
+  const hidden = drafts.value.filter(({ name, base }) =>
+    screen !== "keys" || (base === undefined ? get("new") === "" : get("key") !== name || get("revision") !== "")
+  );
+  if (hidden.length === 0) return null;
+  const [{ name, base }] = hidden;
+  return (
+    <a class="tag warn" title={name} href={href("keys", base === undefined ? { new: "1" } : { key: name })}>
+      {hidden.length === 1 ? "Unsaved draft" : `${hidden.length} unsaved drafts`}
+    </a>
+  );
+}
+
+function signOut(): void {
+  const run = async () => {
+    drafts.value.forEach(dropDraft);
+    await logOut();
+  };
+  if (drafts.value.length === 0) return void run();
+  const text = `Your changes to ${drafts.value.map(({ name }) => name).join(", ")} have not been saved.`;
+  ask({ title: "Discard your drafts?", text, action: "Discard and sign out", run });
 }
 
 /** One line, while something needs attention. */
@@ -139,6 +166,17 @@ function Bar() {
       <p class="bar bad" role="alert">
         <Icon name="bad" />
         The quota is exceeded, so writes are rejected. <a href={href("space")}>Free up space</a>
+      </p>
+    );
+  }
+  // The overview has this line itself.
+  if (!isHealthy(state) && route.value.screen !== "overview") {
+    return (
+      <p class="bar" role="status">
+        <Icon name="warn" />
+        <span>
+          {state.summary}. <a href={href("overview")}>Details</a>
+        </span>
       </p>
     );
   }

@@ -35,7 +35,7 @@ export function processFigures(parts: ProcessFiguresParts): ProcessFigures {
     ...(backup !== undefined && { backup }),
     ...(autopilot !== undefined && { autopilot }),
     peerLatencies: Array.from(peers.entries(), ([memberId, { roundTripSeconds }]) => {
-      return { memberId, p99Ms: roundTripSeconds.quantile(0.99) * 1000 };
+      return { memberId, seconds: roundTripSeconds };
     }),
     certificateEndMs: expiries.length === 0 ? 0 : Math.min(...expiries.map(({ notAfterMs }) => notAfterMs)),
   };

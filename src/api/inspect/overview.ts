@@ -115,8 +115,10 @@ export class Overviews {
   /** With the number of keys that this caller may read. */
   #send(call: StreamCall, caller: Caller, overview: OverviewResponse): void {
     const { access, inspection } = this.#member.facade;
-    const send = (keyCount: bigint) => void call.send(toBinary(OverviewResponseSchema, { ...overview, keyCount }));
-    if (access.checkAdmin(caller) === undefined) return send(overview.keyCount);
+    const isAdmin = access.checkAdmin(caller) === undefined;
+    const shown = isAdmin ? overview : withoutLocation({ ...overview, members: overview.members.map(withoutLocation) });
+    const send = (keyCount: bigint) => void call.send(toBinary(OverviewResponseSchema, { ...shown, keyCount }));
+    if (isAdmin) return send(overview.keyCount);
     inspection.folder(caller, call, ALL_KEYS, (page) => send(typeof page === "string" ? 0n : BigInt(page.keyCount)));
   }
 
@@ -156,6 +158,10 @@ export class Overviews {
       keyCount: BigInt(usage.keyCount),
     };
   }
+}
+
+function withoutLocation<Message extends Pick<MemberState, "backup">>(message: Message): Message {
+  return { ...message, backup: message.backup && { ...message.backup, location: "" } };
 }
 
 /** Whichever member leads acts for the cluster, so no single member knows every action. */

@@ -635,6 +635,7 @@ export const Backup = schema("Backup", () => ({
   verified_ms: int64(5),
   restorable_ms: int64(6),
   timeline: string(7),
+  location: string(8),
 }));
 export type Backup = Of<typeof Backup>;
 

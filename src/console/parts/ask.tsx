@@ -14,6 +14,8 @@ export interface Question {
   /** Has to be typed first, where much depends on it. */
   readonly confirmation?: string;
   readonly isHarmless?: boolean;
+  /** The question comes unexpectedly, while the user types: Enter then cancels. */
+  readonly prefersCancel?: boolean;
   /** The question stays, with the reason, where this fails. */
   readonly run: () => Promise<unknown>;
 }
@@ -30,7 +32,7 @@ export function AskedQuestion() {
 }
 
 function Form({ question }: { readonly question: Question }) {
-  const { title, text, action, confirmation, isHarmless = false, run } = question;
+  const { title, text, action, confirmation, isHarmless = false, prefersCancel = false, run } = question;
   const [typed, setTyped] = useState("");
   const [problem, setProblem] = useState("");
   const [isRunning, setRunning] = useState(false);
@@ -65,12 +67,12 @@ function Form({ question }: { readonly question: Question }) {
         )}
         {problem !== "" && <p class="problem" role="alert">{problem}</p>}
         <div class="tools end">
-          <button type="button" onClick={close}>Cancel</button>
+          <button type="button" onClick={close} autofocus={prefersCancel}>Cancel</button>
           <button
             type="submit"
             class={isHarmless ? "primary" : "danger"}
             disabled={isRunning || (confirmation !== undefined && typed !== confirmation)}
-            autofocus={confirmation === undefined}
+            autofocus={confirmation === undefined && !prefersCancel}
           >
             {action}
           </button>

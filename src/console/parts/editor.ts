@@ -1,5 +1,5 @@
 /**
- * CodeMirror, which is loaded when somebody edits for the first time. It stands in a shadow root: only there does it bring its
+ * CodeMirror, which is loaded for the first edit. It stands in a shadow root: only there does it bring its
  * styles in a way that the page's content policy lets through.
  */
 
@@ -13,6 +13,7 @@ import { EditorState, type Extension } from "@codemirror/state";
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import type { Format } from "./decode_value.ts";
+import { type Syntax, syntaxOf, syntaxProblem } from "./syntax.ts";
 
 const COLOURS = HighlightStyle.define([
   { tag: [tags.propertyName, tags.definition(tags.propertyName)], color: "var(--accent)" },
@@ -73,16 +74,19 @@ function extensions(label: string, format: Format): Extension[] {
 
 export interface Editor {
   readonly text: () => string;
+  /** Why the text is not valid in a syntax, or in that of the value that it replaces. Undefined if it is. */
+  readonly problem: (expected: Syntax | { readonly replaces: string }) => string | undefined;
   readonly close: () => void;
 }
 
 export interface EditorOptions {
   readonly text: string;
   readonly format: Format;
-  /** What somebody else has written meanwhile: shown beside it, and each difference can be taken from there. */
+  /** What another client has written meanwhile: shown beside it, and each difference can be taken from there. */
   readonly theirs?: string;
   /** Whether writing can begin at once. Default: true. */
   readonly takesFocus?: boolean;
+  readonly onChange: (text: string) => void;
 }
 
 function rootOf(host: HTMLElement): ShadowRoot {
@@ -95,21 +99,35 @@ function rootOf(host: HTMLElement): ShadowRoot {
   return root;
 }
 
-export function openEditor(host: HTMLElement, { text, format, theirs, takesFocus = true }: EditorOptions): Editor {
+export function openEditor(host: HTMLElement, options: EditorOptions): Editor {
+  const { text, format, theirs, takesFocus = true, onChange } = options;
   const root = rootOf(host);
+  const listener = EditorView.updateListener.of(({ docChanged, state }) =>
+    docChanged && onChange(state.doc.toString())
+  );
   if (theirs === undefined) {
-    const state = EditorState.create({ doc: text, extensions: extensions("Value", format) });
+    const state = EditorState.create({ doc: text, extensions: [...extensions("Value", format), listener] });
     const view = new EditorView({ state, parent: root, root });
     if (takesFocus) view.focus();
-    return { text: () => view.state.doc.toString(), close: () => view.destroy() };
+    return editorOf(view, () => view.destroy());
   }
   const merge = new MergeView({
     a: { doc: theirs, extensions: [...extensions("Current value", format), EditorState.readOnly.of(true)] },
-    b: { doc: text, extensions: extensions("Your value", format) },
+    b: { doc: text, extensions: [...extensions("Your value", format), listener] },
     parent: root,
     root,
     revertControls: "a-to-b",
   });
   merge.b.focus();
-  return { text: () => merge.b.state.doc.toString(), close: () => merge.destroy() };
+  return editorOf(merge.b, () => merge.destroy());
+}
+
+function editorOf(view: EditorView, close: () => void): Editor {
+  const text = () => view.state.doc.toString();
+  const problem: Editor["problem"] = (expected) => {
+    const syntax = typeof expected === "string" ? expected : syntaxOf(expected.replaces);
+    const reason = syntax && syntaxProblem(text(), syntax);
+    return reason && `The text is not valid ${syntax}. ${reason}.`;
+  };
+  return { text, problem, close };
 }

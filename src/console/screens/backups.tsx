@@ -2,28 +2,30 @@ import { useState } from "preact/hooks";
 import type { Backup } from "../../client/messages/mod.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { overview } from "../cluster.ts";
-import type { Commands } from "../parts/command.tsx";
+import { word } from "../parts/command.tsx";
 import { ago, duration, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Empty, Head } from "../parts/screen.tsx";
 
-/** Stands for the store, whose name the page is not told: any user may see this screen. */
-const FROM = "--from s3://bucket/folder";
 /** How long before now the moment lies that is proposed. */
 const RESTORED_MS = 600_000;
 /** As the alert KeelsonBackupNotRestorable has it. */
 const RESTORABLE_AGE_MS_MAX = 600_000;
 
-const COMMANDS: Commands = {
-  keelson: `keelson backup list ${FROM}\nkeelson backup verify ${FROM}`,
-  curl: `curl -s ${location.origin}/metrics | grep ^keelson_backup`,
-};
+/** Only an administrator is told the location. */
+function fromFlag(): string {
+  return `--from ${word(overview.value?.backup?.location || "BACKUP_URL")}`;
+}
 
 export function Backups() {
   const state = overview.value;
+  const commands = {
+    keelson: `keelson backup list ${fromFlag()}\nkeelson backup verify ${fromFlag()}`,
+    curl: `curl -s ${location.origin}/metrics | grep ^keelson_backup`,
+  };
   return (
     <>
-      <Head title="Backups" commands={COMMANDS} />
+      <Head title="Backups" commands={commands} />
       <div class="body">
         {state === undefined
           ? <p class="quiet">Loading</p>
@@ -80,6 +82,11 @@ function BackupView({ backup }: { readonly backup: Backup }) {
                 " Another member takes over if it stops."}
             </p>
           )}
+        {backup.location !== "" && (
+          <p class="wrap">
+            Location: <code>{backup.location}</code>
+          </p>
+        )}
       </div>
       {firstMs > 0n && (
         <>
@@ -157,15 +164,14 @@ function Restore({ firstMs }: { readonly firstMs: number }) {
       </label>
       {isTime && (
         <pre class="code" tabIndex={0}>
-          keelson backup restore {FROM} --to-time {moment.toISOString().replace(/\.\d+/, "")} --dry-run
+          keelson backup restore {fromFlag()} --to-time {moment.toISOString().replace(/\.\d+/, "")} --dry-run
         </pre>
       )}
       <p class="quiet">
         This reports what would be restored, and writes nothing. Replace <code>--dry-run</code> with{" "}
-        <code>--data-dir restored</code> to create the data directory of a new member, and use the URL of{" "}
-        <code>--backup-to</code> for{" "}
-        <code>--from</code>. This cluster is not affected. A time before the current timeline selects the timeline that
-        was live then.
+        <code>--data-dir restored</code>{" "}
+        to create the data directory of a new member. This cluster is not affected. A time before the current timeline
+        selects the timeline that was live then.
       </p>
     </section>
   );

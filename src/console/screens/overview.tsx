@@ -6,8 +6,9 @@ import {
   type MemberState,
   type OverviewResponse,
 } from "../../client/messages/mod.ts";
-import { overview } from "../cluster.ts";
+import { isHealthy, overview } from "../cluster.ts";
 import { type Commands, gateway, typescript } from "../parts/command.tsx";
+import { groupFindings } from "./findings.ts";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Head, Meter } from "../parts/screen.tsx";
@@ -53,10 +54,13 @@ function State({ state }: { readonly state: OverviewResponse }) {
   const { members, quota } = state;
   // One of them may be about the cluster as a whole, and say what the summary says.
   const whole = state.findings.find(({ what }) => what === state.summary);
-  const findings = state.findings.filter((finding) => finding !== whole);
+  const findings = groupFindings(
+    state.findings.filter((finding) => finding !== whole),
+    members.map(({ name }) => name),
+  );
   const calls = members.reduce((sum, member) => sum + member.calls_per_second, 0);
   const share = quota === undefined || quota.limit === 0n ? 0 : Number(quota.used) / Number(quota.limit);
-  const isBad = !state.is_serving || state.findings.some(({ severity }) => severity === PROBLEM);
+  const isBad = !isHealthy(state) || state.findings.some(({ severity }) => severity === PROBLEM);
   return (
     <div class="body">
       <p class={`verdict ${isBad ? "bad" : "good"}`} role="status">
@@ -64,9 +68,32 @@ function State({ state }: { readonly state: OverviewResponse }) {
         {state.summary}
       </p>
       {whole !== undefined && <Remedy text={whole.remedy} />}
+      <section class="section">
+        <h2>Members</h2>
+        <div class="scroll" tabIndex={0} role="group" aria-label="Members">
+          <table>
+            <thead>
+              <tr>
+                <th>Name and ID</th>
+                <th>Address</th>
+                <th>Role</th>
+                <th>Program</th>
+                <th class="number">Lag</th>
+                <th class="number">fsync p99</th>
+                <th class="number">Data</th>
+                <th class="number">Memory</th>
+                <th class="number">Req/s</th>
+                <th class="number">Uptime</th>
+                <th class="number">Certificate</th>
+              </tr>
+            </thead>
+            <tbody>{members.map((member) => <Member key={member.member_id} member={member} />)}</tbody>
+          </table>
+        </div>
+      </section>
       {findings.length > 0 && (
         <ul class="findings" aria-label="Findings">
-          {findings.map((finding, index) => <FindingItem key={index} finding={finding} />)}
+          {findings.map((group, index) => <FindingCard key={index} group={group} />)}
         </ul>
       )}
       <dl class="figures">
@@ -105,29 +132,6 @@ function State({ state }: { readonly state: OverviewResponse }) {
           </div>
         )}
       </dl>
-      <section class="section">
-        <h2>Members</h2>
-        <div class="scroll" tabIndex={0} role="group" aria-label="Members">
-          <table>
-            <thead>
-              <tr>
-                <th>Name and ID</th>
-                <th>Address</th>
-                <th>Role</th>
-                <th>Program</th>
-                <th class="number">Lag</th>
-                <th class="number">fsync p99</th>
-                <th class="number">Data</th>
-                <th class="number">Memory</th>
-                <th class="number">Req/s</th>
-                <th class="number">Uptime</th>
-                <th class="number">Certificate</th>
-              </tr>
-            </thead>
-            <tbody>{members.map((member) => <Member key={member.member_id} member={member} />)}</tbody>
-          </table>
-        </div>
-      </section>
       {state.autopilot_events.length > 0 && <Events title="Autopilot" events={state.autopilot_events} />}
       {state.events.length > 0 && <Events title="Recent events" events={state.events.slice(0, EVENTS_SHOWN)} />}
       <p class="quiet small">
@@ -145,7 +149,9 @@ function CallsSpark() {
   return <Spark values={line?.values ?? []} />;
 }
 
-function FindingItem({ finding: { severity, about, what, remedy } }: { readonly finding: Finding }) {
+function FindingCard({ group }: { readonly group: readonly Finding[] }) {
+  const [{ severity, about, what }, ...others] = group;
+  const remedies = [...new Set(group.map(({ remedy }) => remedy))];
   const isProblem = severity === PROBLEM;
   return (
     <li class={isProblem ? "bad" : ""}>
@@ -154,7 +160,15 @@ function FindingItem({ finding: { severity, about, what, remedy } }: { readonly 
         <span class="hidden">{isProblem ? "Problem: " : "Warning: "}</span>
         {about} {what}
       </strong>
-      <Remedy text={remedy} />
+      {others.length > 0 && (
+        <details>
+          <summary>
+            {others.length} more of this kind, about {[...new Set(others.map(({ about }) => about))].join(", ")}
+          </summary>
+          {others.map(({ about, what }, index) => <p key={index} class="wrap">{about} {what}</p>)}
+        </details>
+      )}
+      {remedies.map((remedy) => <Remedy key={remedy} text={remedy} />)}
     </li>
   );
 }

@@ -1,7 +1,11 @@
+import type { Histogram } from "../../base/histogram.ts";
+
 /** Of the archiver beside a member. Times are in milliseconds since 1970; 0: never. */
 export interface BackupFigures {
   /** Whether it does the work; in a cluster one does. */
   readonly isOnDuty: boolean;
+  /** The URL of the object store. */
+  readonly location: string;
   /** The ID of the timeline that it writes; empty if there is none. */
   readonly timeline: string;
   /** The oldest base of that timeline, and the newest moment that can be restored. */
@@ -35,8 +39,8 @@ export interface ProcessFigures {
   readonly sentSize: number;
   /** When the first certificate ends, in milliseconds since 1970; 0: there is none. */
   readonly certificateEndMs: number;
-  /** The 99th percentile of the round-trip time to each peer. Default: not measured. */
-  readonly peerLatencies?: readonly { readonly memberId: bigint; readonly p99Ms: number }[];
+  /** The round-trip times to each peer. Default: not measured. */
+  readonly peerLatencies?: readonly { readonly memberId: bigint; readonly seconds: Histogram }[];
   /** Undefined: this member has no archiver. */
   readonly backup?: BackupFigures;
   /** Undefined: this member has no autopilot. */

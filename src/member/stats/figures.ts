@@ -1,5 +1,6 @@
 import { create, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { SERIES_HOUR_STEP_MS } from "./limits.ts";
+import { RecentQuantiles } from "../../base/histogram.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
@@ -20,6 +21,9 @@ export interface FiguresParts {
   readonly sources: () => Omit<Sources, "host">;
 }
 
+/** Latencies cover this much time, so that a finding ends with its cause. */
+const LATENCY_WINDOW_MS = 300_000;
+
 const ROLES: Readonly<Record<Raft["role"], Role>> = {
   leader: Role.LEADER,
   follower: Role.FOLLOWER,
@@ -32,6 +36,7 @@ export class Figures {
   readonly #parts: FiguresParts;
   readonly #readings = new Readings();
   readonly #series = new Series(READING_NAMES);
+  readonly #recent = new RecentQuantiles(LATENCY_WINDOW_MS / SERIES_HOUR_STEP_MS);
   readonly #startMs: number;
   #latest: readonly number[] = [];
 
@@ -62,7 +67,7 @@ export class Figures {
       clientUrls: [...member?.clientUrls ?? []],
       version: ETCD_VERSION,
       isKeelson: true,
-      syncP99Ms: statistics.walSyncSeconds.quantile(0.99) * 1000,
+      syncP99Ms: this.#recent.quantile(statistics.walSyncSeconds, 0.99) * 1000,
       dataSize: BigInt(usage.quotaUsed),
       fileSize: BigInt(sizes.total),
       memorySize: BigInt(memorySize),
@@ -70,7 +75,8 @@ export class Figures {
       certificateEndMs: BigInt(certificateEndMs),
       startMs: BigInt(Math.round(this.#startMs)),
       nowMs: BigInt(Math.round(this.#parts.tasks.wallMs())),
-      peerLatencies: peerLatencies.filter((peer) => membership.get(peer.memberId) !== undefined),
+      peerLatencies: peerLatencies.filter((peer) => membership.get(peer.memberId) !== undefined)
+        .map(({ memberId, seconds }) => ({ memberId, p99Ms: this.#recent.quantile(seconds, 0.99) * 1000 })),
       leaderId: raft.leader,
       commitIndex: BigInt(raft.commitIndex),
       appliedIndex: BigInt(appliedIndex),
@@ -86,6 +92,7 @@ export class Figures {
       backup: backup && {
         isOnDuty: backup.isOnDuty,
         timeline: backup.timeline,
+        location: backup.location,
         firstMs: BigInt(Math.round(backup.firstMs)),
         restorableMs: BigInt(Math.round(backup.restorableMs)),
         lagMs: BigInt(Math.round(backup.lagMs)),
@@ -108,7 +115,10 @@ export class Figures {
 
   #read(): void {
     const { tasks, host, sources } = this.#parts;
-    this.#latest = this.#readings.read(tasks.monotonicMs(), { ...sources(), host: host() });
+    const now = { ...sources(), host: host() };
+    this.#latest = this.#readings.read(tasks.monotonicMs(), now);
+    this.#recent.step(now.statistics.walSyncSeconds);
+    for (const { seconds } of now.host.peerLatencies ?? []) this.#recent.step(seconds);
     this.#series.add(tasks.wallMs(), this.#latest);
   }
 }

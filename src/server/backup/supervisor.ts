@@ -62,9 +62,9 @@ export class BackupProcess {
     this.#start();
   }
 
-  get figures(): ArchiverFigures {
+  get figures(): ArchiverFigures & { readonly location: string } {
     const silentMs = performance.now() - this.#toldMs;
-    const figures = this.#figures ?? NO_FIGURES;
+    const figures = { ...this.#figures ?? NO_FIGURES, location: this.#parts.settings.address };
     return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...figures, lagMs: figures.lagMs + silentMs } : figures;
   }
 

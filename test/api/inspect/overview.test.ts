@@ -3,6 +3,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ConsoleMode, Inspect, Role, Severity } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { NO_PROCESS_FIGURES } from "../../../src/member/core/process_figures.ts";
+import { Histogram } from "../../../src/base/histogram.ts";
 import { TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn, withToken } from "../../harness/users.ts";
 
@@ -27,9 +28,10 @@ test("the overview comes at once, and again every two seconds, with what has cha
   await member.stop();
 });
 
-test("the overview tells how the backup is doing, where there is one", async () => {
+test("the overview tells how the backup is doing, and only an administrator where it is", async () => {
   const backup = {
     isOnDuty: true,
+    location: "s3://bucket/prod",
     timeline: "2-a",
     firstMs: 1000,
     restorableMs: 3000,
@@ -51,6 +53,31 @@ test("the overview tells how the backup is doing, where there is one", async () 
       verifiedMs: 0n,
     },
   });
+  await enableAccess(member, { alice: ["r a"] });
+  for (const [user, location] of [["root", "s3://bucket/prod"], ["alice", ""]]) {
+    const stream = member.stream(overview, {}, await logIn(member, user));
+    expect(await stream.next()).toMatchObject({ backup: { location }, members: [{ backup: { location } }] });
+  }
+  await member.stop();
+});
+
+test("a slow round trip stops being a finding after five minutes", async () => {
+  const seconds = new Histogram([0.01, 1]), peerLatencies: { memberId: bigint; seconds: Histogram }[] = [];
+  const member = await TestMember.start({
+    member: { processFigures: () => ({ ...NO_PROCESS_FIGURES, peerLatencies }) },
+  });
+  const look = async () => {
+    const stream = member.stream(overview, {});
+    const response = (await stream.next())!;
+    stream.cancel();
+    return response;
+  };
+  peerLatencies.push({ memberId: (await look()).members[0].memberId, seconds });
+  seconds.observe(1);
+  await member.clock.advance(240_000);
+  expect((await look()).findings).toMatchObject([{ what: expect.stringContaining("round-trip time") }]);
+  await member.clock.advance(70_000);
+  expect((await look()).findings).toEqual([]);
   await member.stop();
 });
 

@@ -62,6 +62,18 @@ export async function cluster(trial: Trial): Promise<void> {
     await sees(page, "Degraded: 2 of 3 members up, no fault tolerance");
     check(await page.getByText("The cluster has no leader").count() === 0, "the bar stays");
   });
+
+  await trial.run("with a member down, the overview shows the members first, and every screen says so", async () => {
+    await trial.look(page, "degraded");
+    const table = (await page.getByRole("group", { name: "Members" }).boundingBox())!;
+    const findings = (await page.getByRole("list", { name: "Findings" }).boundingBox())!;
+    check(table.y < findings.y && table.y + table.height < page.viewportSize()!.height, "the members are not in view");
+    for (const { name } of SCREENS.filter(({ name }) => name !== "overview")) {
+      await page.goto(`${west.url}/console/#/${name}`);
+      await page.locator(".bar").getByText("Degraded: 2 of 3 members up").waitFor();
+      if (name === "keys") await trial.look(page, "degraded-keys");
+    }
+  });
 }
 
 /** What each screen says while there is nothing: what to do first. */

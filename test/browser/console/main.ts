@@ -11,6 +11,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { cluster } from "./cluster.ts";
+import { drafts } from "./drafts.ts";
 import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
@@ -33,7 +34,7 @@ setTimeout(() => {
 
 try {
   await useEveryScreen(trial, isWanted);
-  for (const story of [everyday, secret, rollback, cluster, hostile, much]) {
+  for (const story of [everyday, drafts, secret, rollback, cluster, hostile, much]) {
     if (isWanted(story.name)) await story(trial);
   }
 } catch (error) {

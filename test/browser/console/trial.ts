@@ -63,6 +63,7 @@ export class Trial {
   /** What a page must never cause is noted as a failure of whatever is going on. */
   #listen(page: Page): void {
     page.on("dialog", (dialog) => {
+      if (dialog.type() === "beforeunload") return void dialog.accept();
       this.failures.push(`${this.#current}: a script has run: ${dialog.message()}`);
       void dialog.dismiss();
     });

@@ -1,8 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { utf8 } from "../../../base/bytes.ts";
 import { type KeyValue, KV } from "../../../client/messages/mod.ts";
+import { ask } from "../../parts/ask.tsx";
 import { saveValue, takeBack } from "../../parts/changes.ts";
 import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../parts/decode_value.ts";
+import { type Draft, dropDraft, findDraft, keepDraft } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
 import type { Editor, EditorOptions } from "../../parts/editor.ts";
 import { takeFocus } from "../../parts/focus.ts";
@@ -10,14 +12,32 @@ import { count } from "../../parts/format.ts";
 import { keyBytes, keyText } from "../../../base/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Choice, Problem } from "../../parts/screen.tsx";
-import { go, href } from "../../route.ts";
+import { useLatest } from "../../parts/use_loaded.ts";
+import { go } from "../../route.ts";
 import { etcd, explain } from "../../session.ts";
 
-/** Undefined: the value is not text. */
-function draftOf(value: Uint8Array): EditorOptions | undefined {
-  const [format] = formatsOf(value);
+/** The draft with which editing a key begins. Undefined if its value is not text, or too large. */
+export function newDraft({ key, value, mod_revision }: KeyValue): Draft | undefined {
+  const [format] = value.length > SHOWN_SIZE_MAX ? ["Hex" as const] : formatsOf(value);
   if (format === "Hex" || format === "Kubernetes") return undefined;
-  return { text: textToEdit(shownAs(value, "Text")), format };
+  const text = shownAs(value, "Text");
+  return { name: keyText(key), text: textToEdit(text), format, base: { text, revision: String(mod_revision) } };
+}
+
+/** Asks first if there is a `problem` with the syntax. */
+function confirmSave(problem: string | undefined, save: () => Promise<unknown>): void {
+  if (problem === undefined) return void save();
+  const text = `${problem} Programs that read this key may fail.`;
+  ask({ title: "Save invalid text?", text, action: "Save anyway", prefersCancel: true, run: save });
+}
+
+function confirmDiscard(draft: Draft | undefined, close: () => void): void {
+  if (draft === undefined) return close();
+  const run = async () => {
+    dropDraft(draft);
+    close();
+  };
+  ask({ title: "Discard your draft?", text: "Your changes have not been saved.", action: "Discard", run });
 }
 
 interface EditorBoxProps extends EditorOptions {
@@ -25,14 +45,21 @@ interface EditorBoxProps extends EditorOptions {
   readonly onSave: () => void;
 }
 
-function EditorBox({ text, format, theirs, takesFocus, onOpen, onSave }: EditorBoxProps) {
+function EditorBox({ text, format, theirs, takesFocus, onChange, onOpen, onSave }: EditorBoxProps) {
+  const latest = useLatest(onChange);
   const host = useRef<HTMLDivElement>(null);
   const [problem, setProblem] = useState("");
   useEffect(() => {
     let editor: Editor | undefined, isClosed = false;
     import("../../parts/editor.ts").then(({ openEditor }) => {
       if (isClosed) return;
-      editor = openEditor(host.current!, { text, format, theirs, takesFocus });
+      editor = openEditor(host.current!, {
+        text,
+        format,
+        theirs,
+        takesFocus,
+        onChange: (text) => latest.current(text),
+      });
       onOpen(editor);
     }, (error) => setProblem(explain(error)));
     return () => {
@@ -54,42 +81,43 @@ function EditorBox({ text, format, theirs, takesFocus, onOpen, onSave }: EditorB
 }
 
 export interface KeyEditorProps {
-  /** As it was when the editing began; editable. */
-  readonly kv: KeyValue;
+  /** Of an existing key. */
+  readonly draft: Draft;
   readonly onClose: () => void;
 }
 
-/** Whether a value is text that an editor can take. */
-export function isEditable(value: Uint8Array): boolean {
-  return value.length <= SHOWN_SIZE_MAX && draftOf(value) !== undefined;
-}
-
-/** Saves only over the value that was seen; where another was faster, both are put side by side. */
-export function KeyEditor({ kv, onClose }: KeyEditorProps) {
-  /** The revision that is to be replaced; 0n: the key is gone. */
-  const [base, setBase] = useState(kv.mod_revision);
-  const [draft, setDraft] = useState(() => draftOf(kv.value)!);
-  const [stored] = useState(() => shownAs(kv.value, "Text"));
+/** Saves only over the value that was seen; if another client was faster, both are shown side by side. */
+export function KeyEditor({ draft, onClose }: KeyEditorProps) {
+  const { name, format } = draft, key = keyBytes(name);
+  const base = useRef(draft.base!);
+  /** The revision that is to be replaced; 0n: the key is gone. A draft keeps its own, so a conflict is shown again. */
+  const expected = useRef(BigInt(base.current.revision));
+  const [shown, setShown] = useState<{ text: string; theirs?: string }>({ text: draft.text });
   const [problem, setProblem] = useState("");
   const editor = useRef<Editor | undefined>(undefined);
-  const save = async () => {
-    if (editor.current === undefined) return;
-    const text = editor.current.text();
+  const [original] = useState(() => ({ text: textToEdit(base.current.text) }));
+  const [isMinified] = useState(() => isMinifiedJson(base.current.text));
+  const onChange = (text: string) =>
+    text === original.text ? dropDraft(findDraft(name)) : keepDraft({ name, text, format, base: base.current });
+  const write = async () => {
+    const text = editor.current!.text();
     setProblem("");
     try {
-      const value = utf8(textToSave(stored, text));
-      const revision = await saveValue(kv.key, value, base);
+      const saved = textToSave(base.current.text, text);
+      const revision = await saveValue(key, utf8(saved), expected.current);
       if (revision !== undefined) {
-        notify(
-          `Saved as revision ${count(revision)}: ${keyText(kv.key)}`,
-          () => takeBack(kv.key, revision),
-          keyText(kv.key),
-        );
-        return onClose();
+        notify(`Saved as revision ${count(revision)}: ${name}`, () => takeBack(key, revision), name);
+        base.current = { text: saved, revision: String(revision) };
+        expected.current = revision;
+        original.text = text;
+        // The user may have typed more while the request was under way.
+        const latest = findDraft(name)?.text ?? editor.current!.text();
+        onChange(latest);
+        return latest === text ? onClose() : undefined;
       }
-      const [now] = (await etcd.call(KV.range, { key: kv.key })).kvs;
-      setBase(now?.mod_revision ?? 0n);
-      setDraft({ ...draft, text, theirs: now === undefined ? "" : draftOf(now.value)?.text ?? "" });
+      const [now] = (await etcd.call(KV.range, { key })).kvs;
+      expected.current = now?.mod_revision ?? 0n;
+      setShown({ text: editor.current!.text(), theirs: now === undefined ? "" : newDraft(now)?.text ?? "" });
       setProblem(
         now === undefined
           ? "Another client deleted this key while you were editing. Saving again recreates it."
@@ -99,14 +127,21 @@ export function KeyEditor({ kv, onClose }: KeyEditorProps) {
       setProblem(explain(error));
     }
   };
+  const save = () => editor.current && confirmSave(editor.current.problem({ replaces: base.current.text }), write);
   return (
     <>
       <Problem text={problem} />
-      <EditorBox {...draft} onOpen={(opened) => editor.current = opened} onSave={save} />
+      <EditorBox
+        {...shown}
+        format={format}
+        onChange={onChange}
+        onOpen={(opened) => editor.current = opened}
+        onSave={save}
+      />
       <div class="tools">
         <button type="button" class="primary" onClick={save}>Save</button>
-        <button type="button" onClick={onClose}>Cancel</button>
-        {isMinifiedJson(stored) && <span class="quiet small">The value is minified JSON and is saved minified.</span>}
+        <button type="button" onClick={() => confirmDiscard(findDraft(name), onClose)}>Cancel</button>
+        {isMinified && <span class="quiet small">The value is minified JSON and is saved minified.</span>}
         <span class="quiet small push">
           <kbd>Ctrl</kbd> <kbd>S</kbd> saves
         </span>
@@ -118,18 +153,29 @@ export function KeyEditor({ kv, onClose }: KeyEditorProps) {
 const NEW_FORMATS = ["Text", "JSON", "YAML"] as const satisfies readonly Format[];
 
 export function NewKey({ folder }: { readonly folder: string }) {
-  const [name, setName] = useState(folder);
-  const [format, setFormat] = useState<(typeof NEW_FORMATS)[number]>("Text");
-  const [text, setText] = useState("");
+  const [draft] = useState(() => findDraft());
+  const [name, setName] = useState(draft?.name ?? folder);
+  const [format, setFormat] = useState(NEW_FORMATS.find((format) => format === draft?.format) ?? "Text");
+  const [text, setText] = useState(draft?.text ?? "");
   const [problem, setProblem] = useState("");
   const editor = useRef<Editor | undefined>(undefined);
-  const save = async () => {
+  const keep = (text: string) => text === "" ? dropDraft(findDraft()) : keepDraft({ name, text, format });
+  useEffect(() => keep(editor.current?.text() ?? text), [name, format]);
+  const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), write);
+  const write = async () => {
     try {
       if (name === "") return setProblem("Enter a name for the key.");
       const key = keyBytes(name);
-      const revision = await saveValue(key, utf8(editor.current?.text() ?? ""), 0n);
+      const saved = editor.current?.text() ?? text;
+      const revision = await saveValue(key, utf8(saved), 0n);
       if (revision === undefined) return setProblem("This key already exists. Nothing was changed.");
       notify(`Created ${name}.`, () => takeBack(key, revision), name);
+      const latest = findDraft();
+      dropDraft(latest);
+      // The user may have typed more while the request was under way.
+      if (latest && latest.text !== saved) {
+        keepDraft({ ...latest, name, base: { text: saved, revision: String(revision) } });
+      }
       go("keys", { key: name });
     } catch (error) {
       setProblem(explain(error));
@@ -161,7 +207,7 @@ export function NewKey({ folder }: { readonly folder: string }) {
         names={NEW_FORMATS}
         chosen={format}
         onChoose={(chosen) => {
-          setText(editor.current?.text() ?? "");
+          setText(editor.current?.text() ?? text);
           setFormat(chosen);
         }}
       />
@@ -170,13 +216,14 @@ export function NewKey({ folder }: { readonly folder: string }) {
         text={text}
         format={format}
         takesFocus={false}
+        onChange={keep}
         onOpen={(opened) => editor.current = opened}
         onSave={save}
       />
       <Problem text={problem} />
       <div class="tools">
         <button type="submit" class="primary">Save</button>
-        <a class="button" href={href("keys", { folder })}>Cancel</a>
+        <button type="button" onClick={() => confirmDiscard(findDraft(), () => go("keys", { folder }))}>Cancel</button>
       </div>
     </form>
   );

@@ -4,6 +4,7 @@ import { ask } from "../../parts/ask.tsx";
 import { deleteKey, restoreKey, saveValue, takeBack } from "../../parts/changes.ts";
 import { CopyButton } from "../../parts/command.tsx";
 import { SHOWN_SIZE_MAX } from "../../parts/decode_value.ts";
+import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { keyBytes, keyText } from "../../../base/key_text.ts";
@@ -15,7 +16,7 @@ import { useLoaded } from "../../parts/use_loaded.ts";
 import { Value } from "../../parts/value.tsx";
 import { go, href } from "../../route.ts";
 import { etcd, explain, mayWrite } from "../../session.ts";
-import { isEditable, KeyEditor } from "./key_editor.tsx";
+import { KeyEditor, newDraft } from "./key_editor.tsx";
 
 interface Found {
   /** Without a value where that is large. Undefined: history knows nothing of the key. */
@@ -45,7 +46,8 @@ export interface KeyViewProps {
 export function KeyView({ name, revision, find }: KeyViewProps) {
   const key = keyBytes(name);
   const [isLargeWanted, setLargeWanted] = useState(false);
-  const [isEdited, setEdited] = useState(false);
+  // The editor stays open whatever happens to the key.
+  const [draft, setDraft] = useState(() => revision === "" ? findDraft(name) : undefined);
   const { value: found, problem, isLoading, reload } = useLoaded(
     (signal) => read(key, BigInt(revision || 0), isLargeWanted, signal),
     [isLargeWanted],
@@ -54,8 +56,8 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
   const kv = found?.change?.kv;
   const isThere = kv !== undefined && found?.change?.is_delete === false;
   const mayChange = mayWrite.value && revision === "";
-  const isText = isThere && found.largeSize === 0 && isEditable(kv.value);
-  const edit = () => mayChange && isText && setEdited(true);
+  const isText = isThere && found.largeSize === 0 && newDraft(kv) !== undefined;
+  const edit = () => mayChange && isText && setDraft(draft ?? newDraft(kv));
   useShortcuts([
     { keys: "e", text: "Edit the value", run: edit },
     { keys: "h", text: "History of the key", run: () => go("history", { key: name }) },
@@ -73,12 +75,12 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
         <CopyButton text={name} what="the key" />
       </div>
       <Problem text={problem} />
-      {found === undefined
+      {draft !== undefined
+        ? <KeyEditor draft={{ ...draft, name }} onClose={() => setDraft(undefined)} />
+        : found === undefined
         ? isLoading && <p class="quiet">Loading</p>
         : !isThere
         ? <Gone name={name} change={found.change} revision={revision} />
-        : isEdited
-        ? <KeyEditor kv={kv} onClose={() => setEdited(false)} />
         : (
           <>
             <Facts kv={kv} change={found.change!} />

@@ -1,0 +1,64 @@
+/**
+ * Unsaved edits. They outlive their editor, so that a click, a deleted key or an expired session loses nothing. The tab's
+ * session storage carries them over a reload, except those of secrets; the browser asks before it leaves the page.
+ */
+
+import { computed, signal } from "@preact/signals";
+import { who } from "../session.ts";
+import { type Format, isSecretKey } from "./decode_value.ts";
+
+export interface Draft {
+  /** The key as `keyText` writes it. */
+  readonly name: string;
+  readonly text: string;
+  readonly format: Format;
+  /** The value that is edited, and its mod revision in decimal. Undefined for a new key. */
+  readonly base?: { readonly text: string; readonly revision: string };
+}
+
+interface Kept extends Draft {
+  readonly user: string;
+}
+
+const STORAGE_KEY = "keelson.drafts";
+
+function load(): Kept[] {
+  try {
+    return JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "[]");
+  } catch {
+    return [];
+  }
+}
+
+const kept = signal<readonly Kept[]>(load());
+
+addEventListener("beforeunload", (event) => kept.value.length > 0 && event.preventDefault());
+
+/** Those of the user who is signed in. */
+export const drafts = computed(() => kept.value.filter(({ user }) => user === who.value?.user));
+
+/** Without a name: the draft of a new key, of which there is one. */
+export function findDraft(name?: string): Draft | undefined {
+  return drafts.peek().find((draft) => name === (draft.base && draft.name));
+}
+
+/** Replaces the draft of the same key. */
+export function keepDraft(draft: Draft): void {
+  const previous = findDraft(draft.base && draft.name);
+  store([...kept.peek().filter((other) => other !== previous), { ...draft, user: who.peek()!.user }]);
+}
+
+export function dropDraft(draft: Draft | undefined): void {
+  if (draft !== undefined) store(kept.peek().filter((other) => other !== draft));
+}
+
+function store(all: readonly Kept[]): void {
+  kept.value = all;
+  try {
+    // If the new text does not fit, an older one must not come back.
+    sessionStorage.removeItem(STORAGE_KEY);
+    sessionStorage.setItem(STORAGE_KEY, JSON.stringify(all.filter(({ name }) => !isSecretKey(name))));
+  } catch {
+    // The storage is full or disabled. The question before leaving still protects the drafts.
+  }
+}

@@ -1,0 +1,90 @@
+import { Auth } from "../../../src/client/messages/mod.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { check, sees, type Trial } from "./trial.ts";
+
+/** An unsaved edit survives everything but a confirmed discard, and broken syntax is not saved without a question. */
+export async function drafts(trial: Trial): Promise<void> {
+  const [{ url }] = await trial.startMembers([{ name: "drafts" }]);
+  using etcd = connect(url, { user: "root", password: "secret" });
+  const page = await trial.newPage();
+  const click = (name: string) => page.getByRole("button", { name, exact: true }).first().click();
+  const editor = page.locator(".cm-content[contenteditable=true]");
+  const shows = (text: string) => editor.getByText(text).waitFor();
+  const edit = async (key: string, stored: string, text: string) => {
+    await etcd.put(key, stored);
+    await page.goto(`${url}/console/#/keys?key=${key}`);
+    await page.getByRole("heading", { name: key }).waitFor();
+    await click("Edit");
+    await editor.fill(text);
+  };
+  const holds = async (key: string, text: string | undefined) =>
+    check((await etcd.get(key))?.text() === text, `${key} does not hold ${text}`);
+
+  await trial.run("a draft survives another screen, a reload and the deletion of its key", async () => {
+    await edit("plain", "one", "mine");
+    await page.getByRole("link", { name: "Leases" }).click();
+    await page.getByRole("link", { name: "Unsaved draft" }).waitFor();
+    await trial.look(page, "draft-elsewhere");
+    await page.getByRole("link", { name: "Unsaved draft" }).click();
+    await shows("mine");
+    await etcd.delete("plain");
+    await Promise.all([page.waitForEvent("dialog"), page.reload()]);
+    await shows("mine");
+    await click("Save");
+    await sees(page, "Another client deleted this key");
+    await click("Save");
+    await sees(page, /^Saved as revision/);
+    await holds("plain", "mine");
+  });
+
+  await trial.run("Cancel asks before it discards the draft of a new key", async () => {
+    await click("New key");
+    await editor.fill("fresh");
+    await page.getByLabel("Name").fill("later");
+    await page.goBack();
+    await page.getByRole("link", { name: "Unsaved draft" }).click();
+    await shows("fresh");
+    check(await page.getByLabel("Name").inputValue() === "later", "the name is lost");
+    await click("Cancel");
+    await click("Discard");
+    await sees(page, "Select a key");
+    check(await page.getByText("Unsaved draft").count() === 0, "a draft is left");
+  });
+
+  for (const [syntax, stored, broken] of [["JSON", '{"a":1}', '{"a":1},'], ["YAML", "a: 1\n", "a: b: 1"]]) {
+    await trial.run(`text that breaks ${syntax} is saved only after a question`, async () => {
+      await edit(syntax, stored, broken);
+      await page.keyboard.press("Control+s");
+      await sees(page, `The text is not valid ${syntax}`);
+      await trial.look(page, `broken-${syntax}`);
+      await page.keyboard.press("Enter");
+      await page.getByRole("dialog").waitFor({ state: "detached" });
+      await holds(syntax, stored);
+      await click("Save");
+      await click("Save anyway");
+      await sees(page, new RegExp(`^Saved as revision \\S+ ${syntax}`));
+      await holds(syntax, broken);
+    });
+  }
+
+  await trial.run("a draft survives the end of its session, and signing out asks", async () => {
+    await etcd.call(Auth.userAdd, { name: "root", password: "secret" });
+    await etcd.call(Auth.userGrantRole, { user: "root", role: "root" });
+    await etcd.call(Auth.enable, {});
+    const signIn = async () => {
+      await page.locator("input[autocomplete=username]").fill("root");
+      await page.locator("input[type=password]").fill("secret");
+      await click("Sign in");
+      await page.getByRole("button", { name: "Sign out" }).waitFor();
+    };
+    await signIn();
+    await edit("guarded", "one", "mine");
+    await etcd.call(Auth.userChangePassword, { name: "root", password: "secret" });
+    await signIn();
+    await shows("mine");
+    await click("Sign out");
+    await click("Discard and sign out");
+    await signIn();
+    await page.getByRole("button", { name: "Edit" }).waitFor();
+  });
+}
