@@ -4,6 +4,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ConsoleMode, Inspect, Role, Severity } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { NO_PROCESS_FIGURES } from "../../../src/member/core/process_figures.ts";
 import { Histogram } from "../../../src/base/histogram.ts";
+import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn, withToken } from "../../harness/users.ts";
 
@@ -69,7 +70,7 @@ test("a slow round trip stops being a finding after five minutes", async () => {
   const look = async () => {
     const stream = member.stream(overview, {});
     const response = (await stream.next())!;
-    stream.cancel();
+    stream.call.cancel(new RpcError(Code.CANCELLED, "done"));
     return response;
   };
   peerLatencies.push({ memberId: (await look()).members[0].memberId, seconds });
