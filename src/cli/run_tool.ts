@@ -1,4 +1,11 @@
-import { type Command, type CommandLog, type Console, execute, ExitCode } from "../terminal/command_line/mod.ts";
+import {
+  type Command,
+  type CommandLog,
+  type Console,
+  execute,
+  ExitCode,
+  findCommand,
+} from "../terminal/command_line/mod.ts";
 import { faultText, print, processConsole, written } from "../terminal/mod.ts";
 
 /** Runs a tool in this process and returns the exit code. What is thrown and not caught ends the process with a line. */
@@ -13,10 +20,24 @@ export async function runTool(
   };
   process.on("uncaughtException", end);
   process.on("unhandledRejection", end);
+  if (hasLossyDirectory(root, args)) {
+    print(2, "Error: the path of the working directory is not valid UTF-8: run this command in another directory\n");
+    return ExitCode.ERROR;
+  }
   const console = processConsole(environment, root.name, () => openCommandLog(root.name, environment));
   const code = await execute(root, args, console).catch(end);
   await written();
   return code;
+}
+
+/** Commands on a data directory make its path absolute, and would then use another directory. */
+function hasLossyDirectory(root: Command, args: readonly string[]): boolean {
+  if (!process.cwd().includes("\ufffd")) return false;
+  const command = findCommand(root, args).path.at(-1)!;
+  if (!command.flags?.some(({ name }) => name === "data-dir")) return false;
+  if (command.name === "defrag" && !args.some((arg) => arg.startsWith("--data-dir"))) return false;
+  const { statSync } = process.getBuiltinModule("node:fs");
+  return statSync(process.cwd(), { throwIfNoEntry: false })?.ino !== statSync(".").ino;
 }
 
 /** Under their own names the tools log in the formats of etcd's. */

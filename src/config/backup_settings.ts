@@ -1,7 +1,10 @@
-import { readFileSync } from "node:fs";
+import { readFile, stat } from "node:fs/promises";
 import { isAbsolute, resolve } from "node:path";
-import { pathToFileURL } from "node:url";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Settings } from "./flags/mod.ts";
+
+const STAT_MS_MAX = 2000;
 
 /** Flags that a member passes on to its archiver, which has the same defaults. */
 const DURATIONS = ["backup-interval", "backup-base-interval", "backup-retention"] as const;
@@ -39,12 +42,19 @@ export function backupUrlProblem(address: string): string | undefined {
   return `${JSON.stringify(address.replace(/\/\/.*@/, "//"))} is not a backup URL\n${advice}`;
 }
 
-/** Throws an Error for a key file with which no backup can be written. The object store may still become available. */
-export function checkBackupKey(path: string): void {
-  try {
-    if (/^[\da-f]{64}$/i.test(readFileSync(path, "latin1").trim())) return;
-  } catch (error) {
-    throw new Error(`--backup-key-file: ${(error as Error).message}`);
+/** Rejects if no backup can ever be written. A directory that is missing, or on a mount that hangs, may still come. */
+export async function checkBackupFiles({ address }: BackupSettings, keyFile: string): Promise<void> {
+  const check = async (flag: string, isValid: () => Promise<boolean>, problem: string): Promise<void> => {
+    const reason = await isValid().then((isValid) => isValid ? undefined : problem, (error: Error) => error.message);
+    if (reason !== undefined) throw new Error(`--${flag}: ${reason}`);
+  };
+  const mayBeDirectory = async () => {
+    const found = stat(fileURLToPath(address)).then((found) => found.isDirectory(), ({ code }) => code !== "ENOTDIR");
+    return await Promise.race([found, delay(STAT_MS_MAX, true)]);
+  };
+  if (address.startsWith("file:")) await check("backup-to", mayBeDirectory, `${address} is not a directory`);
+  const holdsKey = async () => /^[\da-f]{64}$/i.test((await readFile(keyFile, "latin1")).trim());
+  if (keyFile !== "") {
+    await check("backup-key-file", holdsKey, 'it holds no key; create one with "openssl rand -hex 32"');
   }
-  throw new Error(`--backup-key-file: ${path} holds no key; create one with "openssl rand -hex 32"`);
 }

@@ -3,7 +3,7 @@ import { formatDuration } from "../base/duration.ts";
 import { hasRawBytes, rawText } from "../base/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
-  checkBackupKey,
+  checkBackupFiles,
   type Config,
   ConfigError,
   configText,
@@ -77,7 +77,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       print(1, configText(start.settings));
       return 0;
     }
-    if (start.config.backupKeyFile !== "") checkBackupKey(start.config.backupKeyFile);
+    if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     log = await openConfiguredLog(start.config, environment);
   } catch (error) {
     reportRefusal(error as Error, read.settings);

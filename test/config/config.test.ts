@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { checkBackupFiles } from "../../src/config/backup_settings.ts";
 import { type Config, makeConfig } from "../../src/config/config.ts";
 import { FLAGS, parseArguments, readFileSettings, Settings } from "../../src/config/flags/mod.ts";
 
@@ -328,4 +329,13 @@ test("--backup-to takes a path, and refuses what no object store has", () => {
   for (const address of ["bucket/prod", "s3:/bucket", "s3://", "https://host/bucket", "file://backups"]) {
     expect(() => configOf([`--backup-to=${address}`])).toThrow("is not a backup URL");
   }
+});
+
+test("files with which no backup can be written are refused, but a directory may still be mounted", async () => {
+  const check = (path: string, keyFile = "") => checkBackupFiles(configOf([`--backup-to=${path}`]).backup!, keyFile);
+  await check(`${import.meta.dirname}/missing`);
+  await expect(check(import.meta.dirname, import.meta.filename)).rejects.toThrow("holds no key");
+  await expect(check(import.meta.dirname, `${import.meta.dirname}/missing`)).rejects.toThrow("ENOENT");
+  await expect(check(import.meta.filename)).rejects.toThrow("is not a directory");
+  expect(() => configOf(["--max-request-bytes=0"])).toThrow("must be at least");
 });

@@ -101,7 +101,10 @@ const MEMBER = group("Member", [
   etcd("backend-batch-interval", "duration", "0s", CHECKPOINTS, { schema: v.number() }),
   etcd("backend-batch-limit", "int", "0", CHECKPOINTS, { schema: v.number() }),
   etcd("max-txn-ops", "uint", "128", "Maximum operations per transaction."),
-  etcd("max-request-bytes", "uint", "1572864", "Maximum size of a client request in bytes.", { unit: "bytes" }),
+  etcd("max-request-bytes", "uint", "1572864", "Maximum size of a client request in bytes.", {
+    unit: "bytes",
+    schema: v.pipe(v.number(), v.minValue(32, "must be at least 32: the member could not even publish its name")),
+  }),
   etcd("max-concurrent-streams", "uint32", "4294967295", "Maximum concurrent streams per client connection."),
   etcd("grpc-keepalive-min-time", "duration", "5s", "Minimum interval between a client's keepalive pings (0: 5m).", {
     schema: zeroAs(300_000),

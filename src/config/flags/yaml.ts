@@ -24,7 +24,11 @@ export class YamlValue {
 
   /** Undefined for a text without a document. Throws an Error with the line of a syntax error. */
   static parse(text: string): YamlValue | undefined {
-    const [document] = parseAllDocuments(text, { uniqueKeys: false, schema: "core", merge: false });
+    const [document] = parseAllDocuments(text.replace(/\r(?!\n)/g, "\n"), {
+      uniqueKeys: false,
+      schema: "core",
+      merge: false,
+    });
     if (document === undefined) return undefined;
     if (document.errors.length > 0) throw document.errors[0];
     return new YamlValue(document, document.contents);

@@ -51,8 +51,9 @@ test("passwords and paths that are not UTF-8 are refused, and so is everything t
     ETCDCTL_PASSWORD=$'secret\xe4' k get a --user u; echo "exit $?"
     k snapshot save $'\xe4.db'; echo "exit $?"
     k --data-dir $'\xe4'; echo "exit $?"
-    node "$launcher" put a $'\xe4'; echo "exit $?"`);
-  expect(output.match(/not valid UTF-8[^]*?exit [1-9]/g)).toHaveLength(6);
+    node "$launcher" put a $'\xe4'; echo "exit $?"
+    mkdir $'\xe4'; cd $'\xe4'; k snapshot restore a.db; echo "exit $?"; cd ..; rmdir $'\xe4'`);
+  expect(output.match(/not valid UTF-8[^]*?exit [1-9]/g)).toHaveLength(7);
   expect(output).not.toContain("secret");
 });
 

@@ -105,3 +105,7 @@ test("a mapping that merges itself, an unknown anchor and a fraction are errors"
   expect(() => read("name: *missing")).toThrow("missing");
   expect(() => read("max-txn-ops: 1.5")).toThrow("max-txn-ops must be an integer of at least 0, not 1.5");
 });
+
+test("a line may end in CR alone, as in YAML's specification", () => {
+  expect(read("name: a\rdata-dir: d\r").settings.string("data-dir")).toBe("d");
+});
