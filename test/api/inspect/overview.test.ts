@@ -70,7 +70,7 @@ test("a slow round trip stops being a finding after five minutes", async () => {
   const look = async () => {
     const stream = member.stream(overview, {});
     const response = (await stream.next())!;
-    stream.call.cancel(new RpcError(Code.CANCELLED, "done"));
+    stream.call.cancel(new RpcError(Code.CANCELED, "done"));
     return response;
   };
   peerLatencies.push({ memberId: (await look()).members[0].memberId, seconds });
