@@ -83,7 +83,6 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     checkpointer,
     ask: questions,
     data: bootstrapped.data,
-    askOrigin: (to, invites) => questions.origin(to, invites),
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),
     onFatal,

@@ -203,10 +203,8 @@ export class Lifecycle {
   /** Everything that a timer starts. */
   #stopDuties(): void {
     const { leaseDuties: duties } = this.#parts.serving;
-    const { firstContact } = this.#parts.integrity;
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
     duties.stop();
-    firstContact.stop();
   }
 
   async #stop({ transfersLeadership = false, endMs }: StopOptions): Promise<void> {

@@ -76,7 +76,7 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
       new Promise((resolve) =>
         replica.whenWhole(() => resolve(positioned(keyspace.store, replica.appliedIndex).position))
       ),
-    origin: (inviter) => integrity.firstContact.answer(inviter),
+    origin: (inviter) => integrity.firstContact.report(inviter),
     repair: () => integrity.quarantine.onReport(),
     sendDatabase: (to) => peers.sendDatabase(to),
     isInQuarantine: () => integrity.quarantine.isOn,

@@ -11,7 +11,7 @@ import type { Checkpointer, PositionedSnapshot } from "../database/mod.ts";
 import { agreeWithPeers } from "./agreement.ts";
 import { CorruptionChecks } from "./corruption.ts";
 import { Damage } from "./damage.ts";
-import { FirstContact, type FirstContactParts } from "./first_contact.ts";
+import { FirstContact } from "./first_contact.ts";
 import { hashStore } from "./kv_hash.ts";
 import { Lineage } from "./lineage.ts";
 import { Majority } from "./majority.ts";
@@ -38,10 +38,7 @@ export interface IntegritySubsystem {
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
 }
 
-export function assembleIntegrity(
-  core: Core,
-  links: IntegrityLinks & Pick<FirstContactParts, "askOrigin" | "data">,
-): IntegritySubsystem {
+export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegritySubsystem {
   const parts = sharedParts(core, links);
   const { options, tasks, memberId, directory, settings, lineage } = parts;
   const majority = new Majority(parts);
@@ -56,12 +53,7 @@ export function assembleIntegrity(
     ...parts,
     report: (id) => id === memberId ? quarantine.onReport() : links.ask.repair(id),
   });
-  const firstContact = new FirstContact({
-    ...parts,
-    hashRows: (store, settle) => hashStore(core, store, "hashRows", 0, settle),
-    data: links.data,
-    askOrigin: links.askOrigin,
-  });
+  const firstContact = new FirstContact(parts);
   const start = (): void => {
     const { scrub } = options;
     for (const part of [quarantine, damage, checks]) part.start();

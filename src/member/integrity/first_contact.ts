@@ -8,20 +8,9 @@
  * member until that one has reported the same origin, and marks that do not contradict its own (membership/history.ts).
  * Members that are added later refuse no peer.
  */
-import type { Clock, Timer } from "../../io/clock.ts";
-import type { Logger } from "../../io/log.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
-import {
-  type History,
-  idText,
-  isHistory,
-  isSameHistory,
-  type Membership,
-  type OpenedData,
-} from "../../cluster/membership/mod.ts";
-import type { Store } from "../../state/mvcc/mod.ts";
-import type { KvHashSettle } from "./kv_hash.ts";
-import type { Lineage } from "./lineage.ts";
+import { Repeats } from "../../base/repeats.ts";
+import { type History, idFromText, idText, isHistory, isSameHistory } from "../../cluster/membership/mod.ts";
+import type { IntegrityParts, OriginReport } from "./parts.ts";
 
 /** Between two requests to a peer that has not responded, and to one whose origin differs. */
 const SILENT_RETRY_MS = 100;
@@ -29,68 +18,33 @@ const DIFFERENT_RETRY_MS = 1000;
 /** A difference is logged again after this long. */
 const LOG_INTERVAL_MS = 30_000;
 
-/** What a member reports about its start. On the peer port it is this object as JSON (frozen). */
-export interface OriginReport {
-  /** See LineageRecord. */
-  readonly origin: string;
-  /** Its log has an entry from an elected leader. */
-  readonly hasJoined: boolean;
-  /** Missing in earlier releases. */
-  readonly history?: History | undefined;
-}
-
-export interface FirstContactParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly memberId: bigint;
-  readonly membership: Membership;
-  readonly keyspace: Keyspace;
-  readonly lineage: Lineage;
-  readonly data: OpenedData;
-  /** See OriginReport. */
-  readonly hasJoined: () => boolean;
-  readonly hashRows: (store: Store, settle: KvHashSettle) => void;
-  /** `invites`: the peer should ask this member in return. Undefined: no response. */
-  readonly askOrigin: (to: bigint, invites: boolean) => Promise<OriginReport | "other_program" | undefined>;
-  /** Raises CORRUPT for a member. Resolves to false if the proposal failed. */
-  readonly raiseAlarm: (id: bigint) => Promise<boolean>;
-}
-
 export class FirstContact {
-  readonly #parts: FirstContactParts;
-  readonly #retries = new Map<bigint, Timer>();
+  readonly #parts: IntegrityParts;
   /** Initial members that have not been asked yet, or whose origin differs. */
   readonly #doubted = new Set<bigint>();
   /** Peers that are being asked because they invited it. */
   readonly #inviting = new Set<bigint>();
   readonly #alarmed = new Set<bigint>();
-  readonly #loggedMs = new Map<bigint, number>();
-  #isStopped = false;
+  readonly #repeats = new Repeats(LOG_INTERVAL_MS);
 
-  constructor(parts: FirstContactParts) {
+  constructor(parts: IntegrityParts) {
     this.#parts = parts;
   }
 
   /** Records the origin of a member that has not joined yet. Call it before peers are contacted. Rejects with DiskError. */
   async prepare(): Promise<void> {
-    const { lineage, membership, memberId, hasJoined } = this.#parts;
+    const { tasks, lineage, peerIds, hasJoined } = this.#parts;
     if (!hasJoined()) {
-      const others = membership.list().map(({ id }) => id).filter((id) => id !== memberId);
+      const others = peerIds().map(idText);
       const origin = others.length === 0 ? "" : await this.#describeState();
-      if (this.#isStopped) return;
+      if (tasks.isStopped) return;
       await lineage.update(() => ({ origin, unverified: others, hasAgreed: false }));
     }
-    for (const id of lineage.record.unverified) this.#doubted.add(id);
+    for (const id of lineage.record.unverified.flatMap((text) => idFromText(text) ?? [])) this.#doubted.add(id);
   }
 
   start(): void {
-    for (const id of this.#parts.lineage.record.unverified) void this.#verify(id);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    for (const timer of this.#retries.values()) timer.cancel();
-    this.#retries.clear();
+    for (const id of [...this.#doubted]) this.#parts.tasks.run(() => this.#verify(id));
   }
 
   /** Whether Raft messages may be exchanged with this peer. */
@@ -102,7 +56,7 @@ export class FirstContact {
       if (isAlone && !data.standing().isChanging) return false;
     }
     if (unverified.length === 0) return true;
-    if (unverified.includes(id)) return false;
+    if (unverified.includes(idText(id))) return false;
     // A member that was added later holds a copy of the data of some initial member, which may be one that differs.
     return hasJoined() || membership.get(id) !== undefined || this.#doubted.size === 0;
   }
@@ -111,7 +65,7 @@ export class FirstContact {
    * Responds to a peer. An initial member invites this one to ask in return, so that one that has verified it before also notices
    * the difference, and learns it from the peer's own address and not from an unauthenticated request.
    */
-  answer(inviter: bigint | undefined): OriginReport {
+  report(inviter: bigint | undefined): OriginReport {
     const { lineage, membership, hasJoined } = this.#parts;
     if (inviter !== undefined && membership.get(inviter) !== undefined && !this.#inviting.has(inviter)) {
       this.#inviting.add(inviter);
@@ -122,9 +76,9 @@ export class FirstContact {
 
   /** Leaves out what may differ between copies of one state, such as the remaining TTLs of leases. */
   async #describeState(): Promise<string> {
-    const { keyspace: { store, lessor, auth }, hashRows } = this.#parts;
+    const { keyspace: { store, lessor, auth }, rowsHash } = this.#parts;
     if (store.revision <= 1 && lessor.leaseCount === 0 && auth.revision <= 1) return "";
-    const rows = await new Promise<Parameters<KvHashSettle>[0]>((resolve) => hashRows(store, resolve));
+    const rows = await rowsHash(store);
     if (rows === undefined) throw new Error("the restored state changed while it was being hashed");
     return `revision ${store.revision}, hash ${rows.hash}, compact revision ${Math.max(0, store.compactRevision)}, ` +
       `auth revision ${Math.max(1, auth.revision)}, ${lessor.leaseCount} leases`;
@@ -132,20 +86,19 @@ export class FirstContact {
 
   /** Asks an initial member until its origin is the same, or it is removed. */
   async #verify(id: bigint): Promise<void> {
-    const { clock, lineage, membership } = this.#parts;
-    const isDifferent = membership.isRemoved(id)
-      ? await this.#accept(id).then(() => false)
-      : await this.#compare(id, true);
-    if (this.#isStopped || !lineage.record.unverified.includes(id)) return;
-    this.#retries.set(id, clock.after(isDifferent ? DIFFERENT_RETRY_MS : SILENT_RETRY_MS, () => void this.#verify(id)));
+    const { tasks, lineage, membership } = this.#parts;
+    while (lineage.record.unverified.includes(idText(id))) {
+      const isDifferent = membership.isRemoved(id) ? await this.#accept(id) : await this.#compare(id, true);
+      await tasks.sleep(isDifferent === true ? DIFFERENT_RETRY_MS : SILENT_RETRY_MS);
+    }
   }
 
   /** Returns true if the peer's origin differs. */
   async #compare(id: bigint, invites: boolean): Promise<boolean> {
-    const { askOrigin, hasJoined, lineage, data } = this.#parts;
+    const { tasks, ask, hasJoined, lineage, data } = this.#parts;
     const hadJoined = hasJoined();
-    const report = await askOrigin(id, invites);
-    if (this.#isStopped) return false;
+    const report = await ask.origin(id, invites);
+    if (tasks.isStopped) return false;
     // etcd and older releases report no origin. They are compared by their hashes later.
     // Before either has joined, a member may still be restored again.
     const isAlike = ({ origin, history, hasJoined }: OriginReport): boolean =>
@@ -170,7 +123,7 @@ export class FirstContact {
           history: { ...history, marks: { ...history.marks, [idText(id)]: mark } },
         }));
       }
-      await lineage.update(({ unverified }) => ({ unverified: unverified.filter((other) => other !== id) }));
+      await lineage.update(({ unverified }) => ({ unverified: unverified.filter((other) => other !== idText(id)) }));
     } catch (error) {
       log.warn("cannot record that a peer was verified; retrying", { "error": (error as Error).message });
     }
@@ -188,10 +141,8 @@ export class FirstContact {
   }
 
   #logDifference(id: bigint, { origin }: OriginReport): void {
-    const { clock, log, lineage } = this.#parts;
-    const nowMs = clock.monotonicMs();
-    if (nowMs - (this.#loggedMs.get(id) ?? -Infinity) < LOG_INTERVAL_MS) return;
-    this.#loggedMs.set(id, nowMs);
+    const { nowMs, log, lineage } = this.#parts;
+    if (!this.#repeats.isDue(idText(id), nowMs())) return;
     log.error(
       "this member and a peer started from different data, so they do not replicate to each other and neither is " +
         "overwritten; restore the same snapshot on every member, or remove the member with the unwanted data and add it " +

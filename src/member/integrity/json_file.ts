@@ -4,8 +4,6 @@ import { writeAtomically } from "../../io/atomic_file.ts";
 import type { Disk } from "../../io/disk.ts";
 import { TEMPORARY_PREFIX } from "../../storage/database.ts";
 
-const SIZE_MAX = 4096;
-
 /** Returns undefined unless the text is a JSON object. */
 export function parseObject(text: string): Record<string, unknown> | undefined {
   try {
@@ -16,11 +14,13 @@ export function parseObject(text: string): Record<string, unknown> | undefined {
   }
 }
 
-/** Returns undefined unless the file holds a JSON object. Rejects with DiskError. */
+/** Returns undefined unless the file exists and holds a JSON object. Rejects with DiskError. */
 export async function readJsonFile(disk: Disk, path: string): Promise<Record<string, unknown> | undefined> {
+  const stat = await disk.stat(path);
+  if (stat === undefined) return undefined;
   const file = await disk.open(path);
   try {
-    const bytes = new Uint8Array(SIZE_MAX);
+    const bytes = new Uint8Array(stat.size);
     return parseObject(utf8Text(bytes.subarray(0, await file.read(bytes, 0))));
   } finally {
     await file.close();
@@ -31,4 +31,33 @@ export async function readJsonFile(disk: Disk, path: string): Promise<Record<str
 export function writeJsonFile(disk: Disk, directory: string, name: string, value: object): Promise<void> {
   const content = utf8(`${JSON.stringify(value)}\n`);
   return writeAtomically(disk, `${directory}/${name}`, `${directory}/${TEMPORARY_PREFIX}-${name}`, content);
+}
+
+/** A record whose changes take effect only once they are durable. */
+export class RecordFile<Fields extends object> {
+  readonly #write: (record: Fields) => Promise<void>;
+  #writing: Promise<void> = Promise.resolve();
+  /** What is durable. */
+  record: Fields;
+
+  constructor(disk: Disk, directory: string, name: string, record: Fields) {
+    this.#write = (record) => writeJsonFile(disk, directory, name, record);
+    this.record = record;
+  }
+
+  /** Applies `change` after all earlier updates, and writes the file if the record differs. Rejects with DiskError. */
+  update(change: (record: Fields) => Partial<Fields>): Promise<void> {
+    const written = this.#writing.then(async () => {
+      const record = { ...this.record, ...change(this.record) };
+      if (JSON.stringify(record) !== JSON.stringify(this.record)) await this.#write(record);
+      this.record = record;
+    });
+    this.#writing = written.catch(() => {});
+    return written;
+  }
+
+  /** Resolves when no write is in progress. */
+  settled(): Promise<void> {
+    return this.#writing;
+  }
 }

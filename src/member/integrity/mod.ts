@@ -30,10 +30,10 @@
 
 export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";
 export { CorruptionError } from "./corruption.ts";
-export { asOriginReport, type OriginReport } from "./first_contact.ts";
-export { parseObject, writeJsonFile } from "./json_file.ts";
+export { asOriginReport } from "./first_contact.ts";
+export { parseObject, readJsonFile, RecordFile } from "./json_file.ts";
 export { hashStore, type KvHashError, type KvHashSettle } from "./kv_hash.ts";
-export type { KvHash, PeerHashError, RepairResponse } from "./parts.ts";
+export type { KvHash, OriginReport, PeerHashError, RepairResponse } from "./parts.ts";
 export { asPosition, type Position, positioned } from "./position.ts";
 export { readQuarantine } from "./quarantine_record.ts";
 export { type HashSettle, hashWhole } from "./state_hash.ts";

@@ -1,4 +1,5 @@
 /** What the classes of this folder work with. `assemble.ts` gives all of them the same object. */
+import type { History, OpenedData } from "../../cluster/membership/mod.ts";
 import type { KeyValueHash, Store } from "../../state/mvcc/mod.ts";
 import type { Core, CorruptionOptions } from "../core/mod.ts";
 import type { Checkpointer } from "../database/mod.ts";
@@ -17,11 +18,22 @@ export type PeerHashError = Exclude<KvHashError, "unreadable"> | "cluster_id_mis
 /** A member's response to the report that its data differs. "refused": it cannot repair itself; "unknown": report it again. */
 export type RepairResponse = "accepted" | "refused" | "unknown";
 
+/** What a member reports about its start. On the peer port it is this object as JSON (frozen). */
+export interface OriginReport {
+  /** See LineageRecord. */
+  readonly origin: string;
+  readonly hasJoined: boolean;
+  /** Missing in earlier releases. */
+  readonly history?: History | undefined;
+}
+
 /** Requests to peers. None rejects; "other_program" comes from a member that runs etcd. */
 export interface IntegrityRequests {
   hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError>;
   hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program">;
   position(to: bigint): Promise<Position | undefined>;
+  /** `invites`: the peer should ask this member in return. */
+  origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined>;
   repair(to: bigint): Promise<RepairResponse>;
   /** Has a peer send its database. Resolves to the index of the last entry in it, or to why it did not arrive. */
   database(from: bigint): Promise<number | string>;
@@ -30,6 +42,7 @@ export interface IntegrityRequests {
 /** Calls into the parts of the member that are assembled later. */
 export interface IntegrityLinks {
   readonly checkpointer: Checkpointer;
+  readonly data: OpenedData;
   readonly ask: IntegrityRequests;
   /** Whether a peer can be reached now. */
   readonly isActive: (id: bigint) => boolean;
