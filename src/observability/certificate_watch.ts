@@ -1,7 +1,7 @@
 /** Tells operators in time which certificates end soon: in the log, as a metric, and in the report of /readyz. */
 
 import { CERTIFICATE_WARNING_DAYS } from "../base/thresholds.ts";
-import type { Clock, Timer } from "../io/clock.ts";
+import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import type { Expiry } from "../transport/tls/mod.ts";
 import { gauge, type Metric } from "./prometheus/mod.ts";
@@ -9,6 +9,7 @@ import { gauge, type Metric } from "./prometheus/mod.ts";
 const DAY_MS = 86_400_000;
 
 export interface CertificateWatchParts {
+  /** Its timer is never canceled: pass a TaskGroup. */
   readonly clock: Clock;
   readonly log: Logger;
   /** All certificates in force. Asked anew each time, because files change. */
@@ -17,16 +18,11 @@ export interface CertificateWatchParts {
 
 export class CertificateWatch {
   readonly #parts: CertificateWatchParts;
-  readonly #timer: Timer;
 
   constructor(parts: CertificateWatchParts) {
     this.#parts = parts;
     this.#warn();
-    this.#timer = parts.clock.every(DAY_MS, () => this.#warn());
-  }
-
-  stop(): void {
-    this.#timer.cancel();
+    parts.clock.every(DAY_MS, () => this.#warn());
   }
 
   /** The metrics of all certificates; empty without TLS. */

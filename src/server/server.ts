@@ -6,6 +6,8 @@ import { ApiFigures, ClusterEvents, serviceDescriptors, services, withoutChanges
 import { Budget } from "../transport/admission/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer, OwnCentral } from "../http/mod.ts";
+import { sleep } from "../io/clock.ts";
+import { TaskGroup } from "../io/tasks.ts";
 import type { Method } from "../transport/rpc/call/mod.ts";
 import {
   descriptorLimit,
@@ -44,7 +46,7 @@ import { consoleFiles, consoleSetting } from "./console_page.ts";
 import { connectionsFor } from "./descriptors.ts";
 import { Fronts } from "./fronts/mod.ts";
 import { clusterOrigin } from "./initial_cluster.ts";
-import { type ClusterCheck, type Promotion, startClusterCheck, startPromotion } from "./join/mod.ts";
+import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { debugOptions, operationsOptions, type OperationsParts } from "./operations.ts";
 import { PeerPort } from "./peer_port.ts";
@@ -71,30 +73,41 @@ const STOP_MS = 1400;
 /** Resolves when clients are served; rejects, with everything closed again, if that cannot be. */
 export async function startServer(config: Config, log: ProcessLogger, live: LiveConfig): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
-  const authentication = new AuthenticationSetup({ clock: systemClock, log, config, environment: process.env });
+  const tasks = new TaskGroup(systemClock);
+  const authentication = new AuthenticationSetup({ tasks, log, config, environment: process.env });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && new HandshakeAudit(audit, systemClock).onRefused;
   const security = await openSecurity(config, log, onHandshakeRefused);
   const tracing = await startTracing(config, log);
   const writeAudit = () => audit?.writeNow();
   if (audit !== undefined) process.on("exit", writeAudit);
-  /** With `--cluster-peers` the process outlives a removed member, and must not keep its state in memory. */
-  const release = (): void => {
-    process.off("exit", writeAudit);
-    security.client?.close();
-    security.peer.close();
-  };
   // Sockets first: a port in use is found before the data directory is touched.
   const peers = await PeerPort.open(config, security.peer, log);
   let front: ClientPort | undefined;
   let monitoring: OperationsServer | undefined;
   let member: Member | undefined;
-  let certificates: CertificateWatch | undefined;
-  let events: ClusterEvents | undefined;
   let doors: Doors | undefined;
   let backup: BackupProcess | undefined;
-  let joined: ClusterCheck | undefined;
   let pilot: Pilot | undefined;
+  /** After a failed start, too. Calls in progress get `drainMs`, and the member's last checkpoint may last until `endMs`. */
+  const close = async (drainMs: number, endMs: number): Promise<void> => {
+    await Promise.all([front?.stop(drainMs), monitoring?.stop(drainMs)]);
+    // No write is acknowledged after this point. The wait for the backup does not shorten the member's last checkpoint.
+    const drainedMs = systemClock.monotonicMs();
+    await backup?.stop();
+    try {
+      await member?.stop({ endMs: endMs + systemClock.monotonicMs() - drainedMs });
+    } finally {
+      await peers.close();
+      await tracing?.stop();
+      await audit?.stop(AUDIT_STOP_MS);
+      // With `--cluster-peers` the process outlives a removed member, and must not keep its state in memory.
+      process.off("exit", writeAudit);
+      security.client?.close();
+      security.peer.close();
+    }
+  };
+  tasks.onStop(() => pilot?.stop());
   try {
     front = await openFront(config, security.client, log, onHandshakeRefused);
     monitoring = await OperationsServer.open({
@@ -136,13 +149,9 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       checkFounding: () => authentication.checkFounding(),
     });
     await pilot?.steer(member, onFailure);
-    joined = config.join && await startClusterCheck(config.join, { clock: systemClock, log, member, onFailure });
-    events = new ClusterEvents(member, systemClock, (id) => peers.transport.statistics.of(id).isActive);
-    certificates = new CertificateWatch({
-      clock: systemClock,
-      log,
-      expiries,
-    });
+    const joined = config.join && await startClusterCheck(config.join, { tasks, log, member, onFailure });
+    const events = new ClusterEvents(member, tasks, (id) => peers.transport.statistics.of(id).isActive);
+    const certificates = new CertificateWatch({ clock: tasks, log, expiries });
     if (config.backup !== undefined) backup = await backUp(config, config.backup, member, log);
     const served = { config, live, log, member, front, peers, certificates, events, tracing, audit, backup };
     doors = makeDoors({ ...served, pilot, authentication });
@@ -156,33 +165,27 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     const watched = { clock: systemClock, log, member, peers: peers.transport.statistics };
     await awaitQuorum(watched, ready, (reason) => front!.reportWaiting(reason, pilot && waitingPage(reason)));
     if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
+    serve(served, doors);
+    log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });
+    // Also after a restart: a member that was to have a vote may have been interrupted before it had one.
+    if (config.join?.isVoter && member.isLearner) await startPromotion(config.join, { tasks, log, member });
   } catch (error) {
-    pilot?.stop();
-    await Promise.all([front?.stop(0), monitoring?.stop(0)]);
-    certificates?.stop();
-    events?.stop();
-    joined?.stop();
-    authentication.stop();
-    await backup?.stop();
+    tasks.stop();
     // The first error is the reason of the failure. A second one while closing would only hide it.
-    await member?.stop().catch(() => {});
-    await peers.close();
-    await audit?.stop(AUDIT_STOP_MS);
-    release();
+    await close(0, systemClock.monotonicMs() + STOP_MS).catch(() => {});
     throw error;
   }
-  const running = { config, live, log, member, front, monitoring, peers, certificates, events, tracing, audit, backup };
-  serve(running, doors);
-  log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });
-  const promotion = await promote(config, member, log);
-  let stopping: Promise<void> | undefined;
-  const stop = () => {
-    pilot?.stop();
-    promotion?.stop();
-    joined?.stop();
-    authentication.stop();
-    return stopAll(running).then(release);
+  const stop = async (): Promise<void> => {
+    const fields = { name: config.name, "data-dir": config.dataDir, ...urlFields(config) };
+    const endMs = systemClock.monotonicMs() + STOP_MS;
+    tasks.stop();
+    log.info("closing etcd server", fields);
+    // The leadership first, while clients are still served: they then find a new leader when they are turned away.
+    await Promise.race([member.handOver(), sleep(systemClock, HANDOVER_MS)]);
+    await close(DRAIN_MS, endMs);
+    log.info("closed etcd server", fields);
   };
+  let stopping: Promise<void> | undefined;
   return { failure, stop: () => stopping ??= stop() };
 }
 
@@ -192,33 +195,12 @@ interface Running {
   readonly log: ProcessLogger;
   readonly member: Member;
   readonly front: ClientPort;
-  readonly monitoring: OperationsServer;
   readonly peers: PeerPort;
   readonly certificates: CertificateWatch;
   readonly events: ClusterEvents;
   readonly tracing: Tracing | undefined;
   readonly audit: AuditTrail | undefined;
   readonly backup: BackupProcess | undefined;
-}
-
-/** The leadership first, while clients are still answered: then they find a new leader when they are turned away. */
-async function stopAll(running: Running): Promise<void> {
-  const { config, log, member, front, monitoring, peers, certificates, events, tracing, audit, backup } = running;
-  const fields = { name: config.name, "data-dir": config.dataDir, ...urlFields(config) };
-  log.info("closing etcd server", fields);
-  const endMs = systemClock.monotonicMs() + STOP_MS;
-  await Promise.race([member.handOver(), delay(HANDOVER_MS)]);
-  await Promise.all([front.stop(DRAIN_MS), monitoring.stop(DRAIN_MS)]);
-  // No write is acknowledged after this point. The wait for the backup does not shorten the member's last checkpoint.
-  const drainedMs = systemClock.monotonicMs();
-  await backup?.stop();
-  await member.stop({ endMs: endMs + systemClock.monotonicMs() - drainedMs });
-  await peers.close();
-  certificates.stop();
-  events.stop();
-  await tracing?.stop();
-  await audit?.stop(AUDIT_STOP_MS);
-  log.info("closed etcd server", fields);
 }
 
 function urlFields(config: Config) {
@@ -230,10 +212,6 @@ function urlFields(config: Config) {
     "listen-client-urls": texts(config.listenClientUrls),
     "listen-metrics-urls": texts(config.listenMetricsUrls),
   };
-}
-
-function delay(ms: number): Promise<void> {
-  return new Promise((resolve) => systemClock.after(ms, resolve));
 }
 
 type ClientPort = ClientServer | Fronts;
@@ -255,12 +233,6 @@ function openFront(
     budget,
     onConnectionRefused: () => tellConnectionRefused(budget, log),
   });
-}
-
-/** Also after a restart: a member that was to have a vote may have been interrupted before it had one. */
-async function promote({ join }: Config, member: Member, log: ProcessLogger): Promise<Promotion | undefined> {
-  if (join === undefined || !join.isVoter || !member.isLearner) return undefined;
-  return await startPromotion(join, { clock: systemClock, log, member });
 }
 
 function backUp(config: Config, settings: BackupSettings, member: Member, log: ProcessLogger): Promise<BackupProcess> {
@@ -368,7 +340,7 @@ interface Doors {
   readonly debug: DebugOptions;
 }
 
-function makeDoors(parts: Omit<Running, "monitoring"> & Pick<OperationsParts, "pilot" | "authentication">): Doors {
+function makeDoors(parts: Running & Pick<OperationsParts, "pilot" | "authentication">): Doors {
   const { config, live, log, member, front, peers, tracing, audit } = parts;
   const api = new ApiFigures();
   const methods = services(member, {

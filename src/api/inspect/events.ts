@@ -1,7 +1,7 @@
 /** Recent events of the cluster, as this member has seen them since it started. */
 
 import { Severity } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Member } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 
@@ -34,21 +34,17 @@ export class ClusterEvents {
   readonly #member: Member;
   readonly #clock: Clock;
   readonly #isConnected: (id: bigint) => boolean;
-  readonly #timer: Timer;
   readonly #events: ClusterEvent[] = [];
   #view: View;
 
+  /** The timer is never canceled: `clock` is a TaskGroup. */
   constructor(member: Member, clock: Clock, isConnected: (id: bigint) => boolean) {
     this.#member = member;
     this.#clock = clock;
     this.#isConnected = isConnected;
     this.#add(`${member.name} started`);
     this.#view = { ...this.#viewNow(), leader: 0n, alarms: new Map() };
-    this.#timer = clock.every(LOOK_INTERVAL_MS, () => this.#look());
-  }
-
-  stop(): void {
-    this.#timer.cancel();
+    clock.every(LOOK_INTERVAL_MS, () => this.#look());
   }
 
   /** The newest first. */

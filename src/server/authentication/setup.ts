@@ -1,5 +1,5 @@
 import type { Config, Environment } from "../../config/mod.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Declarations, type Member, Provisioner, type ProvisioningReport } from "../../member/mod.ts";
 import { hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
@@ -13,7 +13,7 @@ const WARNING_INTERVAL_MS = 30_000;
 const NOTHING: Declarations = { roles: [], users: [] };
 
 export interface AuthenticationParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly environment: Environment;
   readonly config: Pick<Config, "secretFile" | "isAdoptingSecret" | "authUsersFile">;
@@ -26,8 +26,6 @@ export class AuthenticationSetup {
   #applied: Declarations | undefined;
   #lastError = "";
   #isPartlyApplied = false;
-  #timer: Timer | undefined;
-  #isStopped = false;
 
   constructor(parts: AuthenticationParts) {
     this.#parts = parts;
@@ -71,17 +69,12 @@ export class AuthenticationSetup {
         remedy: "give the clients users, add the user root with the role root, then run: keelson auth enable",
       });
     }
-    if (this.#file !== undefined) void this.#poll(this.#file, provisioner);
+    if (this.#file !== undefined) this.#parts.tasks.run(() => this.#poll(this.#file!, provisioner));
   }
 
   /** The users file, or a part of it, cannot be applied at present. Undefined without such a file. */
   get isFileFailing(): boolean | undefined {
     return this.#file && (this.#lastError !== "" || this.#isPartlyApplied);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
   }
 
   /** With a secret, root is identified by a certificate. */
@@ -112,27 +105,27 @@ export class AuthenticationSetup {
 
   /** Tries for as long as it takes, like the wait for a quorum: the alternative would be to serve without protection. */
   async #secure(provisioner: Provisioner): Promise<void> {
-    const { clock, log, environment } = this.#parts;
+    const { tasks, log, environment } = this.#parts;
     const password = readRootPassword(environment);
-    let warningDueMs = clock.monotonicMs() + POLL_MS;
+    let warningDueMs = tasks.monotonicMs() + POLL_MS;
     while (!provisioner.wasEverEnabled) {
-      if (this.#isStopped) throw new Error("the member is stopped");
+      tasks.throwIfStopped();
       try {
         const report = await provisioner.enableOnce(this.#lastRead ?? NOTHING, password);
         // The first poll checks the file again, and reports what else there is to say about it.
         this.#report({ ...report, problems: [], extras: [] });
       } catch (error) {
-        if (clock.monotonicMs() >= warningDueMs) {
-          warningDueMs = clock.monotonicMs() + WARNING_INTERVAL_MS;
+        if (tasks.monotonicMs() >= warningDueMs) {
+          warningDueMs = tasks.monotonicMs() + WARNING_INTERVAL_MS;
           log.warn("waiting for authentication to be enabled before serving clients", { error });
         }
-        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+        await tasks.sleep(RETRY_MS);
       }
     }
   }
 
   async #poll(file: UsersFile, provisioner: Provisioner): Promise<void> {
-    const { clock, log } = this.#parts;
+    const { tasks, log } = this.#parts;
     try {
       const previous = this.#lastRead;
       const declared = this.#lastRead = file.read();
@@ -143,12 +136,12 @@ export class AuthenticationSetup {
       this.#lastError = "";
     } catch (error) {
       const { message } = error as Error;
-      if (message !== this.#lastError && !this.#isStopped) {
+      if (message !== this.#lastError && !tasks.isStopped) {
         log.error("cannot apply --auth-users-file; will try again", { error });
       }
       this.#lastError = message;
     }
-    if (!this.#isStopped) this.#timer = clock.after(POLL_MS, () => void this.#poll(file, provisioner));
+    tasks.after(POLL_MS, () => void this.#poll(file, provisioner));
   }
 
   #report({ changes, problems, extras }: ProvisioningReport): void {

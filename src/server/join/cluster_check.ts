@@ -7,8 +7,9 @@
  * a response, and the check continues in the background.
  */
 
+import { Backoff } from "../../base/backoff.ts";
 import { EtcdError } from "../../client/mod.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { JoiningError } from "../../member/mod.ts";
 import { type ClusterMember, idText } from "../../cluster/membership/mod.ts";
@@ -22,7 +23,7 @@ const RETRY_MS = 500;
 const RETRY_MS_MAX = 30_000;
 
 export interface ClusterCheckParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly endpoints: readonly string[];
   /** Throws a CommandError. */
@@ -42,11 +43,10 @@ export class ClusterCheck {
   readonly firstAttempt: Promise<void>;
   readonly #parts: ClusterCheckParts;
   readonly #open = new Set<RunningCluster>();
-  readonly #startTimer: Timer;
+  /** Stops when the check has its result. */
+  readonly #tasks: TaskGroup;
   readonly #allowStart: () => void;
-  #retryTimer: Timer | undefined;
   #hasStarted = false;
-  #isStopped = false;
   /** The newest response from another cluster. */
   #foreign: Response | undefined;
 
@@ -55,31 +55,28 @@ export class ClusterCheck {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.firstAttempt = promise;
     this.#allowStart = resolve;
-    this.#startTimer = parts.clock.after(START_WAIT_MS, () => this.#conclude());
-    void this.#attempt(RETRY_MS);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#startTimer.cancel();
-    this.#retryTimer?.cancel();
-    for (const cluster of this.#open) cluster.close();
-    this.#open.clear();
+    const tasks = this.#tasks = new TaskGroup(parts.tasks);
+    parts.tasks.onStop(() => tasks.stop());
+    tasks.onStop(() => this.#open.forEach((cluster) => this.#open.delete(cluster) && cluster.close()));
+    tasks.after(START_WAIT_MS, () => this.#hasStarted || this.#conclude());
+    tasks.run(async () => {
+      for (const backoff = new Backoff(RETRY_MS, RETRY_MS_MAX);; await tasks.sleep(backoff.next())) {
+        await this.#attempt();
+      }
+    });
   }
 
   /** One endpoint of this member's cluster is enough: the address of another may have been reused. */
-  async #attempt(retryMs: number): Promise<void> {
-    const { clock, endpoints, member } = this.#parts;
+  async #attempt(): Promise<void> {
+    const { endpoints, member } = this.#parts;
     await Promise.all(endpoints.map(async (endpoint) => {
       const clusterId = await this.#ask(endpoint);
       if (clusterId === member.clusterId) {
-        this.stop();
+        this.#tasks.stop();
         this.#allowStart();
       } else if (clusterId !== undefined) this.#foreign = { endpoint, clusterId };
     }));
-    if (!this.#isStopped) this.#conclude();
-    if (this.#isStopped) return;
-    this.#retryTimer = clock.after(retryMs, () => void this.#attempt(Math.min(2 * retryMs, RETRY_MS_MAX)));
+    if (!this.#tasks.isStopped) this.#conclude();
   }
 
   /** The request is linearizable, so a leftover member without a quorum does not count as a cluster. */
@@ -101,14 +98,13 @@ export class ClusterCheck {
   #conclude(): void {
     const { log, member, endpoints, onFailure } = this.#parts;
     if (this.#foreign !== undefined) {
-      this.stop();
+      this.#tasks.stop();
       const error = mismatch(member.clusterId, this.#foreign);
       // Stopping a serving member could cost a working cluster its quorum.
       if (this.#hasStarted && member.members.length > 1) log.error("--join names another cluster", { error });
       else onFailure(error);
     } else if (!this.#hasStarted) {
       this.#hasStarted = true;
-      this.#startTimer.cancel();
       const level = member.members.length === 1 ? "warn" : "info";
       log[level](
         "cannot verify yet that the data directory belongs to the cluster at --join; retrying in the background",

@@ -18,8 +18,6 @@ import type { JoinParts } from "./join.ts";
 import type { Promotion, PromotionParts } from "./promotion.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
-export type { ClusterCheck, Promotion };
-
 /** Comes to the cluster that the settings name. Rejects with a JoiningError that says what to do. */
 export async function joinCluster(
   settings: JoinSettings,

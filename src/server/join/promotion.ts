@@ -1,13 +1,13 @@
 import { JOIN_RETRY_MS } from "./limits.ts";
 import { EtcdError } from "../../client/mod.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ClusterMember } from "../../cluster/membership/mod.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
 import type { RunningCluster } from "./cluster.ts";
 
 export interface PromotionParts {
-  readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly log: Logger;
   /** Client URLs; undefined: those that the operator gave. Throws a CommandError. */
   readonly reach: (endpoints: readonly string[] | undefined) => RunningCluster;
@@ -32,36 +32,28 @@ export class Promotion {
   readonly #parts: PromotionParts;
   #cluster: RunningCluster | undefined;
   #asksLeader = true;
-  #timer: Timer | undefined;
-  #isStopped = false;
   #said = "";
 
   constructor(parts: PromotionParts) {
     this.#parts = parts;
-    void this.#ask();
+    parts.tasks.onStop(() => this.#cluster?.close());
+    parts.tasks.run(() => this.#run());
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+  async #run(): Promise<void> {
+    const { tasks, log, member } = this.#parts;
+    for (; member.isLearner; await tasks.sleep(JOIN_RETRY_MS)) {
+      try {
+        this.#cluster ??= this.#reach();
+        await this.#cluster.promote(member.id);
+      } catch (error) {
+        if (tasks.isStopped || (!(error instanceof EtcdError) && !(error instanceof CommandError))) throw error;
+        if (!(error instanceof EtcdError) || error.code !== NOT_READY) await this.#turn(error);
+      }
+    }
+    log.info("this member has a vote");
     this.#cluster?.close();
-  }
-
-  async #ask(): Promise<void> {
-    const { clock, log, member } = this.#parts;
-    if (!member.isLearner) {
-      log.info("this member has a vote");
-      return this.stop();
-    }
-    try {
-      this.#cluster ??= this.#reach();
-      await this.#cluster.promote(member.id);
-    } catch (error) {
-      if (!(error instanceof EtcdError) && !(error instanceof CommandError)) throw error;
-      if (this.#isStopped) return;
-      if (!(error instanceof EtcdError) || error.code !== NOT_READY) await this.#turn(error);
-    }
-    if (!this.#isStopped) this.#timer = clock.after(JOIN_RETRY_MS, () => void this.#ask());
+    this.#cluster = undefined;
   }
 
   #reach(): RunningCluster {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { ClusterEvents } from "../../../src/api/mod.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -9,7 +10,8 @@ test("changes of leader, members, connections and alarms are listed, the newest 
   const alarms: { name: string; memberId: bigint }[] = [];
   const member = { id: 1n, name: "a", members: [a], raftStatus: { leader: 1n, term: 2 }, facade: { alarms } };
   let isConnected = false;
-  const events = new ClusterEvents(member as unknown as Member, owner.clock, () => isConnected);
+  const tasks = new TaskGroup(owner.clock);
+  const events = new ClusterEvents(member as unknown as Member, tasks, () => isConnected);
   const story: [() => unknown, string][] = [
     [() => {}, "a is the leader in term 2"],
     [() => member.members.push(b), "b was added as a learner"],
@@ -27,6 +29,6 @@ test("changes of leader, members, connections and alarms are listed, the newest 
     await owner.clock.advance(300);
   }
   expect(events.recent().map(({ text }) => text).reverse()).toEqual(["a started", ...story.map(([, text]) => text)]);
-  events.stop();
+  tasks.stop();
   await owner.stop();
 });

@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -46,8 +47,9 @@ function declare(text: string = USERS, password: string = "hers"): { authUsersFi
 function begin(server: { member: Member; clock: SimulatedClock }, settings: object, environment: Environment = {}) {
   const log = new RecordingLog();
   const config = { secretFile: "", isAdoptingSecret: false, authUsersFile: "", ...settings };
-  const setup = new AuthenticationSetup({ clock: server.clock, log, environment, config });
-  return { log, setup, started: setup.start(server.member) };
+  const tasks = new TaskGroup(server.clock);
+  const setup = new AuthenticationSetup({ tasks, log, environment, config });
+  return { log, setup, tasks, started: setup.start(server.member) };
 }
 
 async function run(server: TestMember, settings: object, environment: Environment = {}): Promise<RecordingLog> {
@@ -72,11 +74,11 @@ test("after a power failure at any step, the next start completes the setup", as
   for (let revision = 1, isComplete = false; !isComplete; revision++) {
     const first = await startMember();
     const { auth } = first.member.keyspace;
-    const { setup, started } = begin(first, settings, environment);
+    const { tasks, started } = begin(first, settings, environment);
     started.catch(() => {});
     while (auth.revision < revision && !auth.isEnabled) await first.clock.turn();
     isComplete = auth.isEnabled;
-    setup.stop();
+    tasks.stop();
     const second = await startMember({ disk: first.disk.crash({ seed: revision }) });
     await run(second, settings, environment);
     expect(await second.errorOf(KV.method.put, PUT)).toContain("user name is empty");
@@ -90,9 +92,9 @@ test("three members that set up at once each wait until it is enabled", async ()
   await cluster.ready();
   const settings = { ...SECRET, ...declare() };
   await cluster.wait(Promise.all(cluster.machines.map(async ({ running: member }) => {
-    const { setup, started } = begin({ member, clock: cluster.clock }, settings);
+    const { tasks, started } = begin({ member, clock: cluster.clock }, settings);
     await started;
-    setup.stop();
+    tasks.stop();
     const { auth } = member.keyspace;
     expect([auth.isEnabled, auth.userNames(), auth.hasRole("ann", "app")]).toEqual([true, ["ann", "root"], true]);
   })));
@@ -156,7 +158,12 @@ test("the file is followed: only differences are written, nothing is deleted, an
 test("status warns of a file that cannot be applied, whole or in part, until it is corrected", async () => {
   const server = await startMember();
   const config = { secretFile: "secret", isAdoptingSecret: false, ...declare() };
-  const setup = new AuthenticationSetup({ clock: server.clock, log: new RecordingLog(), environment: {}, config });
+  const setup = new AuthenticationSetup({
+    tasks: new TaskGroup(server.clock),
+    log: new RecordingLog(),
+    environment: {},
+    config,
+  });
   const starting = setup.start(server.member);
   await server.clock.advance(2500);
   await starting;

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { RunningCluster } from "../../../src/server/join/cluster.ts";
 import { ClusterCheck } from "../../../src/server/join/cluster_check.ts";
@@ -28,7 +29,14 @@ async function check(endpoints: Record<string, Endpoint>, memberCount = 1) {
   };
   const member = { clusterId: OWN, members: new Array<ClusterMember>(memberCount) };
   const onFailure = ({ message }: Error) => void (seen.failure = message);
-  const running = new ClusterCheck({ clock, log, endpoints: Object.keys(endpoints), reach, member, onFailure });
+  const running = new ClusterCheck({
+    tasks: new TaskGroup(clock),
+    log,
+    endpoints: Object.keys(endpoints),
+    reach,
+    member,
+    onFailure,
+  });
   void running.firstAttempt.then(() => seen.isServing = true);
   await clock.advance(2100);
   return { seen, clock, log };

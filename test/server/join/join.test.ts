@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { EtcdError, type StatusName } from "../../../src/client/mod.ts";
 import type { RunningCluster } from "../../../src/server/join/cluster.ts";
 import { joinCluster, type JoinParts } from "../../../src/server/join/join.ts";
@@ -181,14 +182,15 @@ test("a learner asks for its vote until it has one, and says once why it has non
     asked.push(endpoints);
     return cluster;
   };
-  const promotion = new Promotion({ clock, log, reach, member: own });
+  const tasks = new TaskGroup(clock);
+  new Promotion({ tasks, log, reach, member: own });
   await clock.advance(10_000);
   expect(own.isLearner).toBe(false);
   expect(log.with("still a learner").map(({ fields }) => fields["reason"])).toEqual(["etcdserver: permission denied"]);
   expect(log.with("has a vote")).toHaveLength(1);
   // The leader, then whom the operator has named, and again.
   expect(asked).toEqual([["http://x:2379"], undefined, ["http://x:2379"]]);
-  promotion.stop();
+  tasks.stop();
 });
 
 test("a password that was given for endpoints with TLS does not go to a URL without, whatever the leader advertises", () => {
