@@ -55,7 +55,7 @@ async function stall(context: Context, frontCount: number): Promise<void> {
   void times(8, (key) => overwrite(unread, key)).catch(() => {});
   await delay(500);
   await within(SERVED_MS_MAX, times(8, (key) => overwrite(client, key)));
-  check(server.logLines().some((line) => line.includes("--max-buffered-bytes")), "no warning names the flag");
+  check(server.logLines().some((line) => line.includes("see --max-buffered-bytes")), "no warning names the flag");
 
   let text = "";
   watcher.on("data", (data) => text += data).resume();
@@ -74,7 +74,7 @@ async function burst(context: Context, frontCount: number): Promise<string> {
   for (const step of steps) await within(SERVED_MS_MAX, step(client, server));
   client.close();
   const metrics = await server.metrics();
-  const refusal = server.logLines().find((line) => line.includes("--max-buffered-bytes"));
+  const refusal = server.logLines().find((line) => line.includes("refused a client"));
   check(refusal === undefined, `a client was refused: ${refusal}`);
   const peak = metrics["keelson_buffered_peak_bytes"]!;
   check(peak < 1.5 * BUDGET, `${megabytes(peak)} were buffered`);
