@@ -1,7 +1,8 @@
-/** How a member identifies itself to others: header fields of every request (frozen: etcd's). */
+/** How a member identifies itself in the header fields of every request (frozen: etcd's), and which senders it believes. */
 
 import type { HttpField } from "../../io/net.ts";
-import { compareVersions, idText, parseVersion, type Version } from "../membership/mod.ts";
+import { compareVersions, idText, isMemberId, parseVersion, type Version } from "../membership/mod.ts";
+import { type Message, MessageType } from "../raft/mod.ts";
 import { fieldValue } from "./http/mod.ts";
 
 export interface Identity {
@@ -63,4 +64,17 @@ function versionIn(fields: readonly HttpField[], name: string): Version | undefi
 
 function compareMinor(a: Version, b: Version): number {
   return compareVersions({ ...a, patch: 0 }, { ...b, patch: 0 });
+}
+
+/**
+ * Whether `sender` may send this member `message`. A follower passes requests on in the name of the member that made
+ * them, which may be a third one. Every other message must bear the sender's own name.
+ */
+export function isCredible({ type, to, from }: Message, memberId: bigint, sender: bigint): boolean {
+  if (to !== memberId || from === memberId || !isMemberId(from)) return false;
+  return from === sender || isPassedOn(type);
+}
+
+function isPassedOn(type: MessageType): boolean {
+  return type === MessageType.PROPOSAL || type === MessageType.READ_INDEX || type === MessageType.TRANSFER_LEADER;
 }

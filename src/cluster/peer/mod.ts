@@ -18,7 +18,7 @@
  *
  * Below: http/ (HTTP/1.1 over byte streams) and codec/ (the bytes of messages and streams).
  *
- * Read: transport; identity, admission, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
+ * Read: transport; identity, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
  * pipeline, snapshot_encoding, snapshot_post, prober, peer;
  * to those who are not known yet: remotes; the port: routes with bodies, answering,
  * snapshot_intake and snapshot_pieces; question_call; reports; peer_transport.

@@ -6,7 +6,6 @@ import type { BackgroundCompression } from "../../io/compression.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";
 import { idFromText, idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { isCredible } from "./admission.ts";
 import { answerQuestion } from "./answering.ts";
 import { Bodies } from "./bodies.ts";
 import { decodeMessage } from "./codec/mod.ts";
@@ -15,6 +14,7 @@ import { fieldValue } from "./http/mod.ts";
 import {
   CLUSTER_ID_FIELD,
   incompatibility,
+  isCredible,
   PEER_URLS_FIELD,
   RAFT_TO_FIELD,
   SERVER_FROM_FIELD,

@@ -3,7 +3,7 @@ import type { BackgroundCompression } from "../../io/compression.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { isCredible } from "./admission.ts";
+import { isCredible } from "./identity.ts";
 import { SnapshotBodyDecoder } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { reply, replyText } from "./reply.ts";

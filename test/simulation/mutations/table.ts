@@ -165,7 +165,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "believe-any-sender",
     replacements: [{
-      file: "src/cluster/peer/admission.ts",
+      file: "src/cluster/peer/identity.ts",
       before: "  return from === sender || ",
       after: "  return from !== 0n || ",
     }],
