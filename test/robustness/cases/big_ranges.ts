@@ -1,6 +1,6 @@
 /**
  * A hundred clients that each want the whole store in one answer: some read fast, some slowly, some not at all until the
- * end. One bound on what is buffered holds; everybody is served completely or told RESOURCE_EXHAUSTED.
+ * end. The limit on buffered bytes holds, and every client is served completely.
  */
 import { crc32 } from "node:zlib";
 import { Bystander } from "../bystander_process.ts";
@@ -25,11 +25,10 @@ const SERVED_MS_MAX = 10 * 60_000;
 const LATENCY_MS_MAX = 3000;
 /** Beyond the store itself and the bound: the sockets' own buffers, garbage not yet collected. */
 const MEMORY_SLACK = 200 << 20;
-const RESOURCE_EXHAUSTED = 8;
 
 export const bigRanges: Case = {
   name: "big_ranges",
-  about: "a hundred clients ask for everything at once, some without reading: one bound holds, all are served or told",
+  about: "a hundred clients ask for everything at once, some without reading: the limit holds, and all are served",
   nightly: "limits on latency or memory need a quiet machine",
   async run(context) {
     const server = context.server();
@@ -50,16 +49,10 @@ export const bigRanges: Case = {
     context.onEnd(() => readers.forEach((reader) => reader.connection.close()));
     const outcomes = await within(SERVED_MS_MAX, Promise.all(readers.map((reader) => reader.done())));
 
-    let served = 0, told = 0;
     for (const { code, message, size: received, crc } of outcomes) {
-      if (code === 0) {
-        check(received === expected.size, `OK after ${received} of ${expected.size} bytes`);
-        check(crc === expected.crc, "an answer of the right size with other bytes");
-        served++;
-      } else {
-        check(code === RESOURCE_EXHAUSTED, `ended with code ${code}: ${message}`);
-        told++;
-      }
+      check(code === 0, `ended with code ${code}: ${message}`);
+      check(received === expected.size, `OK after ${received} of ${expected.size} bytes`);
+      check(crc === expected.crc, "a response of the right size with other bytes");
     }
     const lap = await bystander.lap();
     check(lap.failures.length === 0, `the well-behaved client: ${lap.failures[0]}`);
@@ -78,7 +71,7 @@ export const bigRanges: Case = {
     );
     const seconds = (performance.now() - beganMs) / 1000;
     const turnMs = metrics["keelson_loop_turn_longest_seconds"]! * 1000;
-    return `${readers.length} x ${megabytes(size)}: ${served} served, ${told} told RESOURCE_EXHAUSTED, in ` +
+    return `${readers.length} x ${megabytes(size)} served in ` +
       `${seconds.toFixed(0)} s; buffered at most ${megabytes(peak)} of ${megabytes(limit)}; memory ${
         megabytes(before)
       } ` +
