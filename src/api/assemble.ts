@@ -44,13 +44,13 @@ export interface ServiceOptions {
   readonly log: Logger;
   /** `--warning-unary-request-duration` in milliseconds */
   readonly warningUnaryMs: () => number;
-  /** Undefined: nobody collects traces. */
+  /** Undefined: traces are not collected. */
   readonly tracer?: Tracer;
   /** Where changes and refusals are written down. Default: nowhere. */
   readonly audit?: AuditLog;
-  /** Counters for the metrics. Default: nobody reads them. */
+  /** Counters for the metrics. Default: private ones. */
   readonly figures?: ApiFigures;
-  /** What is served at /console/, for whoever asks. Default: nothing. */
+  /** What is served at /console/. Default: nothing. */
   readonly console?: () => ConsoleSetting;
   /** Listed by the overview. Default: none. */
   readonly events?: ClusterEvents;
@@ -90,7 +90,7 @@ export function serviceMethods(
   return [...methods, ...servicesBuiltOn(methods, options.clock)];
 }
 
-/** Services that ask nobody but other services. */
+/** Services that call only other services. */
 function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock): ServiceMethod[] {
   const local = new LocalServices(methods, clock);
   return [

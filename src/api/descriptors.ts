@@ -15,7 +15,7 @@ import { Watch as BrowserWatch } from "../gen/keelson/v1/watch_pb.ts";
 import { Election } from "../gen/v3electionpb/election_pb.ts";
 import { Lock } from "../gen/v3lockpb/lock_pb.ts";
 
-/** The definitions of all services of the client port, for doors that must know messages (Connect, the JSON gateway, reflection). */
+/** The definitions of all services of the client port, for transports that must know messages (Connect, the JSON gateway, reflection). */
 export const serviceDescriptors: readonly DescService[] = [
   KV,
   Watch,

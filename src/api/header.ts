@@ -12,7 +12,7 @@ const scratch = new WireWriter(4096);
 
 /**
  * Answers with a response header followed by the rest of the response. A revision of 0 is replaced by the store's current
- * one, as etcd does. `answer` holds what `body` needs, if that is more than bytes, and ends with the answer.
+ * one, as etcd does. `answer` holds what `body` needs, if that is more than bytes, and ends with the response.
  */
 export function replyWithHeader(
   call: UnaryCall,

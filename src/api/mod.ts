@@ -1,6 +1,6 @@
 /**
  * etcd's services, one file each, as lists of Methods with protobuf bytes in and out: validation, errors with etcd's
- * texts, response headers. Every door (native gRPC, Connect, gRPC-Web, the JSON gateway) calls these same methods.
+ * texts, response headers. Every transport (native gRPC, Connect, gRPC-Web, the JSON gateway) calls these same methods.
  *
  * It knows nothing of transports, and holds no state of its own beyond open streams. What it asks about keys, leases and
  * watches, it asks the member's facade.

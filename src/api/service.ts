@@ -5,11 +5,11 @@ type Done = void | Promise<void>;
 
 /** Who may call a method while access control is enabled. */
 export type Access =
-  /** Everybody: nobody is asked who they are. */
+  /** Every caller, without authentication. */
   | "open"
-  /** Whoever may do what the request asks for: the handler passes the caller on to where that is decided. */
+  /** A caller that may do what the request asks for: the handler passes the caller on to where that is decided. */
   | "request"
-  /** Whoever has proved to be a user. */
+  /** Any authenticated user. */
   | "user"
   /** Users with the root role. */
   | "admin";

@@ -1,7 +1,7 @@
 /**
  * Who may call from where: `--cors`, `--host-whitelist`, and the headers of Connect and gRPC-Web for browsers.
  *
- * A browser sends what any page asks it to, also to a server that only its own machine can reach. Keeping the answer from
+ * A browser sends what any page asks it to, also to a server that only its own machine can reach. Keeping the response from
  * that page, as CORS does, comes too late for a request that writes. So a page must be known before it is served:
  *
  * - by its `Origin`, which a browser adds to every request that could write, and programs do not send;
@@ -35,7 +35,7 @@ const RPC_HEADERS = [
 ].filter((name, index, names) => names.indexOf(name) === index).join(", ");
 const RPC_EXPOSED_HEADERS = cors.exposedHeaders.map((name) => name.toLowerCase()).join(", ");
 
-/** Seconds for which a browser remembers the answer to its preflight request. Browsers cap it at 2 h or less. */
+/** Seconds for which a browser remembers the response to its preflight request. Browsers cap it at 2 h or less. */
 const PREFLIGHT_SECONDS = "7200";
 
 /** In both lists: only what follows from this server's own names. */

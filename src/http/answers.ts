@@ -1,4 +1,4 @@
-/** Plain answers as Go's net/http gives them. */
+/** Plain responses as Go's net/http gives them. */
 
 /** http.Error: the text, a line break, and no guessing of types. */
 export function textError(status: number, text: string, headers: Record<string, string> = {}): Response {

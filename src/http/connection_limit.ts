@@ -1,4 +1,4 @@
-/** A bound on the connections of several listeners together, whoever they come from: each takes a file descriptor. */
+/** A limit on the connections of several listeners together, from any client: each takes a file descriptor. */
 
 import type { ConnectionCounter } from "./listener.ts";
 

@@ -5,7 +5,7 @@ import { EMPTY_BYTES } from "../base/bytes.ts";
 import { HTTP_READ_SIZE } from "./connect/mod.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
 
-/** Milliseconds for an answer to a client that has closed its half of such a connection. Then it counts as gone. */
+/** Milliseconds for a response to a client that has closed its half of such a connection. Then it counts as gone. */
 const HTTP_LAST_ANSWER_MS = 100;
 
 /** Bytes given to the stream at once, so that the progress of a slow client through a large write can be seen. */
@@ -22,7 +22,7 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   readonly isSecure: boolean;
   /** The memory that this connection may hold, a part of its address's share. */
   readonly budget: BudgetShare;
-  /** A request is being served, and nothing of its answer has been written. */
+  /** A request is being served, and nothing of its response has been written. */
   isAnswerDue = false;
   /** The response has no known length, so it may be a watch, whose client may pause for as long as it likes. */
   mayStall = false;

@@ -90,7 +90,7 @@ export class Http1Server {
       // `readTarget` checks it, with Go's text.
       requireHostHeader: false,
     });
-    // A server that does not listen by itself would close each connection after its first answer.
+    // A server that does not listen by itself would close each connection after its first response.
     Object.defineProperty(server, "listening", { get: () => !this.#isStopping });
     server.on("request", (incoming: IncomingMessage, outgoing: ServerResponse) => {
       const socket = socketOf(incoming);
@@ -99,7 +99,7 @@ export class Http1Server {
         connection.incoming = incoming;
         if (this.#isStopping) outgoing.setHeader("connection", "close");
         outgoing.on("close", () => {
-          // Whoever answered may not have wanted all of the request: the client, too large a value on a slow line, still sends
+          // The handler may not have wanted all of the request: the client, too large a value on a slow line, still sends
           // it, and its next request after it. #sweepConnections bounds how long.
           if (!incoming.complete) incoming.once("end", () => connection.idleSize = socket.bytesRead);
           incoming.resume();
@@ -173,8 +173,8 @@ export class Http1Server {
   }
 
   /**
-   * Runs `serve` when all earlier requests were answered and their answers taken. Node would answer everything that a
-   * client sends at once: each request takes a few bytes, and each answer may be large and wait for the client.
+   * Runs `serve` when all earlier requests were answered and their responses taken. Node would answer everything that a
+   * client sends at once: each request takes a few bytes, and each response may be large and wait for the client.
    */
   #serveInTurn(socket: StreamDuplex, serve: (connection: Connection) => void): void {
     const connection = this.#connections.get(socket);

@@ -156,7 +156,7 @@ export class Listener implements StreamAcceptor {
     this.#early.reason = reason;
   }
 
-  /** Accepts no new connections. Those handed over go on. */
+  /** Accepts no new connections. Those handed over continue. */
   close(): void {
     this.#isClosed = true;
     this.#server!.close();
@@ -178,7 +178,7 @@ export class Listener implements StreamAcceptor {
 
   onStream(stream: ByteStream): void {
     if (this.#isClosed) {
-      // Its handshake was under way. Whoever is behind this listener counts on no more connections.
+      // Its handshake was under way. The owner of this listener expects no more connections.
       stream.destroy();
     } else {
       this.#sniff(stream, this.#acceptor ?? this.#earlyAcceptor);

@@ -1,4 +1,4 @@
-/** Pages for whoever looks after the server: metrics and health. They are served on the client port and on ports of their own. */
+/** Pages for operators: metrics and health. They are served on the client port and on ports of their own. */
 
 import { gzip } from "node:zlib";
 import { promisify } from "node:util";

@@ -21,8 +21,8 @@ export interface OperationsUrls {
 
 /**
  * Serves before the member takes part in its cluster, so that operators can see why it does not. Its connections and its
- * memory are not the clients': monitoring goes on while those use up theirs. As in etcd it speaks HTTP/1.1 only, and to
- * whoever can reach it.
+ * memory are not the clients': monitoring continues while those use up theirs. As in etcd it speaks HTTP/1.1 only, and to
+ * any client that can reach it.
  */
 export class OperationsServer {
   readonly #listeners: readonly Listener[];

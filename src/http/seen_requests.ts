@@ -1,11 +1,11 @@
-/** Requests remembered by the key that their clients gave them, so that none is carried out twice, and size of a key. */
+/** Requests remembered by the key that their clients gave them, so that none is executed twice, and size of a key. */
 export const SEEN_REQUESTS_MAX = 16_384;
 const IDEMPOTENCY_KEY_SIZE_MAX = 64;
 
 /**
- * Tells requests that have come before, by their `idempotency-key`. When a connection is lost before the answer, browsers
+ * Tells requests that have come before, by their `idempotency-key`. When a connection is lost before the response, browsers
  * (and Deno) send a request again by themselves, also one that writes, and tell no page. So pages name those requests that
- * must not be carried out twice.
+ * must not be executed twice.
  */
 export class SeenRequests {
   readonly #keys = new Set<string>();
@@ -29,7 +29,7 @@ export async function answerOnce(
   return key !== undefined && await isRepeated(key) ? repeatedRequest() : await answer();
 }
 
-/** In the form of Connect. Nobody knows whether the first request is carried out: its client has to look. */
+/** In the form of Connect. It is unknown whether the first request was executed: its client has to check. */
 function repeatedRequest(): Response {
   const message =
     "keelson: the connection was lost and the request sent again: the first attempt may have been applied";

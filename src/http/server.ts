@@ -23,7 +23,7 @@ export interface ClientUrls {
   readonly isGrpcApart?: boolean;
   /** For `https` and `unixs`. */
   readonly security?: ListenerSecurity;
-  /** What clients may take; connections beyond it are closed as they come. Default: one with nothing but a bound on bytes. */
+  /** What clients may take; connections beyond it are closed as they come. Default: one with nothing but a limit on bytes. */
   readonly budget?: Budget;
   /** Called when a connection was closed because there were too many. */
   readonly onConnectionRefused?: () => void;
@@ -33,7 +33,7 @@ export interface ClientServerOptions extends Omit<HttpAppOptions, "stopSignal"> 
   readonly http2?: Omit<Http2ServerOptions, "application" | "clock" | "budget">;
   /**
    * While it is false, native gRPC is not served: an error would fail its clients' writes, which they do not repeat. So calls
-   * are refused unseen. Cleartext connections of HTTP/2, which nobody else makes, are closed as they come: clients then keep to
+   * are refused unseen. Cleartext connections of HTTP/2, which only gRPC clients make, are closed as they come: clients then keep to
    * other members, as when this process had ended. Default: always true.
    */
   readonly isServing?: () => boolean;
@@ -55,7 +55,7 @@ export function logRefusedBytes(budget: Budget, log: Logger): void {
 }
 
 export class ClientServer {
-  /** Shared by all doors. */
+  /** Shared by all transports. */
   readonly budget: Budget;
   readonly #listeners: readonly Listener[];
   readonly #stop = new AbortController();

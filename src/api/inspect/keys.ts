@@ -40,7 +40,7 @@ export function keyValueOf(head: KeyHead): MessageInitShape<typeof KeyValueSchem
 }
 
 export function listFolder(facade: StateFacade, call: UnaryCall, bytes: Uint8Array, caller: Caller): void {
-  // A copy: the answer may take several turns.
+  // A copy: the response may take several turns.
   const request = decodeMessage(ListFolderRequestSchema, bytes.slice());
   const query = {
     prefix: request.prefix,

@@ -83,7 +83,7 @@ function keysOf(reader: WireReader, shape: Shape): NamedKeys | undefined {
     const start = reader.position;
     const isWhole = start + size <= reader.end;
     const inner = shape.inner?.[field];
-    // A message that goes on behind the head may still begin with its keys.
+    // A message that continues behind the head may still begin with its keys.
     const found = inner && keysOf(new WireReader(reader.bytes, start, Math.min(start + size, reader.end)), inner);
     if (found !== undefined) return found;
     // A range without its end would look like a single key.

@@ -93,7 +93,7 @@ export class SlowCalls {
       return fail(stream, fromApply(denied));
     }
     const requester = caller.identify();
-    // Nobody's calls are not those of whoever has a certificate without a name.
+    // Anonymous calls differ from those with a certificate that has no name.
     const isOwn = typeof requester !== "string" && user !== "" && requester.username === user;
     const isVisible = isOwn || access.checkAdmin(caller) === undefined ||
       keys !== undefined && access.checkRead(caller, keys.key, keys.rangeEnd) === undefined;

@@ -10,7 +10,7 @@ export type ConsoleSetting = "on" | "read-only" | "off";
 
 const MODES = { on: ConsoleMode.ON, "read-only": ConsoleMode.READ_ONLY, off: ConsoleMode.OFF };
 
-/** Answers everybody: a login that has ended is none, and no error. */
+/** Responds to every caller: a login that has ended is none, and no error. */
 export function whoAmI(
   member: Member,
   setting: ConsoleSetting,

@@ -24,7 +24,7 @@ const QUARANTINE_METHODS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The same methods as the doors call them. Calls that etcd refuses for what this member is, or for their metadata, are refused
+ * The same methods as the transports call them. Calls that etcd refuses for what this member is, or for their metadata, are refused
  * in its order, before the request is looked at; the others are told who asks.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, figures: ApiFigures): Method[] {
@@ -70,7 +70,7 @@ function callerOf({ access }: ServiceMethod, call: Call, member: Member): Caller
   return access === "open" ? ANYBODY : member.facade.callerOf(call);
 }
 
-/** Somebody whose token is still being looked at: meanwhile no message of the call is read. */
+/** A caller whose token is still being verified: meanwhile no message of the call is read. */
 class AwaitedCaller implements Caller {
   #caller: Caller | undefined;
 
@@ -97,7 +97,7 @@ class AwaitedCaller implements Caller {
 
 /** Streams that end when something happens to this member. (One that is opened afterwards is refused anyway.) */
 class Streams {
-  /** A snapshot of a member without a leader goes on: its contents were fixed when it began. */
+  /** A snapshot of a member without a leader continues: its contents were fixed when it began. */
   readonly leaderless = new OpenStreams();
   readonly all = new OpenStreams();
 

@@ -37,7 +37,7 @@ export function withSlowCallWarning(methods: readonly Method[], options: SlowCal
 
 type Phases = readonly (readonly [name: string, ms: number])[];
 
-/** When a large answer was ready to be sent, and where the time had gone until then. */
+/** When a large response was ready to be sent, and where the time had gone until then. */
 interface ReadyAnswer {
   readonly atMs: number;
   readonly phases: ReturnType<SlowCallOptions["phases"]>;
@@ -70,7 +70,7 @@ class TimedCall extends ForwardedUnaryCall {
     if (!isClosed) this.#answered(Code.OK, message.length);
   }
 
-  /** A large answer is sent while its client reads, so the call lasts until the body is closed. */
+  /** A large response is sent while its client reads, so the call lasts until the body is closed. */
   override replyBody(body: MessageBody): void {
     if (this.isClosed) return this.target.replyBody(body);
     const { size } = body;
@@ -112,7 +112,7 @@ class TimedCall extends ForwardedUnaryCall {
     this.#head = undefined;
   }
 
-  /** A small answer is handed to its connection at once. */
+  /** A small response is handed to its connection at once. */
   #phases(nowMs: number, ready: ReadyAnswer | undefined): Phases {
     if (ready !== undefined) {
       return Object.entries({ ...ready.phases ?? { apply: ready.atMs - this.#startMs }, sending: nowMs - ready.atMs });

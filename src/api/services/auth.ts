@@ -36,7 +36,7 @@ const NOT_REDUCED = new RpcError(
     "revoke the permission first, then grant it",
 );
 
-/** Questions, too, are answered by the log, as in etcd: the answer is then as new as any change that somebody has heard of. */
+/** Questions, too, are answered by the log, as in etcd: the response is then as new as any change that was acknowledged. */
 export function authService(facade: StateFacade): ServiceMethod[] {
   const replicated = (name: string, schema: DescMessage, operation: number): ServiceMethod => ({
     kind: "unary",

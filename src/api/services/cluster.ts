@@ -53,7 +53,7 @@ function memberRemove(member: Member, call: UnaryCall, bytes: Uint8Array): void 
 }
 
 /**
- * URLs that nobody could be reached at are refused, as those of a new member are. (etcd takes any here, and then breaks
+ * Unreachable URLs are refused, as those of a new member are. (etcd takes any here, and then breaks
  * down on every member that reads them.)
  */
 function memberUpdate(member: Member, call: UnaryCall, bytes: Uint8Array): void {

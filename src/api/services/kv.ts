@@ -251,7 +251,7 @@ export function refuseForSpace(
     fail(call, ApiError.NO_MEMORY);
     return true;
   }
-  // The alarm stops everybody's writes: nobody who could not write anyway may raise it by asking for too much.
+  // The alarm stops all writes, so a caller that could not write anyway must not raise it by asking for too much.
   if (facade.access.checkUser(caller) !== undefined) fail(call, ApiError.NO_SPACE);
   else facade.raiseSpaceAlarm(() => fail(call, ApiError.NO_SPACE));
   return true;
@@ -330,7 +330,7 @@ export function answer(facade: StateFacade, call: UnaryCall, outcome: Outcome, h
   fail(call, fromApply(outcome.error));
 }
 
-/** Keys in the first chunk of a RangeStream; the following ones adapt to the size of their answers. */
+/** Keys in the first chunk of a RangeStream; the following ones adapt to the size of their responses. */
 const FIRST_CHUNK_LIMIT = 10;
 
 function rangeStream(
@@ -350,7 +350,7 @@ function rangeStream(
 
 /**
  * One range answered in chunks, all at the revision of the first. Only the last chunk carries header, more and count, so
- * that all of them merged are the answer of Range.
+ * that all of them merged are the response of Range.
  */
 class RangeStream {
   readonly #facade: StateFacade;

@@ -36,7 +36,7 @@ import { fromRefusal } from "./namespaces.ts";
 import { decodeMessage, decodeStreamMessage, fail } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
-/** Renewals of one keep-alive stream that wait for an answer; with more, the stream is not read. */
+/** Renewals of one keep-alive stream that wait for a response; with more, the stream is not read. */
 export const LEASE_RENEWALS_MAX = 1024;
 
 const SERVICE = "/etcdserverpb.Lease/";
@@ -202,15 +202,15 @@ function answerInSteps(
 
 /**
  * One response per request, in order. The header is written before the renewal, so that a client never sees a renewal at
- * a revision at which the lease was already revoked. Requests are not read while too many of them wait for an answer, or
- * while the client does not read the answers it has.
+ * a revision at which the lease was already revoked. Requests are not read while too many of them wait for a response, or
+ * while the client does not read the responses it has.
  */
 function keepAlive(facade: StateFacade, caller: Caller, figures: ApiFigures, call: StreamCall): void {
   let waiting = 0;
   let isBlocked = false;
   let isPaused = false;
   let isHalfClosed = false;
-  // Renewals of expired leases settle late; the answers behind them keep their order.
+  // Renewals of expired leases settle late; the responses behind them keep their order.
   let queue: { bytes: Uint8Array | undefined }[] = [];
   const flush = (): void => {
     while (queue.length > 0 && queue[0].bytes !== undefined) {

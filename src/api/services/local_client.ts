@@ -1,6 +1,6 @@
 /**
  * A client of this member's own services inside one call: what Lock and Election are built on, as etcd builds them on its
- * client library. It asks on behalf of whoever made the call, so that this user's permissions hold.
+ * client library. It asks on behalf of the caller, so that this user's permissions hold.
  */
 import {
   create,

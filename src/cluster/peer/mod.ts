@@ -5,13 +5,13 @@
  * It knows nothing of what messages, snapshots and questions mean, of sockets, or of who belongs to the cluster beyond what
  * it is told. Nothing here reads a clock, sets a timer or opens a connection but through `io`.
  *
- * Whoever wants to receive opens the connection: a member asks each peer for two streams, one of appends and one of all
- * other messages, and the peer writes them into its answers. What there is no stream for is posted.
+ * The receiver opens the connection: a member asks each peer for two streams, one of appends and one of all
+ * other messages, and the peer writes them into its responses. What there is no stream for is posted.
  *
  * Invariants
  * 1. Sending never waits and never fails out loud: what cannot be sent is dropped, and reported as unreachable.
  * 2. Nothing is handled on arrival: the handler queues.
- * 3. A message leaves on one way only, once: what a stream or a post has lost is raft's to send again, or nobody's.
+ * 3. A message leaves on one way only, once: what a stream or a post has lost is raft's to send again, or stays lost.
  * 4. What the handler is given comes from a member of this cluster, for this member, and in the name of who sent it, as far
  *    as names are enough to tell.
  * 5. Whatever others send, what is kept of it is bounded in size and in time.

@@ -12,7 +12,7 @@ export class PeerFigures {
   receivedBytes = 0;
   /** Messages and snapshots that were dropped or lost on their way, as far as this member knows. */
   sentFailures = 0;
-  /** Requests and messages that made no sense, or came in the name of somebody else. */
+  /** Requests and messages that made no sense, or came in the name of another member. */
   receivedFailures = 0;
   isActive = false;
   /** Why the peer could not be reached the last time; undefined while it is active or has not been tried. */
@@ -40,7 +40,7 @@ const ROUND_TRIP_SECONDS = exponentialBounds(0.0001, 2, 16);
 
 export class PeerStatistics {
   readonly #figures = new Map<bigint, PeerFigures>();
-  /** Counters of all peers beyond the bound together. */
+  /** Counters of all peers beyond the limit together. */
   readonly #others = new PeerFigures();
 
   /** Returns the counters of a peer, and creates them if they are new. */

@@ -20,7 +20,7 @@ import { answerReport, type ReportSource } from "./reports.ts";
 import { Routes } from "./routes.ts";
 import type { Answer, Question, SnapshotView, Transport, TransportHandler } from "./transport.ts";
 
-/** Milliseconds that connections have for their last answers when the transport stops. */
+/** Milliseconds that connections have for their last responses when the transport stops. */
 const PEER_STOP_MS = 300;
 
 export interface PeerTransportParts {
@@ -41,7 +41,7 @@ export interface PeerTransportParts {
   readonly writeTimeoutMs: number;
 }
 
-/** Connecting may take this long, plus an election timeout (etcd's figure). */
+/** Connecting may take this long, plus an election timeout (etcd's value). */
 const CONNECT_BASE_MS = 1000;
 
 interface Running {

@@ -9,7 +9,7 @@ import type { UrlPicker } from "./url_picker.ts";
 
 export const PROBING_PATH = "/raft/probing";
 
-/** The pause between probes is the read timeout less this (etcd's figure). */
+/** The pause between probes is the read timeout less this (etcd's value). */
 const PROBE_MARGIN_MS = 1000;
 const CLOCK_DRIFT_MS_MAX = 1000;
 /** Weight of a new round trip in the smoothed value. */
@@ -26,7 +26,7 @@ export class Prober {
   #timer: Timer | undefined;
   #isProbing = false;
   #isStopped = false;
-  /** Undefined before the first answer. */
+  /** Undefined before the first response. */
   #roundTripMs: number | undefined;
   #isHealthy = true;
   #isDrifting = false;

@@ -1,4 +1,4 @@
-/** A question as an HTTP request, and the answer to it. */
+/** A question as an HTTP request, and the response to it. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
@@ -14,7 +14,7 @@ import {
 } from "./http/mod.ts";
 import type { Answer, AskUrl, Question } from "./transport.ts";
 
-/** Body of an answer to one; a larger one counts as none. */
+/** Body of a response to one; a larger one counts as none. */
 const PEER_ANSWER_SIZE_MAX = 64 * 1024 * 1024;
 
 export interface QuestionCall {
@@ -28,7 +28,7 @@ export interface QuestionCall {
   readonly timeoutMs: number;
 }
 
-/** Returns undefined if no answer came in time. Never rejects. */
+/** Returns undefined if no response came in time. Never rejects. */
 export function callQuestion(call: QuestionCall): Promise<Answer | undefined> {
   const { clock, timeoutMs } = call;
   return new Promise((resolve) => {

@@ -6,7 +6,7 @@ import { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { UrlPicker } from "./url_picker.ts";
 
-/** Unknown members that are answered although they are not part of the cluster yet; further ones get no answer. */
+/** Unknown members that are answered although they are not part of the cluster yet; further ones get no response. */
 export const PEER_REMOTES_MAX = 64;
 /** Addresses that such a member may name; with more it is not answered. */
 const PEER_REMOTE_URLS_MAX = 16;

@@ -16,7 +16,7 @@ export interface SnapshotRequest {
   readonly sender: bigint;
   /** Undefined: the database is not compressed. */
   readonly compression: BackgroundCompression | undefined;
-  /** Header fields of the answer. */
+  /** Header fields of the response. */
   readonly fields: readonly HttpField[];
   /** Returns false after answering the exchange. */
   readonly isForThisMember: (message: Message) => boolean;

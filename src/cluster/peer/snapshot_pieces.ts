@@ -1,6 +1,6 @@
 import type { HttpExchange } from "../../io/net.ts";
 
-/** Bytes of a snapshot that were received and wait for the disk, above which no more is read, and at which it goes on. */
+/** Bytes of a snapshot that were received and wait for the disk, above which no more is read, and at which it continues. */
 export const PEER_SNAPSHOT_HELD_HIGH = 4 * 1024 * 1024;
 const PEER_SNAPSHOT_HELD_LOW = 1024 * 1024;
 

@@ -13,7 +13,7 @@ import type { PeerStatus } from "./peer_status.ts";
 import type { StreamDecoder, StreamKind } from "./stream_kind.ts";
 import type { UrlPicker } from "./url_picker.ts";
 
-/** Milliseconds from one try to open a stream to the next (etcd's figure). */
+/** Milliseconds from one try to open a stream to the next (etcd's value). */
 const PEER_DIAL_RETRY_MS = 100;
 
 /** Keeps a stream from a peer open and takes in its messages. It asks again whenever the stream ends. */
@@ -32,7 +32,7 @@ export class StreamReader implements HttpCallListener {
   #call: HttpCall | undefined;
   /** Set while the stream is open. */
   #decoder: StreamDecoder | undefined;
-  /** Status of an answer that refused the stream; 0 if there is none. */
+  /** Status of a response that refused the stream; 0 if there is none. */
   #refusal = 0;
   #refusingClusterId: string | undefined;
   #text = "";

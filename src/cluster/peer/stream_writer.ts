@@ -10,11 +10,11 @@ import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
 /** Bytes of messages that wait for a peer that is slow to read a stream; more messages are dropped and reported. */
 export const PEER_STREAM_PENDING_SIZE_MAX = 64 * 1024 * 1024;
 
-/** Link heartbeats per read timeout, after which the peer would drop the stream (etcd's figure). */
+/** Link heartbeats per read timeout, after which the peer would drop the stream (etcd's value). */
 const HEARTBEATS_PER_TIMEOUT = 3;
 
 /**
- * Sends a peer messages, as long as the peer holds a stream open: it asks for one, and the messages are the answer's body.
+ * Sends a peer messages, as long as the peer holds a stream open: it asks for one, and the messages are the response's body.
  *
  * Messages are encoded and handed to the connection one by one, which sends what has come together in a turn at once.
  */

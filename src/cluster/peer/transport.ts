@@ -22,12 +22,12 @@ export interface Question {
   readonly authorization?: string;
 }
 
-/** The answer to a question, in the form of an HTTP response. */
+/** The response to a question, in the form of an HTTP response. */
 export interface Answer {
   readonly status: number;
   readonly contentType: string;
   readonly body: Uint8Array;
-  /** The cluster that the answer names. A member that answers leaves this to the transport. */
+  /** The cluster that the response names. A member that answers leaves this to the transport. */
   readonly clusterId?: bigint;
 }
 
@@ -60,7 +60,7 @@ export interface Transport {
   sendSnapshot(message: Message, view: SnapshotView): Promise<boolean>;
 
   /**
-   * Carries a question to a peer and brings the answer back. Returns undefined if none came within `timeoutMs`; the
+   * Carries a question to a peer and brings the response back. Returns undefined if none came within `timeoutMs`; the
    * peer may have received the question all the same. Never rejects.
    */
   ask(to: bigint, question: Question, timeoutMs: number): Promise<Answer | undefined>;
@@ -91,7 +91,7 @@ export interface TransportHandler {
   /** Something sent to this peer may have been lost. */
   reportUnreachable(id: bigint): void;
   /**
-   * Nobody listens at this peer's address any more, so its process has probably ended. Reported repeatedly while that
+   * Nothing listens at this peer's address, so its process has probably ended. Reported repeatedly while that
    * lasts.
    */
   reportGone(id: bigint): void;

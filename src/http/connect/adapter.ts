@@ -44,7 +44,7 @@ export interface CallInfo {
   /** Ends open streams when the server stops. Unary calls are still answered. */
   readonly stopSignal: AbortSignal;
   readonly input: CallInput;
-  /** A large answer that bypasses the library. The library then sends an empty message in its place. */
+  /** A large response that bypasses the library. The library then sends an empty message in its place. */
   largeAnswer: MessageBody | undefined;
 }
 

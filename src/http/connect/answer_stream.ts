@@ -6,7 +6,7 @@ import type { Pacing } from "../../transport/admission/mod.ts";
 import type { MessageBody } from "../../transport/rpc/call/mod.ts";
 import { jsonPieces, type JsonStyle, messageToJson, type Piece } from "./json_writer.ts";
 
-/** Milliseconds without the client taking anything of such an answer, after which it is given up and its rows are released. */
+/** Milliseconds without the client taking anything of such a response, after which it is given up and its rows are released. */
 const PIECED_ANSWER_STALL_MS = 5 * 60 * 1000;
 
 /**

@@ -17,7 +17,7 @@ import { JsonOutput } from "./json_output.ts";
 /** Fields by their JSON names, by their proto names, or the latter with strings that are `htmlEscaped`. */
 export type JsonStyle = "json" | "proto" | "proto_escaped";
 
-/** Bytes of an answer, or a promise that says when there are more. */
+/** Bytes of a response, or a promise that says when there are more. */
 export type Piece = Uint8Array | Promise<void>;
 
 /** All conversions share it, so each one takes its bytes out before it yields. */

@@ -1,5 +1,5 @@
 /**
- * Large unary answers. The library would decode, encode and hold them whole, so it gets an empty message to send. Its
+ * Large unary responses. The library would decode, encode and hold them whole, so it gets an empty message to send. Its
  * output is then the frame into which the real message goes.
  */
 

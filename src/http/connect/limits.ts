@@ -2,7 +2,7 @@
 
 /** Answers up to this size are turned into JSON at once, larger ones piece by piece. */
 export const JSON_AT_ONCE_SIZE = 16 * 1024;
-/** Text of a large JSON answer that is made in one step, and the bytes of it read at once; the next step follows when the client has taken it. */
+/** Text of a large JSON response that is made in one step, and the bytes of it read at once; the next step follows when the client has taken it. */
 export const JSON_PIECE_SIZE = 64 * 1024;
-/** What an answer that is sent in pieces counts against the buffered bytes. */
+/** What a response that is sent in pieces counts against the buffered bytes. */
 export const PIECED_ANSWER_COST = 4 * JSON_PIECE_SIZE;

@@ -1,10 +1,10 @@
 /**
  * Keeps the library from turning protobuf into objects and back. Methods take and give bytes, and the detour takes 0.6 s of
  * one turn for a message of two megabytes in tiny fields. The library still does the protocols: headers, envelopes,
- * compression of answers, errors.
+ * compression of responses, errors.
  *
  * - A request in protobuf is taken out of the body, and the library reads an empty message in its place.
- * - A request in JSON is read by the library, within the bounds of json_bounds.
+ * - A request in JSON is read by the library, within the limits of json_bounds.
  * - Every answer is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON it is empty,
  *   and the encoder of texts returns the real bytes in its place.
  */
@@ -33,7 +33,7 @@ export const HTTP_READ_SIZE = 1024;
 /** Flags and length before a message. */
 export const ENVELOPE_SIZE = 5;
 
-/** The JSON of the answer whose value the library has just read. It calls the encoder right after that. */
+/** The JSON of the response whose value the library has just read. It calls the encoder right after that. */
 let jsonAtHand: Uint8Array | undefined;
 
 /** The library knows this option, though the router's type does not have it. */
@@ -53,7 +53,7 @@ export function withRawAnswers(descriptor: DescMethod): DescMethod {
   return { ...descriptor, output: StringValueSchema };
 }
 
-/** Whether a request's messages, and so its answers, are JSON. The library refuses types that are neither. */
+/** Whether a request's messages, and so its responses, are JSON. The library refuses types that are neither. */
 export function isJson(headers: Headers): boolean {
   return /^[^;]*json/i.test(headers.get("content-type") ?? "");
 }

@@ -29,7 +29,7 @@ const POLICY = [
   "trusted-types 'none'",
 ].join("; ");
 
-/** On every answer below /console/. Older browsers do not know the policy's word on frames. */
+/** On every response below /console/. Older browsers do not know the policy's word on frames. */
 export const CONSOLE_HEADERS: Readonly<Record<string, string>> = {
   "content-security-policy": POLICY,
   "cross-origin-opener-policy": "same-origin",
@@ -75,7 +75,7 @@ export class FileShelf {
     return new Response(method === "HEAD" ? null : body as Uint8Array<ArrayBuffer>, { headers: fields });
   }
 
-  /** A failure is not kept: somebody may be working on the sources. */
+  /** A failure is not kept: a developer may be editing the sources. */
   async #read(): Promise<ReadonlyMap<string, Served> | string> {
     try {
       const files = await this.#load();

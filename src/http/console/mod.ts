@@ -1,7 +1,7 @@
 /**
  * /console/: the page for people, and below /console/api/ the same services as everywhere, for that page alone.
  *
- * A browser sends a cookie with every request to the server that set it, whoever asked for the request. So the cookie counts
+ * A browser sends a cookie with every request to the server that set it, whichever page made the request. So the cookie counts
  * only here, and only for requests that no other page can make:
  *
  * 1. `Host` is one of this server's own names (no DNS rebinding), and `Origin` is that very host.

@@ -1,5 +1,5 @@
 /**
- * Pages for whoever looks into the process: /debug/vars, and profiles that `go tool pprof` reads, as etcd serves them.
+ * Pages for debugging the process: /debug/vars, and profiles that `go tool pprof` reads, as etcd serves them.
  *
  * It knows nothing of members: what /debug/vars shows is given to it.
  *

@@ -6,7 +6,7 @@ import { recordHeap, recordProcessor } from "./recording.ts";
 const PROFILE_SECONDS_MAX = 300;
 
 export interface DebugOptions {
-  /** The contents of /debug/vars, by name. `cmdline` are the arguments of the process as everybody may see them. */
+  /** The contents of /debug/vars, by name. `cmdline` are the arguments of the process without secrets. */
   vars(): Readonly<Record<string, unknown>>;
   /** `--enable-pprof` */
   readonly hasProfiles: boolean;

@@ -270,7 +270,7 @@ async function lineOf(
 
 /**
  * Sends each JSON object of the body as a message. As in etcd, an object that cannot be read ends the client's half of the
- * stream and nothing else: what was asked before goes on.
+ * stream and nothing else: what was asked before continues.
  */
 async function forward(
   descriptor: DescMethod,
@@ -357,7 +357,7 @@ function bodyResponse(bytes: Uint8Array, reservation: Reservation, pacing: Pacin
   return new Response(stream, { headers: { ...ANSWER_HEADERS, "content-length": String(bytes.length) } });
 }
 
-/** A large answer. It is read and converted only as fast as the client takes it. */
+/** A large response. It is read and converted only as fast as the client takes it. */
 function largeResponse(descriptor: DescMethod, body: MessageBody, reservation: Reservation, pacing: Pacing): Response {
   const stream = answerStream(jsonPieces(descriptor.output, body, "proto"), pacing, () => {
     body.close();

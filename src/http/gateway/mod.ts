@@ -5,7 +5,7 @@
  *
  * 1. What etcd accepts is accepted, what it refuses is refused with its status, code and text. Two things its JSON library
  *    varies from build to build on purpose are fixed here: no blank after a comma, a plain one after "proto:".
- * 2. Bodies are read only up to a bound, and what is held for a call counts against the server's budget.
+ * 2. Bodies are read only up to a limit, and what is held for a call counts against the server's budget.
  * 3. A client that goes away cancels its call.
  *
  * Files, in reading order: `routes`, `metadata`, `json_values` (bytes to JSON values), `json_reader` (JSON to message),

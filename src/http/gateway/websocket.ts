@@ -58,7 +58,7 @@ function headersOf(request: WebSocketRequest, protocol: string | undefined): Hea
   return headers;
 }
 
-/** Sends each line of the response as one message, in as many frames as it arrives in pieces: a line can be a whole answer. */
+/** Sends each line of the response as one message, in as many frames as it arrives in pieces: a line can be a whole response. */
 async function sendLines(connection: WebSocketConnection, response: Response): Promise<void> {
   let isInLine = false;
   const send = async (piece: Uint8Array, isLast: boolean) => {

@@ -158,7 +158,7 @@ class MessageStream {
 
   /**
    * Reads the socket only while the method takes messages and the client takes answers. A client that sends pings and
-   * never reads would otherwise make us keep an answer for each ping.
+   * never reads would otherwise make us keep a response for each ping.
    */
   holdBack(): void {
     const isFull = !this.#isOver && (this.#controller.desiredSize ?? 1) <= 0;

@@ -139,7 +139,7 @@ export class FrameReader {
     if ((second & 0x80) === 0) return false;
     // Section 5.5: control frames are short and whole.
     if (this.#isControl) return opcode <= Opcode.PONG && this.#isFinal && (second & 0x7f) <= CONTROL_SIZE_MAX;
-    // Section 5.4: a message begins with its kind, and goes on without.
+    // Section 5.4: a message begins with its kind, and continues without.
     return opcode <= Opcode.BINARY && (opcode === Opcode.CONTINUATION) === this.#isInMessage;
   }
 

@@ -1,4 +1,4 @@
-/** A front thread, from its start. A fault that nobody catches ends it, and the core thread then ends the process. */
+/** A front thread, from its start. An uncaught fault ends it, and the core thread then ends the process. */
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";

@@ -136,7 +136,7 @@ class Front {
       Atomics.sub(setup.unreadCount, 0, 1);
       onReport(this, report);
     });
-    // Nobody catches these two, so they end the process as a fault on this thread does.
+    // These two are not caught, so they end the process as a fault on this thread does.
     this.#worker.on("error", (fault: Error | undefined) => {
       const error = new Error(`front thread ${number}: ${fault?.message ?? fault}`);
       throw Object.assign(error, { stack: fault?.stack });

@@ -12,12 +12,12 @@ export interface FrontSetup {
   readonly tally: Tally;
   readonly budget: BudgetSettings;
   readonly security: SecurityOptions | undefined;
-  /** One cell each: 1 while the member serves nobody; the reports of this front that the core thread has not read. */
+  /** One cell each: 1 while the member serves no clients; the reports of this front that the core thread has not read. */
   readonly isRefusing: Int32Array;
   readonly unreadCount: Int32Array;
 }
 
-/** Whether others may listen on a front's ports: nobody, only the fronts that come after it, or anybody. */
+/** Whether others may listen on a front's ports: none, only the fronts that come after it, or any process. */
 export type PortSharing = "none" | "first" | "any";
 
 export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls" | "isGrpcApart">;

@@ -6,7 +6,7 @@ import type { Copier, History } from "./history.ts";
 import { addRow, RowReader } from "./row_runs.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS, SELECTION_COUNT } from "./selection.ts";
 
-/** Watch: distinct revisions in one response of a watcher that catches up (etcd's figure); the rest goes into the next one. */
+/** Watch: distinct revisions in one response of a watcher that catches up (etcd's value); the rest goes into the next one. */
 export const WATCH_BATCH_REVISIONS_MAX = 1000;
 /** Watch: bytes after which a response of a watcher that catches up takes no further revision. */
 const WATCH_BATCH_SIZE = 128 << 10;

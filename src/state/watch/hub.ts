@@ -85,7 +85,7 @@ export class WatchHub {
   }
 
   /**
-   * Goes on with what takes long, for about `budget` units of a fifth of a microsecond to one: first with events for the
+   * Continues with what takes long, for about `budget` units of a fifth of a microsecond to one: first with events for the
    * synced watchers, then with bringing others forward. Returns whether there is more to do before the next `flush`.
    */
   step(budget: number): boolean {
@@ -123,7 +123,7 @@ export class WatchHub {
 
   /**
    * A snapshot has replaced the store: every watcher catches up from the last revision it was sent. Large responses
-   * that are being sent go on reading the old store.
+   * that are being sent continue reading the old store.
    */
   restore(history: History): void {
     while (this.#restart?.next().done === false);

@@ -36,7 +36,7 @@ export class InterestIndex {
     return interest;
   }
 
-  /** The interest in [start, end), for one more watcher. No end: to the end of all keys. The bounds are copied. */
+  /** The interest in [start, end), for one more watcher. No end: to the end of all keys. The limits are copied. */
   takeRange(start: Uint8Array, end: Uint8Array | undefined): Interest {
     let interest = this.#ranges.get(start, end);
     if (interest === undefined) {

@@ -54,7 +54,7 @@ const ITEM_OVERHEAD = 64;
 
 const SCRATCH_SIZE = 4096;
 
-/** What the outboxes of a hub share: their bound, the list of those with something to send, and the buffer for messages. */
+/** What the outboxes of a hub share: their limit, the list of those with something to send, and the buffer for messages. */
 export class Output {
   /** Bytes queued in all outboxes. */
   queuedSize = 0;
@@ -173,7 +173,7 @@ export class Outbox<R extends Recipient> {
   /** Whether events may be queued. A closed outbox takes all of them, and keeps none. */
   get hasRoom(): boolean {
     if (this.isFull || this.isWaitedFor) return false;
-    // Above the common bound, an empty outbox still takes one response. So clients that keep up go on.
+    // Above the common limit, an empty outbox still takes one response. So clients that keep up continue.
     return this.#size === 0 || !this.#output.isOverfull;
   }
 

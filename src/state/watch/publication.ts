@@ -84,7 +84,7 @@ export class Publication {
   }
 
   /**
-   * Goes on from the head of the history, after it was replaced. Pending revisions are not published; the watchers
+   * Continues from the head of the history, after it was replaced. Pending revisions are not published; the watchers
    * catch up instead.
    */
   reset(): void {

@@ -81,7 +81,7 @@ export class WatchStream {
     return this.#client.outbox.size;
   }
 
-  /** The outbox is over its bound. The owner reads no further requests while it is, as those are always answered. */
+  /** The outbox is over its limit. The owner reads no further requests while it is, as those are always answered. */
   get isFull(): boolean {
     return this.#client.outbox.isFull;
   }
@@ -127,7 +127,7 @@ export class WatchStream {
     return this.#client.watchers.has(watcherId(watchId));
   }
 
-  /** Cancels a watcher. An unknown id gets no answer. */
+  /** Cancels a watcher. An unknown id gets no response. */
   cancel(watchId: bigint): void {
     const id = watcherId(watchId);
     const watcher = this.#client.watchers.get(id);
@@ -183,7 +183,7 @@ export class WatchStream {
 
   /**
    * Answers with the published revision, under watch id -1, if all watchers are synced and none is suspended.
-   * Otherwise there is no answer.
+   * Otherwise there is no response.
    */
   requestProgress(): void {
     const { watchers, behindCount, outbox, suspended } = this.#client;
@@ -194,7 +194,7 @@ export class WatchStream {
 
   /**
    * Takes the oldest response: a message, valid until the next call on any stream, or the body of a large one; undefined
-   * when there is none. To be called while the transport accepts more. Watchers that found the outbox full go on once
+   * when there is none. To be called while the transport accepts more. Watchers that found the outbox full continue once
    * half of it was taken; `hub.hasWork` says that a step is to be made for them.
    */
   next(): Uint8Array | WatchBody | undefined {

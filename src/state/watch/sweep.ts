@@ -16,7 +16,7 @@ const BYTES_PER_UNIT = 1024;
  * during a sweep joins it if the sweep has not passed its revision yet, and waits for the next sweep otherwise. At the
  * head a watcher gets the last gathered rows and is synced in the same moment, so it misses no revision.
  *
- * All of it is done in steps. Between two steps revisions may be added, and the sweep simply goes on through them;
+ * All of it is done in steps. Between two steps revisions may be added, and the sweep simply continues through them;
  * after a compaction, watchers that still needed removed rows are cancelled and told so.
  */
 export class Sweep {
@@ -125,7 +125,7 @@ export class Sweep {
     const swept = this.#interests.at(-1);
     if (swept === undefined) return undefined;
     const watcher = swept.watchers.first!;
-    // One that wants a lost revision has not been told yet, and goes on wanting it.
+    // One that wants a lost revision has not been told yet, and continues wanting it.
     if (watcher.minRevision >= this.#lostRevision) {
       watcher.minRevision = Math.max(watcher.minRevision, swept.batch?.firstMain ?? this.#position);
     }

@@ -243,7 +243,7 @@ export class Interest {
   swept: SweptInterest | undefined = undefined;
   /** Of a single key: its entry in the index. */
   entry = -1;
-  /** Of a range: its bounds. No end: to the end of all keys. */
+  /** Of a range: its limits. No end: to the end of all keys. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
 

@@ -40,9 +40,9 @@ export const CLIENT_WAIT_MS = 1000;
 /** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
 
-/** Bytes held for one client, against a bound. */
+/** Bytes held for one client, against a limit. */
 export interface MemoryBudget {
-  /** False, and nothing is taken, where `size` more bytes would exceed the bound. */
+  /** False, and nothing is taken, where `size` more bytes would exceed the limit. */
   tryReserve(size: number): boolean;
   release(size: number): void;
   /** The client holds so much that responses have to wait for a reservation before they are made. */
@@ -226,7 +226,7 @@ export class BudgetShare implements MemoryBudget {
     if (cost > 0 || this.#isClosed) this.release(cost);
   }
 
-  /** From now on all that the connection holds counts for this user; undefined: for nobody but its address. */
+  /** From now on all that the connection holds counts for this user; undefined: only for its address. */
   setUser(name: string | undefined): void {
     const client = name === undefined ? this.#address : this.#budget.user(name);
     const previous = this.#client;

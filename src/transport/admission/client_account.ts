@@ -70,7 +70,7 @@ export class ClientAccounts {
     return account;
   }
 
-  /** A client that connects anew for each request must not be a new one each time: see `prune`. */
+  /** A client that connects again for each request must not be a new one each time: see `prune`. */
   forgetIfUnused(account: ClientAccount): void {
     if (!account.isUnused || account.requests.isUsed) return;
     // A late release of a closed connection may come when the name has a new account.

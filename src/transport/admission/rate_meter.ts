@@ -1,6 +1,6 @@
 /**
  * How much has happened in about the last second: the sum of all that was added, of which a part is forgotten all the time.
- * Whoever adds `n` a second, evenly, finds a level of `n`. Sums of meters are right, too: they forget alike.
+ * Adding `n` a second, evenly, gives a level of `n`. Sums of meters are right, too: they forget alike.
  */
 export class RateMeter {
   #level = 0;

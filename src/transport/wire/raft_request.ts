@@ -111,7 +111,7 @@ export function encodeRaftRequest(
   return bytes;
 }
 
-/** Who asks for an operation, as its entry names them; empty for nobody in particular. */
+/** Who asks for an operation, as its entry names them; empty without authentication. */
 export function encodeRequester(requester: Requester): Uint8Array {
   const { username, authRevision } = requester;
   if (username === "" && authRevision === 0) return EMPTY_BYTES;
@@ -125,7 +125,7 @@ export function encodeRequester(requester: Requester): Uint8Array {
   return bytes;
 }
 
-/** Whoever asks does so again and again. */
+/** The same user usually asks many times. */
 const encodedRequesters = new WeakMap<Requester, Uint8Array>();
 
 /**
@@ -195,7 +195,7 @@ interface DecodedRequester extends Requester {
   readonly bytes: Uint8Array;
 }
 
-/** Whoever asked before does so again, and to decode a name takes a good part of a microsecond. */
+/** The same user usually asks again, and to decode a name takes a good part of a microsecond. */
 const decodedRequesters: (DecodedRequester | undefined)[] = [];
 
 function readRequester(bytes: Uint8Array, start: number, end: number, request: RaftRequest): void {

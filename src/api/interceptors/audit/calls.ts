@@ -16,7 +16,7 @@ import type { ServiceMethod } from "../../service.ts";
 import { type AuditOptions, AuditRecord, isRefusal, revisionOf } from "./record.ts";
 import { type AuditedMethod, auditedMethod } from "./requests.ts";
 
-/** Requests of reads that are kept until their answer, in case that is a refusal; of a larger one its text is made at once. */
+/** Requests of reads that are kept until their response, in case that is a refusal; of a larger one its text is made at once. */
 const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
 
 const NO_AUDIT = tryLater("keelson: refused, because the audit log cannot be written", undefined, Code.UNAVAILABLE);
@@ -115,7 +115,7 @@ function watched(call: AuditedUnaryCall | AuditedStreamCall, handle: () => void 
 
 /**
  * A change is written down with what became of it, also where its client has left meanwhile: every handler of one answers in the
- * end, whether or not somebody listens.
+ * end, whether or not a client listens.
  */
 class AuditedUnaryCall extends ForwardedUnaryCall {
   readonly #record: AuditRecord;

@@ -7,7 +7,7 @@
  * Invariants
  * 1. A call is written down once, however many requests it makes inside this member (Lock, Election, keelson.v1).
  * 2. Only what `requests` names of a request is written: no value, password or token.
- * 3. A line has a bound, whatever the client has sent.
+ * 3. A line has a limit, whatever the client has sent.
  *
  * Read: requests, ranges, record, calls.
  */

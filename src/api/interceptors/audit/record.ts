@@ -15,7 +15,7 @@ export interface Ending {
   readonly code: Code;
   /** Why it failed; empty where it went well. */
   readonly error: string;
-  /** 0: the answer has none. */
+  /** 0: the response has none. */
   readonly revision: number;
   /** False: the client had left before it was told. */
   readonly isHeard: boolean;
@@ -23,7 +23,7 @@ export interface Ending {
 
 const CODE_NAMES = Object.fromEntries(Object.entries(Code).map(([name, code]) => [code, name]));
 
-/** Endings of reads that are nobody's refusal: the client left, waited too long, or asked for what is not there. */
+/** Endings of reads that are not refusals: the client left, waited too long, or asked for what is not there. */
 const NO_REFUSALS: ReadonlySet<Code> = new Set([
   Code.OK,
   Code.CANCELED,
@@ -58,7 +58,7 @@ export class AuditRecord {
   /** `fields`: what the request is about, as JSON without braces. */
   write(fields: string, { code, error, revision, isHeard }: Ending): void {
     const { log, clock } = this.#options;
-    // Only by what they ask for is it decided as which of several users somebody does so.
+    // The request decides as which of several users the caller acts.
     const username = usernameOf(this.#caller) || this.#username || "";
     const ms = Math.round((clock.monotonicMs() - this.#startMs) * 1000) / 1000;
     const about = fields === "" ? "" : `${fields},`;

@@ -89,7 +89,7 @@ export interface AuditedMethod {
    */
   readonly isChange: boolean | ((request: Uint8Array) => boolean);
   readonly describe: (request: Uint8Array) => Fields;
-  /** The same where the call went well, from its answer: for what the server has chosen. */
+  /** The same where the call went well, from its response: for what the server has chosen. */
   readonly describeAnswer?: (answer: Uint8Array) => Fields;
 }
 
@@ -148,7 +148,7 @@ const KV: Record<string, AuditedMethod> = {
   Compact: change((bytes) => aboutText({ revision: decodeCompactionRequest(bytes).revision })),
 };
 
-/** As much of a transaction as one step reads: to read all of a long one would keep everybody else waiting. */
+/** As much of a transaction as one step reads: to read all of a long one would delay all other clients. */
 function beginningOf(bytes: Uint8Array): { readonly txn: TxnRequest; readonly isWhole: boolean } {
   const decoder = new TxnDecoder(bytes);
   const isWhole = decoder.step(TXN_STEP_OPERATIONS);
@@ -183,7 +183,7 @@ const LEASE: Record<string, AuditedMethod> = {
   LeaseKeepAlive: read(),
 };
 
-/** Without a password that somebody may have written into one. */
+/** Without a password that a user may have written into one. */
 const urlTexts = (urls: readonly string[]) => urls.slice(0, 8).map((url) => nameText(url.replace(/\/\/[^/]*@/, "//")));
 
 const CLUSTER: Record<string, AuditedMethod> = {
@@ -335,14 +335,14 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, AuditedMethod>>>
   "v3electionpb.Election": ELECTION,
 };
 
-/** Services that tell nothing of the data and change nothing: nobody is refused there. */
+/** Services that tell nothing of the data and change nothing: they refuse no caller. */
 const OPEN_SERVICES: ReadonlySet<string> = new Set([
   "grpc.health.v1.Health",
   "grpc.reflection.v1.ServerReflection",
   "grpc.reflection.v1alpha.ServerReflection",
 ]);
 
-/** Undefined: calls of it are never written down. Throws for a method that nobody has thought of. */
+/** Undefined: calls of it are never written down. Throws for a method that is not listed. */
 export function auditedMethod(path: string): AuditedMethod | undefined {
   const [, service, name] = path.split("/");
   if (OPEN_SERVICES.has(service)) return undefined;

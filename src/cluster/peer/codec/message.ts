@@ -253,7 +253,7 @@ function position(value: number, what: string): number {
 /** Throws CodecError for a message that no member sends, but that raft would act on. */
 export function checkMessage(message: Message): void {
   const { type, from, term } = message;
-  // Raft takes messages from these two for answers of this member's own threads.
+  // Raft takes messages from these two for responses of this member's own threads.
   if (from === APPEND_THREAD || from === APPLY_THREAD) throw new CodecError("a message of a member's own storage");
   if (term === 0 && !TERMLESS.has(type) && !isLinkHeartbeat(message)) {
     throw new CodecError(`a message of type ${type} without a term`);

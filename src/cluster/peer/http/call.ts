@@ -1,4 +1,4 @@
-/** One HTTP request of this member with its time limits, and the events of its answer. */
+/** One HTTP request of this member with its time limits, and the events of its response. */
 
 import type { HttpField } from "../../../io/net.ts";
 
@@ -53,15 +53,15 @@ export interface HttpCallListener {
   onHead(status: number, headers: readonly HttpField[]): void;
   /** `chunk` is valid only until this returns. */
   onData(chunk: Uint8Array): void;
-  /** The last call: the answer is complete. */
+  /** The last call: the response is complete. */
   onEnd(): void;
-  /** The last call instead of `onEnd`. The request may have been carried out even so, unless the error says otherwise. */
+  /** The last call instead of `onEnd`. The request may have been executed even so, unless the error says otherwise. */
   onFail(error: HttpError): void;
 }
 
 export interface HttpCall {
   /**
-   * Gives the call up. The connection is dropped unless the answer is complete, and the listener hears nothing more.
+   * Gives the call up. The connection is dropped unless the response is complete, and the listener hears nothing more.
    */
   abort(): void;
   /** Stops and restarts `onData`; the server meets full buffers meanwhile. */
@@ -69,7 +69,7 @@ export interface HttpCall {
   resume(): void;
 }
 
-/** An answer as a whole. */
+/** A response as a whole. */
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: readonly HttpField[];
@@ -80,7 +80,7 @@ export interface HttpAnswer {
 export class HttpError extends Error {
   /**
    * The system's where there is one ("ECONNREFUSED", "ECONNRESET", "ENOTFOUND"); "ETIMEDOUT" where patience ran out;
-   * "EPROTO" for an answer that is not HTTP/1.1; "EMSGSIZE" for one larger than allowed; "EABORTED": the client was closed;
+   * "EPROTO" for a response that is not HTTP/1.1; "EMSGSIZE" for one larger than allowed; "EABORTED": the client was closed;
    * "EBODY": the request's body could not be read (see `cause`); "EPROTONOSUPPORT": the URL asks for TLS.
    */
   readonly code: string;

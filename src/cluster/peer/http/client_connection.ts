@@ -31,7 +31,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   readonly #stream: ByteStream;
   readonly #output: Output;
   readonly #input: Input;
-  /** Watches for the next thing to arrive: the answer's head, a piece of its body, or the next call. */
+  /** Watches for the next thing to arrive: the response's head, a piece of its body, or the next call. */
   readonly #patience: Watchdog;
   #state: State = "idle";
   #call: ClientCall | undefined;
@@ -39,7 +39,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   #isRequestSent = false;
   /** Number of calls before this one. */
   #callCount = 0;
-  /** Whether any byte of the answer has arrived. */
+  /** Whether any byte of the response has arrived. */
   #isAnswered = false;
   #isKeptAlive = false;
   #headReader = new HeadReader();
@@ -196,7 +196,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     throw new MalformedError("bytes without a request");
   }
 
-  /** Ends the call. `isClean`: no byte followed the answer, so the connection can serve another call. */
+  /** Ends the call. `isClean`: no byte followed the response, so the connection can serve another call. */
   #complete(isClean: boolean): void {
     const call = this.#call!;
     this.#release();

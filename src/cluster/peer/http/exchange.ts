@@ -1,4 +1,4 @@
-/** One request on a server's connection, and its answer. */
+/** One request on a server's connection, and its response. */
 
 import { assert } from "../../../base/assert.ts";
 import type { HttpExchange, HttpField } from "../../../io/net.ts";
@@ -10,11 +10,11 @@ import { statusText } from "./status_text.ts";
 export interface ExchangeConnection {
   readonly output: Output;
   readonly remoteAddress: string;
-  /** Whether the connection may serve another request after this one; asked when the answer begins. */
+  /** Whether the connection may serve another request after this one; asked when the response begins. */
   readonly isKeptAlive: boolean;
   pauseBody(): void;
   resumeBody(): void;
-  /** The answer is complete. `isReusable`: the client can tell where it ends, so the connection may go on. */
+  /** The response is complete. `isReusable`: the client can tell where it ends, so the connection may continue. */
   answered(isReusable: boolean): void;
   drop(): void;
 }

@@ -6,10 +6,10 @@
 import { latin1 } from "../../../base/bytes.ts";
 import type { HttpField } from "../../../io/net.ts";
 
-/** Header block of a request or an answer, or trailers; a larger one is answered 431, or fails the call. */
+/** Header block of a request or a response, or trailers; a larger one is answered 431, or fails the call. */
 export const PEER_HTTP_HEAD_SIZE_MAX = 64 * 1024;
 
-/** The input is not HTTP/1.1, or not of the strict kind that we accept. `status` is the answer. */
+/** The input is not HTTP/1.1, or not of the strict kind that we accept. `status` is the response. */
 export class MalformedError extends Error {
   readonly status: number;
 
@@ -112,7 +112,7 @@ export interface RequestHead {
   /** The Host field, or the target's own. */
   readonly authority: string;
   readonly headers: readonly HttpField[];
-  /** HTTP/1.0: its answer may not be chunked. */
+  /** HTTP/1.0: its response may not be chunked. */
   readonly isVersion10: boolean;
   readonly isKeptAlive: boolean;
   readonly isContinueExpected: boolean;
@@ -158,7 +158,7 @@ export function parseRequestHead(text: string): RequestHead {
   };
 }
 
-/** The head of an answer to a GET or a POST. Throws MalformedError. */
+/** The head of a response to a GET or a POST. Throws MalformedError. */
 export function parseResponseHead(text: string): ResponseHead {
   const lineEnd = text.indexOf("\r\n");
   const match = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/.exec(text.slice(0, lineEnd));

@@ -14,7 +14,7 @@ import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../../io/net.ts";
 import { Watchdog } from "./watchdog.ts";
 
-/** Bytes waiting for a peer above which a writer is asked to hold back, and those at which it may go on. */
+/** Bytes waiting for a peer above which a writer is asked to hold back, and those at which it may continue. */
 export const PEER_HTTP_HIGH_WATER = 256 * 1024;
 const PEER_HTTP_LOW_WATER = 64 * 1024;
 /** Bytes gathered for one write; a larger piece gets a buffer of its own. */
@@ -62,7 +62,7 @@ export class Output {
   #isFlushScheduled = false;
   #isEnding = false;
   #isClosed = false;
-  /** The size that `awaitDrain` named; below zero nobody waits. */
+  /** The size that `awaitDrain` named; negative if no writer waits. */
   #drainSize = -1;
 
   constructor(stream: ByteStream, clock: Clock, stallMs: number, listener: OutputListener) {

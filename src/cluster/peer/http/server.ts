@@ -5,18 +5,18 @@ import { type ConnectionServer, ServerConnection } from "./server_connection.ts"
 
 /** Connections of one server; one more is dropped as it comes. */
 export const PEER_HTTP_CONNECTIONS_MAX = 1024;
-/** Milliseconds in which a peer takes nothing of what a server has to send; then the connection is dropped (etcd's figure). */
+/** Milliseconds in which a peer takes nothing of what a server has to send; then the connection is dropped (etcd's value). */
 const PEER_HTTP_STALL_MS = 5000;
 
 export interface HttpServerOptions {
   readonly clock: Clock;
   /**
-   * Answers one request. It sets the exchange's listeners before it returns, or pauses it. An answer without a
+   * Answers one request. It sets the exchange's listeners before it returns, or pauses it. A response without a
    * "content-length" field is sent in chunks.
    */
   readonly handler: (exchange: HttpExchange) => void;
   /**
-   * A client that takes nothing of its answer for so many milliseconds loses its connection. Default:
+   * A client that takes nothing of its response for so many milliseconds loses its connection. Default:
    * PEER_HTTP_STALL_MS.
    */
   readonly stallMs?: number;

@@ -12,13 +12,13 @@ import { Watchdog } from "./watchdog.ts";
 
 /** Milliseconds for a request's header block, from its first byte on; then the connection is dropped. */
 const PEER_HTTP_HEAD_TIMEOUT_MS = 30_000;
-/** Milliseconds without a request, after which a server drops a connection (etcd's figure). */
+/** Milliseconds without a request, after which a server drops a connection (etcd's value). */
 const PEER_HTTP_IDLE_TIMEOUT_MS = 5 * 60 * 1000;
 /** Milliseconds between two reads of a request's body; then the connection is dropped. */
 const PEER_HTTP_BODY_TIMEOUT_MS = 60_000;
 /** Body bytes read on, for the connection's next request, of a request that was answered early; beyond, the connection ends. */
 export const PEER_HTTP_DISCARD_SIZE_MAX = 256 * 1024;
-/** How long a connection that a server ended waits for the client to end it too, so that it can read the last answer. */
+/** How long a connection that a server ended waits for the client to end it too, so that it can read the last response. */
 const PEER_HTTP_LINGER_MS = 1000;
 
 /** What a connection needs of its server. */
@@ -32,8 +32,8 @@ export interface ConnectionServer {
 
 /**
  * - "head": between two requests, or within a header block.
- * - "body": within a request's body, whether its answer is complete or not.
- * - "answer": the request is complete, its answer is not, or waits for the client to read.
+ * - "body": within a request's body, whether its response is complete or not.
+ * - "answer": the request is complete, its response is not, or waits for the client to read.
  * - "linger": nothing is said any more; what comes is not looked at.
  */
 type State = "head" | "body" | "answer" | "linger" | "closed";
@@ -49,7 +49,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
   #state: State = "head";
   #head: RequestHead | undefined;
   #body: BodyReader | undefined;
-  /** The exchange at hand, until its answer is complete. */
+  /** The exchange at hand, until its response is complete. */
   #exchange: ServerExchange | undefined;
   #isPaused = false;
   #isContinueAwaited = false;
@@ -66,7 +66,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
     this.#patience.start(PEER_HTTP_IDLE_TIMEOUT_MS);
   }
 
-  /** Ends the connection, at once or after the answer at hand. The server is stopping. */
+  /** Ends the connection, at once or after the response at hand. The server is stopping. */
   retire(): void {
     if (this.#exchange === undefined) this.#finish();
   }
@@ -84,7 +84,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
   }
 
   onEnd(): void {
-    // A client that has hung up does not wait for the answer.
+    // A client that has hung up does not wait for the response.
     if (this.#exchange !== undefined) this.drop();
     else this.#finish();
   }
@@ -253,14 +253,14 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
     this.output.text("HTTP/1.1 100 Continue\r\n\r\n");
   }
 
-  /** The request and its answer are complete. */
+  /** The request and its response are complete. */
   #next(): void {
     if (!this.#isReusable || this.#server.isStopping) {
       this.#finish();
       return;
     }
     this.#isPaused = false;
-    // A client that does not read its answers may not send more requests.
+    // A client that does not read its responses may not send more requests.
     if (!this.output.mayWriteOn) {
       this.#state = "answer";
       this.#patience.stop();
@@ -274,8 +274,8 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
   }
 
   /**
-   * Ends our side after what is pending and goes on reading for a while. Closing a socket with unread input resets the
-   * connection, and the client could lose the answer (RFC 9112, section 9.6).
+   * Ends our side after what is pending and continues reading for a while. Closing a socket with unread input resets the
+   * connection, and the client could lose the response (RFC 9112, section 9.6).
    */
   #finish(): void {
     if (this.#state === "linger" || this.#state === "closed") return;

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "../../../io/clock.ts";
 
-/** The watchdog looks four times within the bound, so it reports a silence at most a quarter late. */
+/** The watchdog looks four times within the limit, so it reports a silence at most a quarter late. */
 const PARTS = 4;
 
 /** Reports when nothing has happened for too long. `progress` is one assignment, cheap enough for hot paths. */
@@ -18,7 +18,7 @@ export class Watchdog {
   }
 
   /**
-   * Starts the time anew. `onSilence` is called once if no `progress` comes for `ms` milliseconds, unless `stop` is
+   * Starts the time again. `onSilence` is called once if no `progress` comes for `ms` milliseconds, unless `stop` is
    * called.
    */
   start(ms: number): void {

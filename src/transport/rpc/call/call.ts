@@ -1,8 +1,8 @@
 /**
- * The seam between services and the doors they are called through (native gRPC, Connect, gRPC-Web, the JSON gateway).
+ * The seam between services and the transports they are called through (native gRPC, Connect, gRPC-Web, the JSON gateway).
  * Interfaces only: `rpc` implements the calls, `api` implements the methods, and neither imports the other.
  *
- * Messages cross this seam as protobuf bytes, so that one implementation of a service serves every door and the hot
+ * Messages cross this seam as protobuf bytes, so that one implementation of a service serves every transport and the hot
  * methods can read and write wire form without building message objects.
  */
 
@@ -31,7 +31,7 @@ export const Code = {
 } as const;
 export type Code = typeof Code[keyof typeof Code];
 
-/** An answer that is not OK. Thrown by handlers or passed to `fail`; its text reaches the client as it is. */
+/** A response that is not OK. Thrown by handlers or passed to `fail`; its text reaches the client as it is. */
 export class RpcError extends Error {
   readonly code: Code;
   /** A serialized google.rpc.Status for the `grpc-status-details-bin` trailer, if there is more to say than the text. */
@@ -51,7 +51,7 @@ export interface Metadata {
   entries(): Iterable<readonly [name: string, value: string]>;
 }
 
-/** A call as a handler sees it, whichever door it came through. */
+/** A call as a handler sees it, whichever transport it came through. */
 export interface Call {
   /** "/etcdserverpb.KV/Put" */
   readonly path: string;
@@ -62,7 +62,7 @@ export interface Call {
   readonly certificate: Uint8Array | undefined;
   /** Milliseconds on the monotonic clock (`performance.now()`), Infinity without a deadline. */
   readonly deadlineMs: number;
-  /** When its handler was called, on the same clock, if somebody has read that anyway: a reading is 2 % of a get. */
+  /** When its handler was called, on the same clock, if the transport has read it anyway: a reading is 2 % of a get. */
   readonly startMs?: number;
   /** Memory held for the call counts here: the share of the client's connection. */
   readonly budget: MemoryBudget;
@@ -127,7 +127,7 @@ export interface StreamCall extends Call {
   abort(cause: RpcError): void;
   /** Ends the call with an error after what is queued. */
   fail(code: Code, message: string, details?: Uint8Array): void;
-  /** One of the client's requests was refused, and the call goes on: for those who write down what is refused. */
+  /** One of the client's requests was refused, and the call continues: for those who write down what is refused. */
   refused?(request: Uint8Array, reason: RpcError): void;
 }
 
@@ -139,7 +139,7 @@ export type Method = MethodName & MethodHandler;
 
 interface MethodName {
   readonly path: string;
-  /** Counters of its calls, for whichever door serves them. Default: nobody counts. */
+  /** Counters of its calls, for whichever transport serves them. Default: none. */
   readonly figures?: CallFigures;
   /** A call may wait for other clients without a time limit. Its handler counts what it keeps of the request. */
   readonly mayBlock?: true;

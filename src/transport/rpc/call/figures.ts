@@ -50,5 +50,5 @@ export class CallFigures {
   }
 }
 
-/** For calls that nobody counts. */
+/** For calls that are not counted. */
 export const UNCOUNTED = new CallFigures();

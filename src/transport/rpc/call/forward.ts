@@ -1,5 +1,5 @@
 /**
- * Calls that pass everything on to another one. Whoever looks at calls on their way to a handler, or at its answers, derives
+ * Calls that pass everything on to another one. Code that inspects calls on their way to a handler, or at its responses, derives
  * from them and says what is different.
  */
 

@@ -1,12 +1,12 @@
 /**
  * Calling a `Method` from code instead of from a connection: the way in for the JSON gateway, Connect, gRPC-Web and the
  * services that are built on other services. Pure: no timers and no I/O; a deadline is told to the handler and enforced by
- * whoever made the call, by `cancel`.
+ * the caller, by `cancel`.
  *
  * 1. A message handed to a handler is valid until the handler returns; a message handed to the caller is the caller's.
- * 2. A large message crosses as the `MessageBody` the handler gave. Whoever takes it out closes it; one that nobody takes is
+ * 2. A large message crosses as the `MessageBody` the handler gave. Its receiver closes it; one that is never taken is
  *    closed when the call ends.
- * 3. After `cancel` the handler's answers are dropped, and the caller's promise rejects with the cause.
+ * 3. After `cancel` the handler's responses are dropped, and the caller's promise rejects with the cause.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -26,7 +26,7 @@ import { type CallFigures, UNCOUNTED } from "./figures.ts";
 
 /** Bytes a handler may queue on a streaming call from code; above it `send` returns false until the caller has taken enough. */
 export const LOCAL_STREAM_HIGH_WATER = 128 * 1024;
-/** The handler is told to go on below this. */
+/** The handler is told to continue below this. */
 const LOCAL_STREAM_LOW_WATER = 32 * 1024;
 /** What each message in between counts beside its bytes. */
 const LOCAL_MESSAGE_COST = 128;
@@ -175,7 +175,7 @@ abstract class LocalCall implements Call {
 
 /** A unary call in progress. */
 export class LocalUnaryCall extends LocalCall implements UnaryCall {
-  /** The answer; rejects with an RpcError. */
+  /** The response; rejects with an RpcError. */
   readonly response: Promise<LocalMessage>;
   readonly #resolve: (message: LocalMessage) => void;
   readonly #reject: (reason: RpcError) => void;
@@ -425,7 +425,7 @@ export function startUnary(method: UnaryMethod, request: Uint8Array, options: Lo
   return call;
 }
 
-/** Calls a unary method and waits for its whole answer. Rejects with an RpcError. */
+/** Calls a unary method and waits for its whole response. Rejects with an RpcError. */
 export async function callUnary(
   method: UnaryMethod,
   request: Uint8Array,

@@ -2,7 +2,7 @@
  * When a client may try again, as clients read it. gRPC has two ways to say it, and no client knows both: the trailer
  * `grpc-retry-pushback-ms`, which the retries of gRPC's own libraries obey, and a google.rpc.RetryInfo among the details of
  * the status, which those of Google's clients do. HTTP has the header Retry-After. A handler makes the details, and each
- * door says the rest.
+ * transport says the rest.
  */
 
 import { EMPTY_BYTES, equalBytes, utf8 } from "../../../base/bytes.ts";

@@ -373,7 +373,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 }
 
-/** Calls a listener. If it throws, the fault is reported as uncaught, and the engine goes on with its work. */
+/** Calls a listener. If it throws, the fault is reported as uncaught, and the engine continues with its work. */
 function notify(listener: (cause: RpcError) => void, cause: RpcError): void {
   try {
     listener(cause);

@@ -22,7 +22,7 @@ export function gunzip(message: Uint8Array, sizeMax: number): Uint8Array {
   }
 }
 
-/** Fast rather than small: a reply is compressed on the thread that serves everybody. */
+/** Fast rather than small: a reply is compressed on the thread that serves all clients. */
 export function gzip(message: Uint8Array): Uint8Array {
   return gzipSync(message, { level: 1 });
 }

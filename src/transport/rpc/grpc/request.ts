@@ -4,7 +4,7 @@ import { goQuote, headerText } from "./go_quote.ts";
 import { corruptBase64At } from "./status.ts";
 import { parseTimeout } from "./timeout.ts";
 
-/** Content subtypes ("application/grpc+proto") that are echoed in answers; calls with further ones are answered without. */
+/** Content subtypes ("application/grpc+proto") that are echoed in responses; calls with further ones are answered without. */
 const GRPC_CONTENT_SUBTYPES_MAX = 16;
 
 const TIMEOUT = fieldKind("grpc-timeout");
@@ -67,7 +67,7 @@ export interface Rejection {
   readonly message: string;
 }
 
-/** The headers of answers, by content subtype: grpc-go echoes whatever the client named. */
+/** The headers of responses, by content subtype: grpc-go echoes whatever the client named. */
 const answerHeaders = new Map<string, { readonly plain: HeaderTemplate; readonly gzip: HeaderTemplate }>();
 
 function headersFor(subtype: string): { readonly plain: HeaderTemplate; readonly gzip: HeaderTemplate } {

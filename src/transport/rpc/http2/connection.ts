@@ -288,14 +288,14 @@ export class Http2Connection implements ByteStreamListener {
     this.#writer.scheduleFlush();
   }
 
-  /** A watch that nobody ends would make every drain last until its deadline. */
+  /** An open watch would make every drain last until its deadline. */
   #endOpenEnded(): void {
     for (const stream of this.#streams.values()) {
       if (stream.endsAtDrain) stream.handler!.onAbort("stopping");
     }
   }
 
-  /** Ends at once: calls are answered that the server stops, and the socket is closed behind these answers. */
+  /** Ends at once: calls are answered that the server stops, and the socket is closed behind these responses. */
   stop(): void {
     this.#sendQueued();
     if (this.#state === ENDED) return;

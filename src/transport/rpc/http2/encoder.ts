@@ -10,7 +10,7 @@ import { STATIC_TABLE } from "./static_table.ts";
 
 let templateCount = 0;
 
-/** A header block that is sent often. Made once for each kind of answer, never for each answer. */
+/** A header block that is sent often. Made once for each kind of response, never for each response. */
 export class HeaderTemplate {
   readonly id: number = templateCount++;
   readonly fields: readonly HttpField[];

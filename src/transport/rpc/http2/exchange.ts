@@ -141,7 +141,7 @@ class Http2Exchange implements HttpExchange {
     this.isEnded = true;
     this.#stream.mayStall = false;
     this.#stream.end(trailers);
-    // The answer may wait for its client for long. Nothing that made it has to wait too.
+    // The response may wait for its client for long. Nothing that made it has to wait too.
     this.#stream.handler = ANSWERED;
   }
 
@@ -150,7 +150,7 @@ class Http2Exchange implements HttpExchange {
   }
 }
 
-/** Takes the place of whoever has answered a stream, and drops the rest of its request. */
+/** Takes the place of a handler that has responded, and drops the rest of its request. */
 export const ANSWERED: StreamHandler = {
   onData: (_source, _start, end) => end,
   onEnd() {},

@@ -40,7 +40,7 @@ export class FrameReader {
     if (this.#restSize === 0 && this.#rest.length > 0) this.#setRest(EMPTY_BYTES);
   }
 
-  /** Goes on with what the last turn left over. */
+  /** Continues with what the last turn left over. */
   readRest(): void {
     this.isDeferred = false;
     const rest = this.#rest.subarray(0, this.#restSize);
@@ -86,7 +86,7 @@ export class FrameReader {
     return size;
   }
 
-  /** Adds to the kept part of a frame until it is whole, processes it, and returns where `bytes` goes on. */
+  /** Adds to the kept part of a frame until it is whole, processes it, and returns where `bytes` continues. */
   #completeRest(bytes: Uint8Array, position: number): number {
     while (true) {
       let wanted = FRAME_HEADER_SIZE;

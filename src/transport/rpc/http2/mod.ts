@@ -5,7 +5,7 @@
  * priorities.
  *
  * Invariants
- * 1. No input throws out of a connection: it ends in a stream error, a connection error with GOAWAY, or an answer.
+ * 1. No input throws out of a connection: it ends in a stream error, a connection error with GOAWAY, or a response.
  * 2. Every header block is decoded, in order, whatever becomes of its stream: the header table belongs to the connection.
  * 3. A stream's handler hears nothing after `onAbort` or after it ended the stream itself.
  * 4. A socket has at most one write in flight; what is produced in one turn leaves in one write, up to a turn's share.

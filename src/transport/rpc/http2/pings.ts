@@ -3,16 +3,16 @@ import { ConnectionError } from "./connection_error.ts";
 import type { FrameWriter } from "./frame_writer.ts";
 import { ErrorCode, Flag, FrameType } from "../common/mod.ts";
 
-/** The answer to a bandwidth probe that no data takes along is sent after one to two of these. */
+/** The response to a bandwidth probe that no data takes along is sent after one to two of these. */
 export const HTTP2_PROBE_TICK_MS = 10;
 
 /**
  * The ping that grpc-go sends behind the first data of a round trip, to find out how large its windows should be (frozen:
- * grpc-go's). Answered at once it would double the writes of a watch, so the answer goes with the next data; until it has
+ * grpc-go's). Answered at once it would double the writes of a watch, so the response goes with the next data; until it has
  * come the client sends no other probe. Every other ping is answered at once.
  */
 const BANDWIDTH_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
-/** The ping between the two GOAWAYs of a drain; its answer tells that the client has seen the first. */
+/** The ping between the two GOAWAYs of a drain; its response tells that the client has seen the first. */
 const DRAIN_PING = Uint8Array.of(0x64, 0x72, 0x61, 0x69, 0x6e, 0x69, 0x6e, 0x67);
 const KEEPALIVE_PING = new Uint8Array(8);
 
@@ -40,7 +40,7 @@ export class Pings {
   #keepaliveSentMs = -1;
   #lastPingMs = -Infinity;
   #strikes = 0;
-  /** A bandwidth probe waits for its answer, for so many ticks by now. */
+  /** A bandwidth probe waits for its response, for so many ticks by now. */
   #isProbeHeld = false;
   #probeTicks = 0;
   /** The timer's ticks concern this connection. */
@@ -130,7 +130,7 @@ export class Pings {
   }
 }
 
-/** One timer for the probes of all connections, as long as any waits for its answer. */
+/** One timer for the probes of all connections, as long as any waits for its response. */
 export class ProbeTimer {
   readonly #clock: Clock;
   readonly #waiting: Pings[] = [];

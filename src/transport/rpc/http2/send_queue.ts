@@ -88,7 +88,7 @@ export abstract class SendQueue {
     const size = head.length + body.length;
     let block = this.#last?.block;
     if (block === undefined || block.room < size) {
-      // Most queues are a single answer, whose block need not be larger.
+      // Most queues are a single response, whose block need not be larger.
       const isAlone = this.#first === undefined;
       const capacity = isAlone ? size : BufferPool.capacityFor(Math.max(size, HTTP2_BLOCK_SIZE));
       if (isOwed && (capacity <= UNREFUSED_SIZE_MAX || this.budget.canOverrun(capacity))) this.budget.reserve(capacity);

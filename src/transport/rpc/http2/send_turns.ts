@@ -12,7 +12,7 @@ const HTTP2_SLICE_SIZE = 16 * 1024;
 
 /**
  * What a connection may send, and who sends next. A small message on a stream without a queue goes straight to the output;
- * streams with a queue take turns, a slice each, so that a large answer does not hold up the others.
+ * streams with a queue take turns, a slice each, so that a large response does not hold up the others.
  */
 export class SendTurns {
   /** What the client allows all streams together. */
@@ -38,7 +38,7 @@ export class SendTurns {
   hasRoomFor(size: number): boolean {
     if (size > this.window) return false;
     if (this.#writer.isBlocked && this.#writer.waitingSize + size > HTTP2_OUTPUT_BUFFER_SIZE) return false;
-    // While others wait and window is scarce, everybody waits for a turn: nobody starves.
+    // While others wait and window is scarce, every stream waits for its turn, so that none starves.
     return this.#first === undefined || this.window - size >= HTTP2_OUTPUT_BUFFER_SIZE;
   }
 

@@ -21,7 +21,7 @@ import type { SendTurns } from "./send_turns.ts";
 const HTTP2_DIRECT_WRITE_MAX = 64 * 1024;
 /** Closed streams remembered, to tell late frames from invalid ones; frames for older ones count as late. */
 const HTTP2_CLOSED_STREAMS_KEPT = 128;
-/** A stream's queue above which `send` asks the sender to hold back, and the size at which it may go on. */
+/** A stream's queue above which `send` asks the sender to hold back, and the size at which it may continue. */
 export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
 const HTTP2_SEND_LOW_WATER = 64 * 1024;
 /** Bytes that a connection's paused streams hold, above which its streams get narrow windows. */
@@ -47,7 +47,7 @@ export interface StreamHandler {
   onEnd(): void;
   /** The queue has fallen below the low-water mark after a write returned false. */
   onDrain(): void;
-  /** On "stopping" and "exhausted" the handler may still end the stream with an answer; else nobody is there to hear it. */
+  /** On "stopping" and "exhausted" the handler may still end the stream with a response; otherwise the client is gone. */
   onAbort(cause: AbortCause): void;
 }
 
@@ -82,8 +82,8 @@ export class Http2Stream extends SendQueue {
   movedMs = NaN;
   movedSize = 0;
   /**
-   * A stream that goes on until its client ends it, such as a watch, may stand still as long as the client likes: all that
-   * it has queued is a bounded number of bytes. An answer may not: it may hold much more.
+   * A stream that continues until its client ends it, such as a watch, may stand still as long as the client likes: all that
+   * it has queued is a bounded number of bytes. A response may not: it may hold much more.
    */
   mayStall = false;
   /** Its client keeps it open for as long as it can: a drain tells the handler that the server stops, and does not wait. */
@@ -190,7 +190,7 @@ export class Http2Stream extends SendQueue {
     const { writer } = this.#table;
     if (this.#trailers === undefined) writer.endOfData(this.id);
     else writer.headers(this.id, this.#trailers, true);
-    // RFC 9113, section 8.1: an answer may come before the request is complete; NO_ERROR asks the client to stop sending.
+    // RFC 9113, section 8.1: a response may come before the request is complete; NO_ERROR asks the client to stop sending.
     const isAhead = !this.isRemoteEnded;
     if (isAhead) writer.reset(this.id, ErrorCode.NO_ERROR);
     this.#table.close(this, isAhead);

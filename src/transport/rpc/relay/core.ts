@@ -29,7 +29,7 @@ import {
   ToFront,
 } from "./records.ts";
 
-/** Bytes of a connection's answers that may wait for the ring. Beyond them the core thread takes none of its requests. */
+/** Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests. */
 const RELAY_ANSWERS_SIZE_MAX = 64 * 1024;
 
 export interface CoreRelayParts {
@@ -63,7 +63,7 @@ export class CoreRelay {
     return this.#lanes.size;
   }
 
-  /** A lane has sent all it had. The next one goes on in any case: else other clients could keep it waiting for ever. */
+  /** A lane has sent all it had. The next one continues in any case: else other clients could keep it waiting for ever. */
   readonly drain = (): void => {
     for (let left = this.waiting.size; left > 0; left--) {
       const lane = this.waiting.shift()!;
@@ -81,7 +81,7 @@ export class CoreRelay {
   };
 }
 
-/** Whether a lane's records are handled as they come, wait for a later turn, or wait until its answers have left. */
+/** Whether a lane's records are handled as they come, wait for a later turn, or wait until its responses have left. */
 type Reading = "at once" | "in turn" | "after answers";
 
 /** A lane is a connection to the scheduler of the core thread, with an account of its own. */

@@ -155,7 +155,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
 
   // To the client.
   #drainListener: (() => void) | undefined = undefined;
-  /** The cost of messages that the door is not known to have taken. */
+  /** The cost of messages that the transport is not known to have taken. */
   #sentCost = 0;
   #needsDrain = false;
 

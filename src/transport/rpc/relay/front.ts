@@ -39,7 +39,7 @@ export class FrontRelay {
   readonly lanes = new IdMap<FrontLane>();
   /** How often a client was held back. */
   holdCount = 0;
-  /** A call finds its lane by its budget, whichever door it has come through. */
+  /** A call finds its lane by its budget, whichever transport it has come through. */
   readonly #laneOfShare = new WeakMap<MemoryBudget, FrontLane>();
   #lastId = 0;
 

@@ -5,8 +5,8 @@ import type { Lane } from "./lane.ts";
 import { CONNECTION_LOST, ToCore } from "./records.ts";
 
 /**
- * A large answer that stays on the core thread. Nothing is fetched before the door reads, so a client that opens no window
- * costs no memory here. From then on the next piece is on its way while the door sends the present one.
+ * A large response that stays on the core thread. Nothing is fetched before the transport reads, so a client that opens no window
+ * costs no memory here. From then on the next piece is on its way while the transport sends the present one.
  */
 export class FrontBody implements MessageBody {
   readonly id: number;
@@ -75,7 +75,7 @@ export class FrontBody implements MessageBody {
     this.#onReadable?.();
   }
 
-  /** An answer that has begun is not refused: where the client's share is used up, it goes on in the smallest pieces. */
+  /** A response that has begun is not refused: where the client's share is used up, it continues in the smallest pieces. */
   #fetch(): void {
     const { share } = this.#lane;
     const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));

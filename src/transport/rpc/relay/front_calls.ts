@@ -1,4 +1,4 @@
-/** A door's calls while the core thread works on them. */
+/** A transport's calls while the core thread works on them. */
 import { RELAY_ANSWER_WINDOW_SIZE, RELAY_REQUEST_WINDOW_SIZE } from "./limits.ts";
 import { type MessageBody, NO_BUFFER_SPACE, type StreamCall, type UnaryCall } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
@@ -37,7 +37,7 @@ export class FrontStream implements FrontCall {
   readonly #lane: Lane;
   /** The cost of requests that the handler is not known to have taken. */
   #sentCost = 0;
-  /** The cost of answers of which the core thread does not know that the door has taken them. */
+  /** The cost of responses of which the core thread does not know that the transport has taken them. */
   #takenCost = 0;
   #isBlocked = false;
 

@@ -1,6 +1,6 @@
 /**
  * Calls across threads. A front thread gets `Method`s that look like the services' own; the core thread gets calls that look
- * like a door's. Between them are two rings in shared memory. The relay knows nothing of etcd, of sockets or of how threads
+ * like a transport's. Between them are two rings in shared memory. The relay knows nothing of etcd, of sockets or of how threads
  * are started, so the simulation runs it as it is.
  *
  * Invariants
@@ -8,7 +8,7 @@
  * 2. A thread always empties its ring. What it has no time for waits in its lane, and counts in that client's budget.
  * 3. No thread ever blocks. Where a ring is full, lanes keep their records and take turns. A lane that keeps too much holds
  *    its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
- * 4. A large answer stays in the store. The front fetches it in pieces while the client reads.
+ * 4. A large response stays in the store. The front fetches it in pieces while the client reads.
  * 5. The front keeps the deadlines, and the core thread counts the figures of calls.
  *
  * To read in this order: ring, link, byte_queue, records, lane; on a front: front, front_calls, front_body; on the core

@@ -23,7 +23,7 @@ export const ToCore = {
   HALF_CLOSE: 3,
   /** With a status. */
   CANCEL: 4,
-  /** The door has taken messages of this cost. */
+  /** The transport has taken messages of this cost. */
   CREDIT: 5,
   /** Asks for so many bytes of a body. */
   FETCH: 6,
@@ -34,7 +34,7 @@ export const ToCore = {
 
 /** From the core thread. */
 export const ToFront = {
-  /** The answer of a unary call, or a message of a stream. */
+  /** The response of a unary call, or a message of a stream. */
   MESSAGE: 0,
   /** The same for a body of this size; the bytes are the body's id, in decimal. */
   BODY: 1,
@@ -44,7 +44,7 @@ export const ToFront = {
   FAIL: 4,
   /** The handler has taken messages of this cost. */
   CREDIT: 5,
-  /** The answer to a FETCH: the bytes, or a status. */
+  /** The response to a FETCH: the bytes, or a status. */
   PIECE: 6,
   PIECE_FAILED: 7,
   /** So many more bytes of the lane's records have been handled. */
