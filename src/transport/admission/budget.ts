@@ -32,9 +32,11 @@ import type { WaitQueue } from "./wait_queue.ts";
 const SMALL_SIZE_MAX = 64 * 1024;
 /**
  * How much a client may hold of what the others leave, by the kind of memory that it asks for. Each kind leaves room for
- * the next. Above the first, even small responses count as in transit.
+ * the next. Above LOOSE the client is tight.
  */
-const Fraction = { QUEUED: 0.4, LASTING: 2 / 3, LARGE: 0.7, SMALL: 0.72, CALLS: 3 / 4 } as const;
+const Fraction = { LASTING: 2 / 3, LOOSE: 0.68, LARGE: 0.7, SMALL: 0.72, CALLS: 3 / 4 } as const;
+/** It is tight too if its calls and their queued responses hold more than this part of what they could. */
+const QUEUED_FRACTION = 1 / 4;
 /** Milliseconds after which a client may try again that was refused because it, or all clients, hold too much... */
 export const CLIENT_WAIT_MS = 1000;
 /** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
@@ -112,8 +114,12 @@ export class BudgetShare implements MemoryBudget {
   }
 
   get isTight(): boolean {
-    const { furtherPool, looseSize } = this.#budget;
-    return furtherPool.used >= looseSize && (this.#used >= looseSize || !this.#clientHasRoom(0, Fraction.QUEUED));
+    const { furtherPool, looseSize, limits } = this.#budget;
+    if (furtherPool.used < looseSize) return false;
+    // By the client, not the connection: with front threads, the queues are counted on another thread.
+    const queued = this.#ofClient(callsOf);
+    const available = Math.min(furtherPool.limit - furtherPool.used + queued, limits.clientBytesMax);
+    return queued > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LOOSE);
   }
 
   get tenant(): NamedTenant | undefined {
