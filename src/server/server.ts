@@ -375,6 +375,7 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
     descriptors: serviceDescriptors,
     clock: systemClock,
     maxRequestSize: config.maxRequestBytes + WATCH_FRAGMENT_OVERHEAD,
+    txnOperationsMax: config.maxTxnOps,
     hasGateway: config.enableGrpcGateway,
     cors: config.cors,
     hostWhitelist: config.hostWhitelist,
