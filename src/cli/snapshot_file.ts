@@ -58,7 +58,7 @@ export class SnapshotFile {
     });
     this.#pendingCount++;
     this.#writing = Promise.all([this.#writing, write]).then(() => {});
-    // Whoever waits next meets its failure; until then nobody looks.
+    // The next wait reports its failure.
     this.#writing.catch(() => {});
     this.#position += this.#filled;
     this.#filled = 0;

@@ -1,5 +1,5 @@
 /**
- * Calls, by method, to whichever endpoint answers. Repeats what may be repeated, as Go's client does: a call that changes
+ * Calls, by method, to whichever endpoint responds. Repeats what may be repeated, as Go's client does: a call that changes
  * something is made again only where no server can have seen it.
  */
 
@@ -55,7 +55,7 @@ export class Caller {
     options: CallOptions = {},
   ): Promise<Response> {
     const bytes = this.#encode(method, request);
-    // Finds an endpoint that answers, before a call is made that cannot be tried elsewhere.
+    // Finds an endpoint that responds, before a call is made that cannot be tried elsewhere.
     if (!method.isRepeatable && !this.#endpoints.isTrusted) {
       await this.call({ ...Auth.status, isRepeatable: true }, {}, options);
     }
@@ -67,7 +67,7 @@ export class Caller {
     return decode(method, answer);
   }
 
-  /** The answers of a call that has many. Once the first has come it is not made again. */
+  /** The responses of a call that has many. Once the first has come it is not made again. */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
     request: Init<Request>,

@@ -123,7 +123,7 @@ const ENDLESS_STREAMS: ReadonlySet<string> = new Set([
   "/keelson.v1.Inspect/SlowCalls",
 ]);
 
-/** Calls with a stream of answers. */
+/** Calls with a stream of responses. */
 const STREAMS: ReadonlySet<string> = new Set([
   ...ENDLESS_STREAMS,
   "/etcdserverpb.KV/RangeStream",

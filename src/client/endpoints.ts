@@ -12,7 +12,7 @@ export class Endpoints {
   readonly connectTimeoutMs: number;
   /** Index of the endpoint that the next call asks. */
   #current = 0;
-  /** The endpoint that has answered last. */
+  /** The endpoint that has responded last. */
   #answered: Transport | undefined;
   /** The search for an endpoint that accepts a connection, which concurrent calls share. */
   #reaching: Promise<void> | undefined;

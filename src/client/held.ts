@@ -1,4 +1,4 @@
-/** What a client holds alone: a lock, or an office it was elected to. */
+/** What a client holds alone: a lock, or a leadership. */
 
 import { rawText } from "../base/raw_text.ts";
 import { wrongType } from "./arguments.ts";
@@ -9,7 +9,7 @@ import { CALL, SECONDS } from "./options.ts";
 import { type Bytes, toBytes } from "./range.ts";
 import type { Condition } from "./txn.ts";
 
-/** Seconds for which a lock or an office outlives a client that is gone (etcdctl's figure). */
+/** Seconds for which a lock or a leadership outlives a client that is gone (etcdctl's value). */
 const TTL = 10;
 
 export interface HoldOptions extends CallOptions {

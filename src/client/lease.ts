@@ -5,7 +5,7 @@ import { KeelsonLease, Lease as LeaseService, type LeaseKeepAliveResponse } from
 import { CALL, SECONDS } from "./options.ts";
 import { pause, TIMER_MS_MAX, unlessAborted } from "./waiting.ts";
 
-/** Milliseconds before a lease whose renewal has failed is renewed again (etcd's figure). */
+/** Milliseconds before a lease whose renewal has failed is renewed again (etcd's value). */
 const CLIENT_LEASE_RETRY_MS = 500;
 
 /** A lease that is renewed until it is given back. */
@@ -77,7 +77,7 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Waits until nobody else in this program holds `name` with this lease: on the server both would be the same. Returns a
+   * Waits until no other candidate in this program holds `name` with this lease: on the server both would be the same. Returns a
    * function that lets the next one in. Rejects with an EtcdError.
    */
   async stepInLine(name: string, signal: AbortSignal): Promise<() => void> {
@@ -103,7 +103,7 @@ export class Lease implements AsyncDisposable {
     try {
       await this.#caller.call(LeaseService.revoke, { ID: this.id }, options);
     } catch (error) {
-      // It has run out, or the answer to a first attempt was lost.
+      // It has run out, or the response to a first attempt was lost.
       if (!(error instanceof EtcdError) || error.status !== "NOT_FOUND") throw error;
     }
   }

@@ -24,7 +24,7 @@ export class Candidacy {
   readonly lease: Lease;
   readonly #caller: Caller;
   readonly #name: string;
-  /** Of its key. 0: there is none, or the server's answer was lost. */
+  /** Of its key. 0: there is none, or the server's response was lost. */
   #createRevision = 0n;
   /** There may be a key. */
   #isQueued = false;
@@ -49,7 +49,7 @@ export class Candidacy {
     try {
       return await this.#queue(value, ends);
     } catch (error) {
-      // Whoever has given up need not wait for that. If it fails the key still goes with its lease.
+      // A caller that has given up need not wait for that. If it fails the key still goes with its lease.
       this.leave().catch(() => {});
       throw error;
     }

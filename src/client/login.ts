@@ -61,7 +61,7 @@ export class Login {
   /** What each call has to say of its caller. Logs in first where that is due. Rejects with an EtcdError. */
   async headers(signal: AbortSignal | undefined): Promise<Headers> {
     if (this.#isDue) {
-      // For all calls that wait for it: it goes on if one of them is given up.
+      // For all calls that wait for it: it continues if one of them is given up.
       const { token } = this.#options;
       this.#running ??= (typeof token === "function" ? this.#ask(token) : this.#run()).finally(() =>
         this.#running = undefined
@@ -95,7 +95,7 @@ export class Login {
       );
       this.#use(response.decode(answer).token);
     } catch (error) {
-      // Without access control nobody needs a token.
+      // Without authentication no token is needed.
       if (!(error instanceof EtcdError) || error.code !== "etcdserver: authentication is not enabled") throw error;
       this.#use("");
     }

@@ -1,10 +1,10 @@
 import { abortError, type EtcdError } from "./error.ts";
 import type { CallListener, Headers, Transport, TransportCall } from "./transport.ts";
 
-/** Answers of one call that wait to be taken; with more the server is asked to hold back. */
+/** Responses of one call that wait to be taken; with more the server is asked to hold back. */
 const CLIENT_QUEUE_LENGTH_MAX = 64;
 
-/** A call with many answers, to be waited for one by one. While many wait to be taken, the server holds back. */
+/** A call with many responses, to be waited for one by one. While many wait to be taken, the server holds back. */
 export class MessageQueue implements CallListener {
   readonly #call: TransportCall;
   readonly #signal: AbortSignal | undefined;
@@ -47,7 +47,7 @@ export class MessageQueue implements CallListener {
     this.#wake?.();
   }
 
-  /** Resolves when there is an answer, or the call has ended well. Rejects with the EtcdError that ended it. */
+  /** Resolves when there is a response, or the call has ended well. Rejects with the EtcdError that ended it. */
   async ready(): Promise<void> {
     while (this.#messages.length === 0 && this.#end === undefined) {
       await new Promise<void>((resolve) => this.#wake = resolve);

@@ -27,7 +27,7 @@ export interface CallListener {
 
 export interface TransportCall {
   send(message: Uint8Array): void;
-  /** No more is sent; answers still come. */
+  /** No more is sent; responses still come. */
   end(): void;
   /** Gives the call up. The listener hears no more. */
   cancel(): void;
@@ -44,7 +44,7 @@ export const REQUIRES_LEADER: Headers = [["hasleader", "true"]];
 /** The way to one endpoint. Connects with the first call, and again when the connection is lost. */
 export interface Transport {
   readonly endpoint: string;
-  /** Whether a call may send after the first answer. Browsers cannot. */
+  /** Whether a call may send after the first response. Browsers cannot. */
   readonly isBidirectional: boolean;
   /** Whether an error says reliably that no server has seen the call. Browsers do not tell. */
   readonly tellsUnsent: boolean;
@@ -57,7 +57,7 @@ export interface Transport {
   close(): void;
 }
 
-/** One request, one answer. Rejects with an EtcdError; `signal` gives up. `isRepeatable` as in `CallListener`. */
+/** One request, one response. Rejects with an EtcdError; `signal` gives up. `isRepeatable` as in `CallListener`. */
 export function callUnary(
   transport: Transport,
   path: string,

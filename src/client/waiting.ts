@@ -18,7 +18,7 @@ export async function pause(ms: number, signal: AbortSignal | undefined): Promis
   }
 }
 
-/** The outcome of `action`, or an EtcdError as soon as `signal` is aborted; `action` then goes on for others. */
+/** The outcome of `action`, or an EtcdError as soon as `signal` is aborted; `action` then continues for others. */
 export function unlessAborted<Result>(action: Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
   if (signal === undefined) return action;
   return new Promise((resolve, reject) => {

@@ -22,7 +22,7 @@ export type WatchEvent =
     readonly previous: Entry | undefined;
     readonly revision: number;
   }
-  /** History was compacted before it could be delivered: this is what there is now, and the watch goes on from here. */
+  /** History was compacted before it could be delivered: this is what there is now, and the watch continues from here. */
   | { readonly type: "reset"; readonly entries: readonly Entry[]; readonly revision: number };
 
 /**
@@ -55,7 +55,7 @@ export async function* watchResponses(
   }
 }
 
-/** What there is now, as soon as a server answers, however long that takes. Rejects with other EtcdErrors. */
+/** What there is now, as soon as a server responds, however long that takes. Rejects with other EtcdErrors. */
 export async function readAll(caller: Caller, range: KeyRange, { signal }: CallOptions): Promise<RangeResponse> {
   for (;;) {
     try {

@@ -7,7 +7,7 @@ import type { Watcher } from "./watcher.ts";
 export class WatchRoutes {
   readonly #watchers = new Map<bigint, Watcher>();
   readonly #ids = new Map<Watcher, bigint>();
-  /** Asked for and not answered, in the order in which servers answer. Undefined where nobody wants it any more. */
+  /** Requested and not yet confirmed, in the order in which servers respond. Undefined if it has been closed. */
   readonly #asked: (Watcher | undefined)[] = [];
 
   get isWaiting(): boolean {
@@ -52,7 +52,7 @@ export class WatchRoutes {
       }
       return undefined;
     }
-    // The answer to a question about progress is for all.
+    // The response to a question about progress is for all.
     if (id === -1n) {
       for (const watcher of this.#ids.keys()) watcher.onResponse(this, response, 0);
       return undefined;

@@ -42,12 +42,12 @@ class EtcdWatchStream implements WatchStream, CallListener {
   readonly #call: TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #routes = new WatchRoutes();
-  /** To be asked for when the server has answered. */
+  /** To be asked for when the server has responded. */
   readonly #waiting = new Set<Watcher>();
   #lastId = 0n;
   /**
-   * Servers give a watcher the id that was asked for, and answer in order, so that all can be asked for at once. etcd's
-   * grpc-proxy counts by itself, from 0, and answers in any order: there one waits for the other.
+   * Servers give a watcher the id that was asked for, and respond in order, so that all can be asked for at once. etcd's
+   * grpc-proxy counts by itself, from 0, and responds in any order: there one waits for the other.
    */
   #isOrdered = false;
 
@@ -112,7 +112,7 @@ class EtcdWatchStream implements WatchStream, CallListener {
 }
 
 /**
- * Browsers send nothing after the first answer, so a stream has its watchers from the start. Where others are wanted, the
+ * Browsers send nothing after the first response, so a stream has its watchers from the start. Where others are wanted, the
  * next stream takes all of them over, each from where it is, before the old one ends.
  */
 class BrowserWatchStream implements WatchStream {

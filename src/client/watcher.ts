@@ -1,7 +1,7 @@
 import { abortError, EtcdError } from "./error.ts";
 import type { Event, Init, WatchCreateRequest, WatchResponse } from "./messages/mod.ts";
 
-/** Bytes of a watch that wait to be taken; with more it leaves its stream, and later goes on from the server's history. */
+/** Bytes of a watch that wait to be taken; with more it leaves its stream, and later continues from the server's history. */
 const CLIENT_WATCH_QUEUE_SIZE = 4 * 1024 * 1024;
 
 /** Puts watchers on a stream, and takes them off it. */
@@ -19,10 +19,10 @@ export interface WatcherOptions {
 
 /**
  * A watcher as its reader sees it: one sequence of responses, whatever streams they have come over. It knows the first
- * revision that has not arrived, from which any server can go on.
+ * revision that has not arrived, from which any server can continue.
  *
  * A reader that is slower than the server does not hold up the others on the stream: its watcher leaves the stream until
- * the reader has caught up with what has arrived, and then goes on from the server's history.
+ * the reader has caught up with what has arrived, and then continues from the server's history.
  */
 export class Watcher {
   readonly create: Init<WatchCreateRequest>;

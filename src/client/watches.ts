@@ -1,4 +1,4 @@
-/** All watches of a client share one stream. When it is lost they go on over the next, wherever a server answers. */
+/** All watches of a client share one stream. When it is lost they continue over the next, wherever a server responds. */
 
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import type { Endpoints } from "./endpoints.ts";
@@ -28,7 +28,7 @@ export class Watches implements WatcherOwner {
     this.#login = login;
   }
 
-  /** Whoever reads the watcher closes it. */
+  /** The watcher's reader must close it. */
   open(create: Init<WatchCreateRequest>, options: WatcherOptions = {}): Watcher {
     const watcher = new Watcher(this, create, options);
     if (!watcher.hasEnded) this.follow(watcher);
@@ -80,7 +80,7 @@ export class Watches implements WatcherOwner {
     this.#isRunning = false;
   }
 
-  /** Keeps a stream open. Resolves when nobody watches any more; rejects with the EtcdError that has ended the stream. */
+  /** Keeps a stream open. Resolves when no watcher is left; rejects with the EtcdError that has ended the stream. */
   #hold(transport: Transport, headers: Headers, onAlive: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = () => {

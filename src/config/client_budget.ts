@@ -20,7 +20,7 @@ export interface BudgetSettings {
 
 /** Throws an Error for a limit that cannot be honored. */
 export function readBudget(settings: Settings): BudgetSettings {
-  const bound = (name: string) => settings.number(name) || Infinity;
+  const limitOf = (name: string) => settings.number(name) || Infinity;
   const bytesMax = settings.number("max-buffered-bytes") || RPC_BUFFERED_BYTES_MAX;
   if (bytesMax < BUFFERED_BYTES_MIN) {
     throw new Error(`--max-buffered-bytes must be at least ${BUFFERED_BYTES_MIN}, or 0 for its default`);
@@ -36,13 +36,13 @@ export function readBudget(settings: Settings): BudgetSettings {
     limits: {
       // Room for the largest value with its copies, and for the longest transaction.
       resultExcessMax: 4 * requestSizeMax + OPERATION_RESULT_SIZE * settings.number("max-txn-ops"),
-      connectionsMax: bound("max-connections"),
-      callsMax: bound("max-calls"),
-      requestsMax: bound("max-requests-per-second"),
-      clientConnectionsMax: bound("max-client-connections"),
-      clientCallsMax: bound("max-client-calls"),
-      clientRequestsMax: bound("max-client-requests-per-second"),
-      clientBytesMax: bound("max-client-buffered-bytes"),
+      connectionsMax: limitOf("max-connections"),
+      callsMax: limitOf("max-calls"),
+      requestsMax: limitOf("max-requests-per-second"),
+      clientConnectionsMax: limitOf("max-client-connections"),
+      clientCallsMax: limitOf("max-client-calls"),
+      clientRequestsMax: limitOf("max-client-requests-per-second"),
+      clientBytesMax: limitOf("max-client-buffered-bytes"),
     },
   };
 }

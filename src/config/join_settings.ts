@@ -22,7 +22,7 @@ export interface JoinSettings {
 /** Other ways to a cluster. */
 const OTHER_WAYS = ["initial-cluster", "discovery-srv", "discovery-endpoints"];
 
-/** Undefined: this member joins nobody by itself. Throws an Error for settings that exclude each other. */
+/** Undefined: this member does not join a cluster by itself. Throws an Error for settings that exclude each other. */
 export function readJoin(settings: Settings): JoinSettings | undefined {
   const text = (name: string) => settings.string(name);
   const endpoints = settings.list("join").map((endpoint) => endpoint.trim()).filter(Boolean);
@@ -41,7 +41,7 @@ export function readJoin(settings: Settings): JoinSettings | undefined {
     throw new Error("--join-user needs a password: write it as name:password, or set KEELSON_JOIN_PASSWORD");
   }
   const hasTls = ["join-cert", "join-key", "join-cacert", "secret-file"].some((name) => text(name) !== "");
-  // Where nothing else is said, the cluster takes this member's certificate, and has one from the same authority.
+  // Where nothing else is said, the cluster takes this member's certificate, and has one from the same CA.
   const shown = [["join-cert", "join-key"], ["client-cert-file", "client-key-file"], ["cert-file", "key-file"]]
     .map(([certificate, key]) => ({ certificateFile: text(certificate), keyFile: text(key) }))
     .find(({ certificateFile, keyFile }) => certificateFile !== "" || keyFile !== "");

@@ -20,7 +20,7 @@ export interface Unread {
   readonly body?: string;
 }
 
-/** A figure without labels, of the first endpoint. */
+/** A metric without labels, of the first endpoint. */
 export async function readMetric(settings: ClientSettings, name: string): Promise<number | Unread> {
   const page = await readPage(settings, settings.endpoints[0], "/metrics");
   if ("problem" in page) return page;

@@ -5,7 +5,7 @@ import { openTransports } from "../client/grpc/mod.ts";
 import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
-/** etcdctl's figure, a little above what servers take. */
+/** etcdctl's value, a little above what servers take. */
 const REQUEST_SIZE_MAX = 2 * 1024 * 1024;
 
 /** Throws a CommandError for what is no endpoint. */

@@ -15,11 +15,11 @@ const ELECTION_MS_MAX = 3000;
 const SILENT_WAIT_MS_MAX = 1000;
 
 export interface SessionCallOptions extends CallOptions {
-  /** Asks again for as long as no member can have carried the request out: somebody has typed a lot. */
+  /** Asks again for as long as no member can have executed the request: the user has typed a lot. */
   readonly isPatient?: boolean;
 }
 
-/** Members answer for themselves, and serializable reads from what they have. */
+/** Members respond for themselves, and serializable reads from what they have. */
 function needsLeader(method: Method<unknown, unknown>, request: unknown): boolean {
   const { serializable, linearizable } = request as { serializable?: boolean; linearizable?: boolean };
   return !method.path.includes(".Maintenance/") && serializable !== true && linearizable !== false;
@@ -99,7 +99,7 @@ export class Session {
     }
   }
 
-  /** Prints an answer. */
+  /** Prints a response. */
   show<K extends Kind>(kind: K, shown: Responses[K]): void {
     this.#invocation.console.out(this.display.show(kind, shown));
   }

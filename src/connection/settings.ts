@@ -88,7 +88,7 @@ export async function readSecretFile(flags: FlagValues, console: Console): Promi
   return file;
 }
 
-/** Empty without `--discovery-srv`, or if it finds nobody who may be called. */
+/** Empty without `--discovery-srv`, or if it finds no usable endpoint. */
 async function discoverEndpoints(flags: FlagValues, console: Console): Promise<string[]> {
   const domain = flags.string("discovery-srv");
   if (domain === "") return [];
@@ -108,7 +108,7 @@ async function discoverEndpoints(flags: FlagValues, console: Console): Promise<s
   });
 }
 
-/** A runtime trusts the authorities that it was built with, until it is told of the machine's. */
+/** A runtime trusts the CAs that it was built with, until it is told of the machine's. */
 async function trustThisMachine(): Promise<void> {
   const { setDefaultCACertificates } = await import("node:tls");
   const { systemAuthorities } = await import("../transport/tls/mod.ts");
@@ -138,7 +138,7 @@ function readTls(flags: FlagValues): TlsSettings | undefined {
     }
     return value;
   };
-  // Whoever owns the domain's DNS could name any host: its certificate must be for the domain itself.
+  // The owner of the domain's DNS could name any host: its certificate must be for the domain itself.
   const serverName = flags.boolean("insecure-discovery") ? "" : flags.string("discovery-srv");
   return tlsOf(path("cert"), path("key"), path("cacert"), serverName, flags.boolean("insecure-transport"));
 }

@@ -12,7 +12,7 @@ const SILENCE_MS = 10_000;
 export const overview = signal<OverviewResponse | undefined>(undefined);
 /** Why there is nothing new; empty while there is. */
 export const overviewProblem = signal("");
-/** Whether the member that served this page does not answer. */
+/** Whether the member that served this page does not respond. */
 export const isAlone = signal(false);
 
 /** Until `signal` is aborted. */

@@ -4,7 +4,7 @@
  *
  * Invariants
  * 1. Nothing is written inline and no data becomes HTML: the page's content policy has no exceptions.
- * 2. Every change of a key is a transaction that fails where somebody else was faster.
+ * 2. Every change of a key is a transaction that fails if another client was faster.
  * 3. A list draws the rows that are seen and loads pages of it, so its length does not matter.
  *
  * Read in this order: route, session, cluster, frame; screens/ and, as they need them, parts/.

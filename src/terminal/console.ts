@@ -17,7 +17,7 @@ const ATOMIC_SIZE_MAX = 4096;
 /** Output that a full pipe has not taken yet, though its owner has made it one that does not wait. */
 let unwritten: Promise<unknown> | undefined;
 
-/** Standard output of a tool: written at once, but for what `written` waits for. Returns whether somebody still reads. */
+/** Standard output of a tool: written at once, but for what `written` waits for. Returns whether the reader is still there. */
 function output(text: string | Uint8Array): boolean {
   const bytes = typeof text === "string" ? utf8(text) : text;
   if (unwritten === undefined) return writeShort(bytes) ?? print(1, bytes);
@@ -45,7 +45,7 @@ function writeShort(bytes: Uint8Array): boolean | undefined {
   return undefined;
 }
 
-/** Written at once: the process may end right after. Returns whether somebody still reads. */
+/** Written at once: the process may end right after. Returns whether the reader is still there. */
 export function print(descriptor: 1 | 2, text: string | Uint8Array): boolean {
   const bytes = typeof text === "string" ? utf8(text) : text;
   const { writeSync } = process.getBuiltinModule("node:fs");
@@ -57,7 +57,7 @@ export function print(descriptor: 1 | 2, text: string | Uint8Array): boolean {
       const { code } = error as NodeJS.ErrnoException;
       // A closed pipe, as in `keelson --help | head`, or a closed terminal.
       if (code === "EPIPE" || code === "EIO") return false;
-      // Whoever shares a pipe with us may have made it one that does not wait.
+      // Another process that shares the pipe may have made it non-blocking.
       if (code !== "EAGAIN") throw error;
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FULL_PIPE_WAIT_MS);
     }
@@ -83,7 +83,7 @@ export function processConsole(
     program,
     out: (text) => {
       try {
-        // A watch that nobody reads would go on for ever.
+        // A watch without a reader would run for ever.
         if (!output(text)) end("SIGPIPE");
       } catch (error) {
         const reason = (error as Error).message.replace(/^[A-Z]+: |, write$/g, "");

@@ -6,7 +6,7 @@
  * pass the words to the hidden command `__complete` and show what it prints.
  *
  * Invariants
- * 1. Nothing is asked of the user, nothing but candidates is printed, and a member that does not answer costs a second.
+ * 1. Nothing is asked of the user, nothing but candidates is printed, and a member that does not respond costs a second.
  * 2. Keys that a shell could not show in one line are not offered.
  *
  * Read in this order: scripts, bash_line, candidates, names, answer.

@@ -1,5 +1,5 @@
 /**
- * What a shell has to know: how to hand over the words, and what to do with the answer. Its lines are candidates, with a tab
+ * What a shell has to know: how to hand over the words, and what to do with the response. Its lines are candidates, with a tab
  * and what they mean behind; the line ":files" asks for files. No space follows a candidate that ends with a slash.
  */
 

@@ -12,7 +12,7 @@ const ZERO = new Uint8Array(1);
 /** Numbers of etcd's protocol. */
 const PERMISSIONS: Readonly<Record<string, number>> = { READ: 0, WRITE: 1, READWRITE: 2 };
 
-/** A call that answers nothing but a header, and the sentence that says what was done. */
+/** A call that returns nothing but a header, and the sentence that says what was done. */
 async function change<Request>(
   invocation: Invocation,
   method: Method<Request, HeaderResponse>,

@@ -142,7 +142,7 @@ async function refuseOldKeys(session: Session, flags: FlagValues, quote: "'" | "
   );
 }
 
-/** Writes until the plan is carried out, or returns the exit code where it is interrupted, with its keys deleted. */
+/** Writes until the plan is complete, or returns the exit code where it is interrupted, with its keys deleted. */
 async function write(
   session: Session,
   flags: FlagValues,

@@ -22,7 +22,7 @@ import { quotedBytes, quotedText } from "../../terminal/output/mod.ts";
 import { badArguments, expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
-/** Milliseconds in which `del` of a range can still be interrupted (etcdctl's figure). */
+/** Milliseconds in which `del` of a range can still be interrupted (etcdctl's value). */
 const DELETE_GRACE_MS = 2000;
 
 const ZERO = new Uint8Array(1);
@@ -64,7 +64,7 @@ async function notePrefix(session: Session, request: Init<RangeRequest>, console
   );
 }
 
-/** The same in pieces, for answers that would be too large for one. */
+/** The same in pieces, for responses that would be too large for one. */
 async function rangeStream(session: Session, request: Init<RangeRequest>): Promise<RangeResponse> {
   const kvs: RangeResponse["kvs"][number][] = [];
   let last: RangeResponse | undefined;

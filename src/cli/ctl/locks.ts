@@ -8,7 +8,7 @@ import { badArguments } from "./numbers.ts";
 import { runCommand } from "./run_command.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
-/** Seconds after which an office is free if its holder is gone (etcdctl's figure). */
+/** Seconds after which a leadership ends if its holder is gone (etcdctl's value). */
 const ELECTION_TTL = 60;
 
 export async function lock(invocation: Invocation): Promise<number> {

@@ -26,7 +26,7 @@ import {
 /** Bytes that `make-mirror` asks for at once, more or less, and puts into one transaction. */
 const MIRROR_PAGE_SIZE = 4 * 1024 * 1024;
 const MIRROR_TXN_SIZE = 512 * 1024;
-/** Milliseconds before `make-mirror` tries again where the destination does not answer. */
+/** Milliseconds before `make-mirror` tries again where the destination does not respond. */
 const MIRROR_RETRY_MS = 1000;
 
 /** etcdctl prints how many changes there were so often. */
@@ -151,7 +151,7 @@ interface Change {
   readonly isDeleted: boolean;
 }
 
-/** The other cluster. What is written twice there is as if written once, so nothing is lost where it does not answer. */
+/** The other cluster. What is written twice there is as if written once, so nothing is lost where it does not respond. */
 class Destination {
   readonly #caller: Caller;
   readonly #settings: ClientSettings;

@@ -49,7 +49,7 @@ export async function txn(invocation: Invocation): Promise<number> {
       try {
         items.push(await parse(line));
       } catch (error) {
-        // Whoever sits there types the line again, rather than all of them.
+        // The user types the line again, rather than all of them.
         if (!isInputTerminal || !(error instanceof CommandError)) throw error;
         console.error(`${error.message}\nThis line does not count: type it again, or an empty one to continue.\n`);
       }

@@ -112,7 +112,7 @@ async function watchInteractively(invocation: Invocation): Promise<number> {
       console.error(`Invalid command ${line} (only support watch)\n`);
     } else {
       const wanted = wantedByLine(words, console);
-      // One that fails says so; the others go on.
+      // One that fails says so; the others continue.
       void session.checked(follow(session, wanted, console)).catch((error: Error) =>
         console.error(`Error: ${error.message}\n`)
       );

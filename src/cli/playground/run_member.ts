@@ -4,7 +4,7 @@ import { run } from "../../server/mod.ts";
 import type { Invocation } from "../../terminal/command_line/mod.ts";
 
 /**
- * Runs a member with the flags behind the first argument. When standard input ends, whoever started it has been killed: the
+ * Runs a member with the flags behind the first argument. When standard input ends, its parent has been killed: the
  * directory that the first argument names then goes, and the member with it.
  */
 export async function runMember({ arguments: [directory, ...flags], console }: Invocation): Promise<number> {

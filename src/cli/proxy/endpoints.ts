@@ -11,14 +11,14 @@ import type { FlagValues } from "../../terminal/command_line/mod.ts";
 import { discover, type Location, locationUrl } from "../../config/discovery/mod.ts";
 import type { Address } from "./listen_address.ts";
 
-/** Milliseconds in which a member that DNS has named must show its certificate (etcd's figure). */
+/** Milliseconds in which a member that DNS has named must show its certificate (etcd's value). */
 const DISCOVERY_DIAL_MS = 5000;
 
 export interface EndpointQuery {
   readonly domain: string;
   readonly suffix: string;
   readonly acceptsInsecure: boolean;
-  /** File with the authorities that the members' certificates must come from; empty: those of this machine. */
+  /** CA bundle that verifies the members; empty: this machine's CAs. */
   readonly authoritiesFile: string;
 }
 
@@ -31,7 +31,7 @@ export function endpointQuery(flags: FlagValues, authoritiesFlag: string): Endpo
   };
 }
 
-/** Empty without a domain, or if DNS names nobody who may be called. Rejects with an Error for the operator. */
+/** Empty without a domain, or if DNS names no usable endpoint. Rejects with an Error for the operator. */
 export async function discoverMembers(query: EndpointQuery, log: Logger): Promise<readonly Location[]> {
   const { domain, suffix, acceptsInsecure, authoritiesFile } = query;
   if (domain === "") return [];
@@ -51,7 +51,7 @@ export async function discoverMembers(query: EndpointQuery, log: Logger): Promis
   return valid;
 }
 
-/** Whoever owns the domain's DNS could name any host: its certificate must be for the domain itself. */
+/** The owner of the domain's DNS could name any host: its certificate must be for the domain itself. */
 function tlsFor(domain: string, authoritiesFile: string): TlsClient {
   const authorities = authoritiesFile === "" ? systemAuthorities().join("\n") : readFileSync(authoritiesFile, "utf8");
   const anchors = new TrustAnchors(authorities);
@@ -73,7 +73,7 @@ async function problemOf(location: Location, tls: TlsClient): Promise<string | u
 
 /**
  * Says so where one of the endpoints is the proxy itself: it would pass a call on to itself until there is no room for more.
- * Rejects with an Error for a name that nobody knows.
+ * Rejects with an Error for a name that does not resolve.
  */
 export async function circleProblem(
   listenAt: Address,

@@ -154,7 +154,7 @@ async function findEndpoints(flags: FlagValues, listenAt: Address, log: ProcessL
   const endpoints = discovered.length > 0 ? discovered.map(locationUrl) : flags.strings("endpoints");
   if (endpoints.length === 0) throw new Error("no endpoints found");
   const addresses = endpoints.flatMap((endpoint) => addressOf(withoutScheme(endpoint)) ?? []);
-  // A name that nobody knows yet may be known when it is called.
+  // A name that does not resolve yet may resolve when it is called.
   const circle = await circleProblem(listenAt, flags.string("listen-addr"), addresses).catch(() => undefined);
   if (circle !== undefined) throw new Error(circle);
   return endpoints;

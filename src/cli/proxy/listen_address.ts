@@ -24,7 +24,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOTFOUND: "no such host",
 };
 
-/** Why nobody can listen at `text`, in Go's words. */
+/** Why listening at `text` fails, in Go's words. */
 export function listenProblem(text: string, error: Error & { readonly code?: string }): string {
   return `listen tcp ${text}: ${REASONS[error.code ?? ""] ?? error.message}`;
 }

@@ -2,7 +2,7 @@ import { endOnFault } from "../../io/system/mod.ts";
 import type { Console } from "../../terminal/command_line/mod.ts";
 import { openLog, type ProcessLogger } from "../../observability/log/mod.ts";
 
-/** JSON, as etcd's proxies write it, unless somebody is reading along. */
+/** JSON, as etcd's proxies write it, except on a terminal. */
 export function openProxyLog({ environment }: Console, level: "debug" | "info"): ProcessLogger {
   return openLog({ level, format: "auto", outputs: ["stderr"], isColoured: environment.NO_COLOR === undefined });
 }

@@ -20,7 +20,7 @@ import { urlAsker } from "../../cluster/peer/mod.ts";
 import type { GrpcProxy, Upstream } from "../../server/proxy/grpc/mod.ts";
 import { type Metric, metricsText } from "../../observability/prometheus/mod.ts";
 
-/** Milliseconds that a read, and then a watch, may take for /health (etcd's figures). */
+/** Milliseconds that a read, and then a watch, may take for /health (etcd's values). */
 const PROXY_HEALTH_MS = 1000;
 const PROXY_WATCH_HEALTH_MS = 3000;
 

@@ -27,7 +27,7 @@ import type { Target } from "./target.ts";
 const CLIENT_HEADERS_SIZE_MAX = 64 * 1024;
 /** Methods whose encoded headers a connection keeps (etcd has 50). */
 const CLIENT_PATHS_MAX = 100;
-/** Milliseconds between looks whether a silent connection is alive (grpc-go asks no more often), and for the answer. */
+/** Milliseconds between looks whether a silent connection is alive (grpc-go asks no more often), and for the response. */
 const CLIENT_PING_MS = 10_000;
 const CLIENT_PING_TIMEOUT_MS = 6000;
 
@@ -35,7 +35,7 @@ const CLIENT_PING_TIMEOUT_MS = 6000;
 const STREAM_ID_MAX = 2 ** 31 - 1;
 
 export interface ConnectionOptions {
-  /** Looks whether a silent server is alive: while somebody waits for it, or always. */
+  /** Looks whether a silent server is alive: while a call waits for it, or always. */
   readonly pings?: { readonly intervalMs?: number; readonly timeoutMs?: number; readonly isAlways?: boolean };
   /** Milliseconds that connecting may take, as long as the server has not said its first word. */
   readonly connectTimeoutMs?: number;
@@ -66,7 +66,7 @@ export class Http2ClientConnection {
   #owed = 0;
   /** The beginning of a frame whose rest has not come. */
   #rest: Uint8Array = new Uint8Array(0);
-  /** Parts of a header block that goes on. */
+  /** Parts of a header block that continues. */
   #block: { readonly id: number; readonly isLast: boolean; bytes: Uint8Array } | undefined;
   readonly #pingMs: number;
   readonly #pingTimeoutMs: number;
@@ -309,7 +309,7 @@ export class Http2ClientConnection {
   #takeHeaders(): void {
     const { id, isLast, bytes } = this.#block!;
     this.#block = undefined;
-    // Also where nobody waits for them any more: later blocks may refer to this one.
+    // Also if no call waits for them any more: later blocks may refer to this one.
     const headers = this.#headers.decode(bytes);
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -347,7 +347,7 @@ export class Http2ClientConnection {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     const isUnfinished = cause.kind === "complete" && stream.unsent.length > 0;
-    // The server has answered before it had read everything.
+    // The server has responded before it had read everything.
     if (isUnfinished) this.#writeFrame(FrameType.RST_STREAM, 0, id, uint32(ErrorCode.NO_ERROR));
     this.#streams.delete(id);
     stream.listener.onClose(cause);

@@ -1,6 +1,6 @@
 /**
  * Header blocks (RFC 7541) for a client. The engine's decoder is made for many requests a second, and its tables take 5 ms to
- * build; this one builds none, and reads the few headers of an answer bit by bit.
+ * build; this one builds none, and reads the few headers of a response bit by bit.
  */
 
 import { bytesFromLatin1, concatBytes, latin1 } from "../../base/bytes.ts";

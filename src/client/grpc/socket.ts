@@ -18,7 +18,7 @@ export interface SocketListener {
 export interface Socket {
   /** The bytes belong to the socket from now on. */
   write(bytes: Uint8Array): void;
-  /** Whether the program goes on for as long as the connection is open. It does at first. */
+  /** Whether the program continues for as long as the connection is open. It does at first. */
   ref(): void;
   unref(): void;
   /** Ends the connection; `onClose` may follow. */

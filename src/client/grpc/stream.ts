@@ -70,7 +70,7 @@ export class Http2ClientStream {
     this.#connection.reset(this, ErrorCode.CANCEL);
   }
 
-  /** The server may go on for as long as its window lasts. */
+  /** The server may continue for as long as its window lasts. */
   pause(): void {
     this.#isPaused = true;
   }

@@ -45,7 +45,7 @@ export const Watch = {
 export const Lease = {
   grant: repeatable("Lease/LeaseGrant", tables.LeaseGrantRequest, tables.LeaseGrantResponse),
   revoke: repeatable("Lease/LeaseRevoke", tables.LeaseRevokeRequest, tables.HeaderResponse),
-  // One request, one answer: a stream that is not gone on with.
+  // One request, one response: a stream that is not continued.
   keepAlive: repeatable("Lease/LeaseKeepAlive", tables.LeaseKeepAliveRequest, tables.LeaseKeepAliveResponse),
   timeToLive: repeatable("Lease/LeaseTimeToLive", tables.LeaseTimeToLiveRequest, tables.LeaseTimeToLiveResponse),
   leases: repeatable("Lease/LeaseLeases", tables.EmptyRequest, tables.LeaseLeasesResponse),

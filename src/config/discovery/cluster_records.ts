@@ -47,7 +47,7 @@ export async function clusterFromRecords(query: ClusterQuery): Promise<string> {
   );
 }
 
-/** Undefined: another member is there; "unknown": nobody can be, as the host has no address. */
+/** Undefined: another member is there; "unknown": no member can be, as the host has no address. */
 async function ownUrl(
   location: Location,
   own: ReadonlyMap<string, MemberUrl>,

@@ -1,5 +1,5 @@
 /**
- * Finds a cluster that nobody has listed: by the service records of a domain, for members and for clients, or by a registry
+ * Finds a cluster whose members are not listed: by the service records of a domain, for members and for clients, or by a registry
  * in another etcd, in which the members of a new cluster meet.
  *
  * Knows nothing of how a member starts: what it finds has the form of `--initial-cluster`.

@@ -1,5 +1,5 @@
 /**
- * Another etcd as the place where the members of a new cluster meet (etcd's "v3 discovery"). Somebody has written the size of
+ * Another etcd as the place where the members of a new cluster meet (etcd's "v3 discovery"). The operator has written the size of
  * the cluster there, under a token; each member adds itself and waits until there are so many.
  */
 
@@ -12,7 +12,7 @@ import { type Clock, sleep } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { readInitialMembers } from "../mod.ts";
 
-/** The pause between two attempts doubles so often, from 2 s on (etcd's figure). */
+/** The pause between two attempts doubles so often, from 2 s on (etcd's value). */
 const DISCOVERY_RETRY_EXPONENT_MAX = 8;
 
 export interface RegistryMember {
@@ -49,7 +49,7 @@ interface Registered {
   readonly revision: bigint;
 }
 
-/** What trying again does not mend. */
+/** An error that a retry does not fix. */
 class RegistryError extends Error {}
 
 /** Adds this member, waits for the others, and returns all of them as `--initial-cluster` lists them. */

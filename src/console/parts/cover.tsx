@@ -1,4 +1,4 @@
-/** Stands where a secret would be, so that nobody reads it over a shoulder. */
+/** Stands where a secret would be, so that it cannot be read over a shoulder. */
 export function Cover({ onLift }: { readonly onLift: () => void }) {
   return (
     <div class="empty">

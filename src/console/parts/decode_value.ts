@@ -8,7 +8,7 @@ import { kubernetesText } from "../../client/kubernetes/mod.ts";
 export type Format = "Kubernetes" | "JSON" | "YAML" | "Text" | "Hex";
 
 /**
- * Bytes of a value that are shown. By default etcd takes no larger values. Those that are larger are loaded only when somebody
+ * Bytes of a value that are shown. By default etcd takes no larger values. Those that are larger are loaded only when the user
  * asks for them, cannot be edited, and are whole in the download alone.
  */
 export const SHOWN_SIZE_MAX = 1_572_864;
@@ -54,7 +54,7 @@ export function isSecretKey(key: string): boolean {
   return /(?:^|\/)(?:registry|kubernetes\.io)\/secrets\//.test(key);
 }
 
-/** Whether a value is to stay covered until somebody asks for it. */
+/** Whether a value is to stay covered until the user asks for it. */
 export function isSecret(key: string, value: Uint8Array): boolean {
   return isSecretKey(key) || kubernetesText(value)?.startsWith("apiVersion: v1\nkind: Secret\n") === true;
 }

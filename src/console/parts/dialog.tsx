@@ -14,7 +14,7 @@ export function Dialog({ title, onClose, children, isWide = false }: DialogProps
   useEffect(() => {
     const dialog = element.current!;
     dialog.showModal();
-    // Whoever goes back in the browser wants to leave it, too.
+    // A user who goes back in the browser wants to leave it, too.
     addEventListener("hashchange", onClose);
     return () => {
       removeEventListener("hashchange", onClose);

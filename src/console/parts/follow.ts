@@ -7,7 +7,7 @@ const RETRY_MS = 1000;
 const SILENT = new EtcdError("UNAVAILABLE", "the server stopped responding");
 
 /**
- * Answers of a call that goes on for ever, and is made again where it was cut. Nobody tells a browser that its connection is gone
+ * Responses of a call that continues for ever, and is made again where it was cut. Nothing tells a browser that its connection is gone
  * when the machine has slept or a cable was pulled: `silenceMs` is how long such a call may be silent.
  */
 export async function follow<Request, Response>(

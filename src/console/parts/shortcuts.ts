@@ -1,4 +1,4 @@
-/** Keys that do something wherever the focus is, except where somebody writes. */
+/** Keys that do something wherever the focus is, except where the user writes. */
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
@@ -34,7 +34,7 @@ function isWriting(event: KeyboardEvent): boolean {
 
 let before = "", beforeMs = 0;
 
-/** Whether somebody has just pressed one, and so expects to confirm with keys where it leads. */
+/** Whether the user has just pressed one, and so expects to confirm with keys where it leads. */
 export function isByKeys(): boolean {
   return performance.now() - beforeMs < PAIR_MS;
 }

@@ -1,6 +1,6 @@
 const WIDTH = 120, HEIGHT = 24;
 
-/** The course of a figure, without axes: beside the figure itself, which says how much it is. NaN: nothing was measured. */
+/** The trend of a metric, without axes, beside its current value. NaN: nothing was measured. */
 export function Spark({ values }: { readonly values: readonly number[] }) {
   const max = Math.max(1, ...values.filter((value) => !Number.isNaN(value)));
   let path = "", isDown = false;

@@ -1,4 +1,4 @@
-/** Toggle light or dark theme: as the system has it, until somebody says otherwise. */
+/** Toggle light or dark theme: as the system has it, until the user says otherwise. */
 
 import { signal } from "@preact/signals";
 

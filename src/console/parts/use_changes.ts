@@ -1,7 +1,7 @@
 import { etcd } from "../session.ts";
 import { useLatest, useRunning } from "./use_loaded.ts";
 
-/** Milliseconds in which a key may change as often as it likes before somebody looks at it again. */
+/** Milliseconds in which a key may change as often as it likes before the user looks at it again. */
 const PAUSE_MS = 200;
 
 /** Calls `run` soon after a key has changed, for as long as the part is shown and if `isFollowed`. */

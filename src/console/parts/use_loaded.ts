@@ -9,7 +9,7 @@ export interface Loaded<Value> {
   readonly reload: () => void;
 }
 
-/** What `load` resolves to, anew whenever one of `inputs` changes; what comes too late is dropped. */
+/** What `load` resolves to, again whenever one of `inputs` changes; what comes too late is dropped. */
 export function useLoaded<Value>(
   load: (signal: AbortSignal) => Promise<Value>,
   inputs: readonly unknown[],
@@ -37,7 +37,7 @@ export function useRunning(run: (signal: AbortSignal) => void, inputs: readonly 
   }, [...inputs]);
 }
 
-/** Calls `run` again and again, but not while nobody sees the page. */
+/** Calls `run` again and again, but not while the page is hidden. */
 export function useEvery(intervalMs: number, run: () => void): void {
   const latest = useLatest(run);
   useEffect(() => {

@@ -145,7 +145,7 @@ function Moment({ title, text, timeMs }: MomentProps) {
   );
 }
 
-/** The command for a moment that somebody chooses by the clock on the wall. */
+/** The command for a moment that the user chooses by the clock on the wall. */
 function Restore({ firstMs }: { readonly firstMs: number }) {
   const [chosen, setChosen] = useState(() => localText(Math.max(firstMs + 1000, Date.now() - RESTORED_MS)));
   const moment = new Date(chosen);

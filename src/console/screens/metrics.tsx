@@ -15,7 +15,7 @@ const SPANS = ["An hour", "A day"] as const;
 
 interface ChartPlan {
   readonly title: string;
-  /** Lines by their name in the answer, and what they are called here. */
+  /** Lines by their name in the response, and what they are called here. */
   readonly lines: Readonly<Record<string, string>>;
 }
 

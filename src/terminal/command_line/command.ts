@@ -14,7 +14,7 @@ export const ExitCode = {
   BAD_ARGUMENTS: 128,
 } as const;
 
-/** Why a command ended: printed as "Error: ..." by whoever runs it. */
+/** Why a command ended: printed as "Error: ..." by `execute`. */
 export class CommandError extends Error {
   readonly code: number;
 
@@ -31,18 +31,18 @@ export type CommandLog = Logger & { fatal(message: string, fields?: LogFields): 
 export interface Console {
   /** The name of the tool: "etcdctl", "etcdutl" or "keelson". */
   readonly program: string;
-  /** Written before it returns. Where nobody reads any more, the process is asked to end. */
+  /** Written before it returns. If the reader is gone, the process is asked to end. */
   out(text: string | Uint8Array): void;
   error(text: string): void;
   /** Standard input, opened when first asked for. */
   input(): AsyncIterable<Uint8Array>;
-  /** Asks for what nobody should see while it is typed. Without a terminal it is the next line of standard input. */
+  /** Asks for text that is not shown while it is typed. Without a terminal it is the next line of standard input. */
   askSecret(prompt: string): Promise<string>;
   /** Standard error is a terminal. */
   readonly isTerminal: boolean;
   /** Standard output is one: people read it, not programs. */
   readonly isOutputTerminal: boolean;
-  /** Standard input is one: somebody has to be told what to type. */
+  /** Standard input is one: the user has to be told what to type. */
   readonly isInputTerminal: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The log of the command, loaded and opened when first asked for. */

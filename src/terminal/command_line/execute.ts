@@ -4,7 +4,7 @@ import { NOT_UTF8 } from "./flag.ts";
 import { findCommand, firstPlain, flagsOf, type Found, parseFlags, UnknownFlagError, UsageError } from "./parse.ts";
 import { synonymsOf } from "./synonyms.ts";
 
-/** Names that are shown for an unknown one are at most so many edits away from it (cobra's figure). */
+/** Names that are shown for an unknown one are at most so many edits away from it (cobra's value). */
 const SUGGESTION_DISTANCE_MAX = 2;
 
 /** Runs what `args` name below `root` and returns the exit code, with everything printed. */

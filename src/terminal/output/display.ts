@@ -3,7 +3,7 @@ import { CommandError, type Console, ExitCode, type FlagValues } from "../comman
 import type { Format, Kind, Responses } from "./responses.ts";
 import { SIMPLE } from "./simple.ts";
 
-/** Prints answers in the form that `--write-out` asks for. */
+/** Prints responses in the form that `--write-out` asks for. */
 export interface Display {
   readonly format: string;
   /** What goes to standard output. Throws a CommandError for what this form cannot show. */

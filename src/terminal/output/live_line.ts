@@ -5,10 +5,10 @@ const PROGRESS_INTERVAL_MS = 100;
 
 /** Goes to the start of the line and clears it. */
 const CLEAR = "\r\x1b[K";
-/** A line that goes on below itself could not be drawn over: what is too long for a narrow terminal is left out. */
+/** A line that wraps could not be drawn over: what is too long for a narrow terminal is left out. */
 const NO_WRAP = "\x1b[?7l", WRAP = "\x1b[?7h";
 
-/** A line on the terminal that is drawn anew while something goes on; nothing elsewhere. */
+/** A line on the terminal that is redrawn while work is in progress; nothing elsewhere. */
 export class LiveLine {
   readonly #console: Console;
   #shownMs = -Infinity;

@@ -1,7 +1,7 @@
 /**
  * What the tools print, in the forms of `--write-out`, byte for byte as etcd's tools print it.
  *
- * Knows nothing of where the figures come from.
+ * Knows nothing of where the data comes from.
  *
  * Invariants
  * 1. What scripts read goes to standard output; progress goes to standard error, and only to a terminal.

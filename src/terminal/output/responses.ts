@@ -36,7 +36,7 @@ export interface AtEndpoint<Response> {
   readonly response: Response;
 }
 
-/** What commands print: an answer of the server, with what the sentence about it needs beside. */
+/** What commands print: a response of the server, with what the sentence about it needs beside. */
 export interface Responses {
   get: { readonly response: RangeResponse; readonly isValueOnly?: boolean };
   put: { readonly response: PutResponse };

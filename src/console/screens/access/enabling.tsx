@@ -17,8 +17,8 @@ const STEPS = [
 ] as const;
 
 /**
- * Sets root's password here and uses it at once: whoever switches access control on with a password that nobody knows has
- * locked everybody out.
+ * Sets root's password here and uses it at once: enabling authentication with an unknown password would have
+ * locked all users out.
  */
 export function Enabling({ names, onClose }: { readonly names: Names; readonly onClose: () => void }) {
   const [done, setDone] = useState(0);

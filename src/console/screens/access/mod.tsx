@@ -1,5 +1,5 @@
 /**
- * Users, their roles, and what these permit; and how access control is switched on without locking anybody out.
+ * Users, their roles, and what these permit; and how access control is switched on without locking users out.
  *
  * Read in this order: permissions, read, access, user_view, role_view, enabling.
  */

@@ -101,7 +101,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
   );
 }
 
-/** Only rows near those that are seen are drawn, so this loads the next page when somebody gets there. */
+/** Only rows near those that are seen are drawn, so this loads the next page when the user gets there. */
 function More({ rest, tree }: { readonly rest: Rest; readonly tree: Tree }) {
   useEffect(() => {
     if (rest.problem === "") tree.load(rest.folder);

@@ -1,4 +1,4 @@
-/** The keys as folders within folders, of which only those are loaded that somebody opens, page by page. */
+/** The keys as folders within folders, of which only those are loaded that the user opens, page by page. */
 
 import { signal } from "@preact/signals";
 import { Inspect, type ListFolderResponse } from "../../../client/messages/mod.ts";
