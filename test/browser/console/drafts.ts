@@ -15,7 +15,8 @@ export async function drafts(trial: Trial): Promise<void> {
     await page.goto(`${url}/console/#/keys?key=${key}`);
     await page.getByRole("heading", { name: key }).waitFor();
     await click("Edit");
-    await editor.fill(text);
+    await editor.press("Control+a");
+    await page.keyboard.insertText(text);
   };
   const holds = async (key: string, text: string | undefined) =>
     check((await etcd.get(key))?.text() === text, `${key} does not hold ${text}`);
