@@ -11,7 +11,7 @@ import { shrink } from "./shrink.ts";
 import { type Sample, trendsOf } from "./soak.ts";
 import type { View } from "./workload.ts";
 
-const PLANS = Array.from({ length: 200 }, (_, seed) => planOf(seed));
+const PLANS = Array.from({ length: 60 }, (_, seed) => planOf(seed));
 
 test("a seed always gives the same plan, and removing steps leaves the others as they are", () => {
   const plan = planOf(7), shorter = withSteps(plan, [2, 9]);

@@ -2,12 +2,13 @@
 import { join } from "node:path";
 import { type Context, Random } from "../robustness/context.ts";
 import { delay } from "../robustness/server.ts";
+import { pick } from "./choices.ts";
 import { found } from "./founding.ts";
 import { heal } from "./invariants/healing.ts";
 import { watchResources } from "./invariants/resources.ts";
 import type { Plan, Step } from "./plan.ts";
 import { Registers } from "./registers.ts";
-import { pick, type Setup } from "./setup.ts";
+import type { Setup } from "./setup.ts";
 import type { Disk } from "./site/disk.ts";
 import type { Machine } from "./site/machine.ts";
 import { Operator } from "./site/operator.ts";

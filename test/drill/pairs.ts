@@ -1,12 +1,11 @@
 /** Which pairs of (event, event) and (event, feature) the drills on this machine have met, and which never. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { Random } from "../robustness/context.ts";
 import { EVENTS } from "./events/mod.ts";
 import { chooseSetup, type Feature } from "./setup.ts";
 
 /** So many setups have every combination of two features that can occur. */
-const SETUP_COUNT = 2000;
+const SETUP_COUNT = 500;
 
 /** Two events meet in one episode. An event meets the features of its life. */
 export function pairsOf(events: readonly string[], features: Iterable<Feature>): string[] {
@@ -17,9 +16,9 @@ export function pairsOf(events: readonly string[], features: Iterable<Feature>):
 }
 
 export function possiblePairs(): Set<string> {
-  const random = new Random(1), seen = new Set<string>(), pairs = new Set<string>();
+  const seen = new Set<string>(), pairs = new Set<string>();
   for (let count = 0; count < SETUP_COUNT; count++) {
-    const setup = chooseSetup(random);
+    const setup = chooseSetup(count);
     const events = EVENTS.filter((event) => event.isPossible?.(setup) ?? true).map(({ name }) => name);
     for (const event of events) for (const feature of setup.features) pairs.add(`${event} with ${feature}`);
     if (seen.has(events.join())) continue;

@@ -1,10 +1,10 @@
 /** What a seed decides before a life begins: the setup, and which events overlap. */
-import { Random } from "../robustness/context.ts";
+import { pick, randomFor } from "./choices.ts";
 import { type Event, EVENTS } from "./events/mod.ts";
-import { chooseSetup, pick, type Setup } from "./setup.ts";
+import { chooseSetup, type Setup } from "./setup.ts";
 
-const EPISODE_COUNT = 8;
-const STEP_COUNTS = [2, 2, 3, 3, 4];
+const EPISODE_COUNT = 6;
+const STEP_COUNTS = [2, 3, 4, 5];
 const DELAY_MS_MAX = 2500;
 
 export interface Step {
@@ -25,16 +25,21 @@ export interface Plan {
 }
 
 export function planOf(seed: number): Plan {
-  const random = new Random(seed), setup = chooseSetup(random);
+  const random = randomFor(seed, "episodes"), setup = chooseSetup(seed);
   const possible = EVENTS.filter((event) => event.isPossible?.(setup) ?? true);
-  const weighted = possible.flatMap((event) => Array<Event>(event.weight?.(setup) ?? 1).fill(event));
+  // Each event draws a lot, and the highest wins: with this power, in proportion to its weight.
+  const eventOf = (number: number) =>
+    possible.map((event) => ({
+      event,
+      lot: randomFor(seed, number, event.name).next() ** (1 / (event.weight?.(setup) ?? 1)),
+    })).sort((a, b) => b.lot - a.lot)[0]!.event;
   let number = 0;
   const episodes = Array.from(
     { length: EPISODE_COUNT },
     () =>
       Array.from({ length: pick(random, STEP_COUNTS) }, () => ({
         number: ++number,
-        event: pick(random, weighted),
+        event: eventOf(number),
         delayMs: random.below(DELAY_MS_MAX),
         seed: random.below(2 ** 32),
       })),

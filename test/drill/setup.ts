@@ -1,7 +1,8 @@
 /** The deployment and the resources that a seed chooses. */
-import type { Random } from "../robustness/context.ts";
+import { pick, randomFor } from "./choices.ts";
 
 export const KIB = 1 << 10, MIB = 1 << 20;
+export const SMALL_TRANSACTION_SIZE = 16;
 
 /** Of each group, a deployment has exactly one. */
 const ALTERNATIVES = {
@@ -24,9 +25,10 @@ const OPTIONS = {
   "memory limit": 0.4,
   "small cache": 0.5,
   "small buffers": 0.5,
-  // These two make a small database behave like a large one.
+  // These make a small database behave like a large one.
   "short log": 0.5,
   "slow compaction": 0.4,
+  "small transactions": 0.4,
 } as const;
 
 export type Feature = typeof ALTERNATIVES[keyof typeof ALTERNATIVES][number] | keyof typeof OPTIONS;
@@ -50,21 +52,17 @@ const VALUES = {
 const FILL_MIN = 0.4, FILL_MAX = 0.85;
 /** The live data and three times the history stay below this part of the quota: a rollback and its undo also write. */
 const RETAINED_MAX = 0.95;
-const HISTORY_MAX = 0.08;
+const HISTORY_MAX = 0.06;
 
-export function pick<T>(random: Random, choices: readonly T[]): T {
-  return choices[random.below(choices.length)]!;
-}
-
-export function chooseSetup(random: Random): Setup {
-  const size = pick(random, [1, 1, 3, 3, 3, 3, 3, 5]), values = pick(random, ALTERNATIVES.values);
+export function chooseSetup(seed: number): Setup {
+  const random = randomFor(seed, "setup"), size = pick(random, [1, 3, 3, 3, 3, 3, 5]);
   const features = new Set<Feature>([
     ALTERNATIVES.size[(size - 1) / 2]!,
     pick(random, ALTERNATIVES.management),
-    values,
+    pick(random, ALTERNATIVES.values),
   ]);
   for (const [feature, probability] of Object.entries(OPTIONS)) {
-    if (random.next() < probability) features.add(feature as Feature);
+    if (randomFor(seed, feature).next() < probability) features.add(feature as Feature);
   }
   if (features.has("secret")) features.add("users");
   // etcd has neither a secret nor an autopilot.

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { programPath } from "../interop/tools.ts";
 import type { Context } from "../robustness/context.ts";
 import { patienceMs } from "./patience.ts";
-import type { Setup } from "./setup.ts";
+import { type Setup, SMALL_TRANSACTION_SIZE } from "./setup.ts";
 import type { Story, Violation } from "./story.ts";
 
 /** Each is a user and owns /NAME/. */
@@ -14,7 +14,9 @@ export const TENANTS = ["t0", "t1", "t2"] as const;
 export const CLOCK_FILE = "clock";
 /** The history is written once in this time, unless an event hurries. */
 const HISTORY_SECONDS = 6;
-const ORDER_MS = 60_000;
+/** For a cluster that is whole, and for one that other events may keep from serving. */
+const VERIFY_MS = 60_000;
+export const OUTAGE_MS = 300_000;
 
 export interface Process {
   readonly name: string;
@@ -102,6 +104,7 @@ export class Workload {
       bytesPerSecond: Math.ceil(setup.historySize / HISTORY_SECONDS),
       valueSizeMin: setup.valueSizeMin,
       valueSizeMax: setup.valueSizeMax,
+      batchKeysMax: setup.features.has("small transactions") ? SMALL_TRANSACTION_SIZE : 100,
       hasUsers: setup.features.has("users"),
       certificates: setup.features.has("secret") ? config : "",
       clockFile: join(config, CLOCK_FILE),
@@ -122,13 +125,14 @@ export class Workload {
   order<Name extends keyof Orders>(name: Name, fields: Orders[Name][0]): Promise<Orders[Name][1]> {
     const id = ++this.#orderCount, outcome = Promise.withResolvers<unknown>();
     this.#pending.set(id, outcome);
-    this.#child.stdin!.write(`${JSON.stringify({ id, name, timeoutMs: patienceMs(ORDER_MS), ...fields })}\n`);
+    const timeoutMs = patienceMs(name === "verify" ? VERIFY_MS : OUTAGE_MS);
+    this.#child.stdin!.write(`${JSON.stringify({ id, name, timeoutMs, ...fields })}\n`);
     if (this.#child.killed || this.#child.exitCode !== null) this.#failPending();
     return outcome.promise as Promise<Orders[Name][1]>;
   }
 
   /** Runs `action` with a switch on. */
-  async during<T>(name: "hold" | "holdAll" | "retain", tenant: number, action: () => Promise<T>): Promise<T> {
+  async during<T>(name: "hold" | "holdAll", tenant: number, action: () => Promise<T>): Promise<T> {
     await this.order(name, { tenant, isOn: true });
     try {
       return await action();

@@ -1,7 +1,7 @@
 /** What clients do now and then, all within the documented limits. The workload judges the responses. */
 import { delay } from "../../robustness/server.ts";
+import { pick } from "../choices.ts";
 import { GREEDY_TENANT } from "../founding.ts";
-import { pick } from "../setup.ts";
 import { TENANTS } from "../workload.ts";
 import type { Event } from "./event.ts";
 

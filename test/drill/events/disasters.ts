@@ -2,10 +2,10 @@
 import type { Random } from "../../robustness/context.ts";
 import { BACKUP_URL } from "../../robustness/pods/deployment.ts";
 import { delay } from "../../robustness/server.ts";
+import { pick } from "../choices.ts";
 import { heal } from "../invariants/healing.ts";
 import type { Life } from "../life.ts";
 import { Deadline } from "../patience.ts";
-import { pick } from "../setup.ts";
 import { urlOf, WAL_DIRECTORY } from "../site/flags.ts";
 import type { Machine } from "../site/machine.ts";
 import { type Event, maybeInterruption, type Result } from "./event.ts";

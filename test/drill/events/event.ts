@@ -1,6 +1,7 @@
 import type { Random } from "../../robustness/context.ts";
+import { pick, shuffled } from "../choices.ts";
 import type { Life } from "../life.ts";
-import { pick, type Setup } from "../setup.ts";
+import type { Setup } from "../setup.ts";
 import type { Machine } from "../site/machine.ts";
 import type { Interruption } from "../site/operator.ts";
 
@@ -32,16 +33,12 @@ export async function onSome(life: Life, random: Random, action: (machine: Machi
   await life.using(chosen, () => Promise.all(chosen.filter((machine) => members.includes(machine)).map(action)));
 }
 
-export function shuffled<T>(random: Random, items: readonly T[]): T[] {
-  return items.map((item) => ({ item, rank: random.next() })).sort((a, b) => a.rank - b.rank).map(({ item }) => item);
-}
-
-/** One command in three is interrupted. */
+/** Every other command is interrupted. */
 export function maybeInterruption(random: Random, delayMsMax: number, after?: RegExp): Interruption | undefined {
   const interruption = {
     signal: pick(random, ["SIGINT", "SIGKILL"] as const),
     after,
     delayMs: random.below(delayMsMax),
   };
-  return random.below(3) === 0 ? interruption : undefined;
+  return random.below(2) === 0 ? interruption : undefined;
 }

@@ -1,7 +1,8 @@
 /** Faults of processes, machines, disks and the network, from which a cluster heals by itself. */
 import { delay } from "../../robustness/server.ts";
-import { KIB, pick } from "../setup.ts";
-import { type Event, onOne, onSome, shuffled } from "./event.ts";
+import { pick, shuffled } from "../choices.ts";
+import { KIB } from "../setup.ts";
+import { type Event, onOne, onSome } from "./event.ts";
 
 const DOWN_MS_MAX = 4000, FAULT_MS_MIN = 2000, FAULT_MS_MAX = 8000;
 

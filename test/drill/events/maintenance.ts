@@ -2,12 +2,13 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { delay } from "../../robustness/server.ts";
+import { pick } from "../choices.ts";
 import { issueCertificates } from "../founding.ts";
 import { heal } from "../invariants/healing.ts";
 import { DATABASE_PATH } from "../invariants/resources.ts";
 import type { Life } from "../life.ts";
 import { patienceMs } from "../patience.ts";
-import { MIB, pick } from "../setup.ts";
+import { MIB } from "../setup.ts";
 import type { Machine } from "../site/machine.ts";
 import type { Program } from "../site/programs.ts";
 import { type Event, maybeInterruption, onOne } from "./event.ts";
@@ -94,16 +95,16 @@ const swap: Event = {
   isPossible: ({ features }) => features.has("etcd member"),
   weight: () => 4,
   run: (life, random) =>
-    life.using(["data"], () => Promise.resolve()).then(() =>
-      onOne(life, random, async (machine) => {
-        if (life.emptied.has(machine)) return "skipped";
-        const before = machine.program;
-        await replaceProgram(life, machine, before === "etcd" ? "keelson" : "etcd");
-        if (random.below(2) === 0) return;
-        await delay(random.below(GUEST_MS_MAX));
-        return await replaceProgram(life, machine, before);
-      })
-    ),
+    // A greedy tenant must not meet a member that enforces no limits.
+    life.using(["machines", "data"], async () => {
+      const machine = pick(random, life.site.members);
+      if (life.emptied.has(machine)) return "skipped";
+      const before = machine.program;
+      await replaceProgram(life, machine, before === "etcd" ? "keelson" : "etcd");
+      if (random.below(2) === 0) return;
+      await delay(random.below(GUEST_MS_MAX));
+      return await replaceProgram(life, machine, before);
+    }),
 };
 
 /** Upgrades member by member. If all are upgraded, one is rolled back first. */

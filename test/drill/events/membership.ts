@@ -1,7 +1,7 @@
 /** Members that lose their disks, and changes of the size, by the procedures of the manual. */
+import { pick } from "../choices.ts";
 import { heal } from "../invariants/healing.ts";
 import type { Life } from "../life.ts";
-import { pick } from "../setup.ts";
 import type { Machine } from "../site/machine.ts";
 import { type Event, onOne } from "./event.ts";
 

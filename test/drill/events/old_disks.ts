@@ -3,12 +3,13 @@
  * these events begin with a whole cluster and keep the other machines and the network up until it has.
  */
 import { delay } from "../../robustness/server.ts";
+import { pick, shuffled } from "../choices.ts";
 import { explain, heal, observe } from "../invariants/healing.ts";
 import type { Life, OldDisk } from "../life.ts";
 import { patienceMs } from "../patience.ts";
-import { pick, type Setup } from "../setup.ts";
+import type { Setup } from "../setup.ts";
 import { Disk } from "../site/disk.ts";
-import { type Event, type Result, shuffled } from "./event.ts";
+import { type Event, type Result } from "./event.ts";
 import { emptyDisk } from "./membership.ts";
 
 /** How long an operator watches a cluster that may need a decision. */

@@ -1,13 +1,14 @@
 /** Rollback, export and import, judged by what the prefix holds afterwards. Invariant 4. */
 import type { Random } from "../../robustness/context.ts";
 import { delay } from "../../robustness/server.ts";
-import { heal } from "../invariants/healing.ts";
+import { observe } from "../invariants/healing.ts";
 import type { Life } from "../life.ts";
-import type { Outcome } from "../site/operator.ts";
-import { type Dump, TENANTS } from "../workload.ts";
+import { patienceMs } from "../patience.ts";
+import { type Dump, OUTAGE_MS, TENANTS } from "../workload.ts";
 import { type Event, maybeInterruption } from "./event.ts";
 
-const MISTAKE_MS_MAX = 3000, WRITING_MS = 30, BREAK_MS_MAX = 4000;
+const MISTAKE_MS_MAX = 3000, WRITING_MS = 30, IN_FLIGHT_MS = 1000, BREAK_MS_MAX = 4000;
+const ATTEMPTS_MAX = 3;
 const CONTINUE = /^To continue.*\n\s+keelson (.*)/m, UNDO = /^To undo.*\n\s+keelson (.*)/m;
 const EXPORT_FILE = "/scratch/prefix.export";
 
@@ -18,38 +19,52 @@ export function differences(a: Dump, b: Dump, doubtful: readonly string[] = []):
     .filter((key) => a.values[key] !== b.values[key] && !unsure.has(key));
 }
 
+interface Job {
+  readonly tenant: number;
+  readonly prefix: string;
+  readonly wanted: Dump;
+  readonly args: readonly string[];
+}
+
 /**
  * Runs a command that should give a prefix the wanted state. If it fails it must have changed nothing, or a line that it
- * printed must finish or undo it.
+ * printed must finish or undo it. The regular compaction is resumed when the command has printed its plan.
  */
-async function rewrite(life: Life, random: Random, tenant: number, prefix: string, wanted: Dump, args: string[]) {
+async function rewrite(life: Life, random: Random, { tenant, prefix, wanted, args }: Job): Promise<void> {
   const { workload, operator, story } = life, dump = () => workload.order("dump", { tenant, text: prefix });
   const before = await dump();
   const check = async (expected: Dump, what: string) => {
     const wrong = differences(expected, await dump(), before.doubtful);
     if (wrong.length > 0) story.violate(4, `${what} succeeds with a wrong result`, `${wrong.length} keys: ${wrong[0]}`);
   };
-  const first = await operator.run([...args, "--yes"], { interruption: maybeInterruption(random, WRITING_MS, UNDO) });
+  let resumed: Promise<void> | undefined;
+  const resume = () => resumed ??= workload.order("retain", { isOn: false }).catch(() => {});
+  const first = await operator.run([...args, "--yes"], {
+    interruption: maybeInterruption(random, WRITING_MS, UNDO),
+    onOutput: (text) => UNDO.test(text) && resume(),
+  });
+  await resume();
   if (first.code === 0) return await check(wanted, args[0]!);
-  // The operator takes a moment, in which the history is compacted as usual.
-  await delay(random.below(BREAK_MS_MAX));
-  const after = await dump();
-  if (differences(before, after).length === 0) return;
+  // Its last writes arrive, the operator takes a moment, and the history is compacted as usual.
+  await observe(life, OUTAGE_MS);
+  await delay(patienceMs(IN_FLIGHT_MS) + random.below(BREAK_MS_MAX));
+  if (differences(before, await dump()).length === 0) return;
   const [line, expected] = random.below(2) === 0 ? [CONTINUE, wanted] : [UNDO, before];
   const words = line.exec(first.text)?.[1]?.split(" ").map((word) => word.replace(/^'(.*)'$/, "$1"));
   if (words === undefined) return story.violate(4, `${args[0]} fails halfway and gives no advice`, first.text);
-  const repeat = (): Promise<Outcome> => operator.run([...words.filter((word) => word !== "--yes"), "--yes"]);
-  let last = await repeat();
-  if (last.code !== 0) {
+  for (let attempt = 1;; attempt++) {
+    const { code, text } = await operator.run([...words.filter((word) => word !== "--yes"), "--yes"]);
+    // It also fails if it has left alone a key that a late write changed.
+    if (code === 0 || differences(expected, await dump(), before.doubtful).length === 0) {
+      return await check(expected, `the advice of ${args[0]}`);
+    }
+    if (attempt === ATTEMPTS_MAX) {
+      if (life.wasDiskFull) return;
+      return story.violate(4, `the advice of ${args[0]} neither finishes nor undoes it`, text);
+    }
     // Other events may have been in its way.
-    await heal(life);
-    last = await repeat();
+    await observe(life, OUTAGE_MS);
   }
-  // It reports the keys that a late write has changed, and then fails too.
-  if (last.code === 0 || differences(expected, await dump(), before.doubtful).length === 0) {
-    return await check(expected, `the advice of ${args[0]}`);
-  }
-  story.violate(4, `the advice of ${args[0]} neither finishes nor undoes it`, last.text);
 }
 
 /** Runs `action` while a command, and no client, writes a tenant's keys. */
@@ -67,15 +82,25 @@ const rollback: Event = {
   weight: () => 3,
   run: (life, random) =>
     life.using(["data"], async () => {
-      const { workload } = life, tenant = random.below(TENANTS.length), prefix = `/${TENANTS[tenant]}/`;
-      // The history is kept until the command has begun.
+      const { workload, operator } = life, tenant = random.below(TENANTS.length), prefix = `/${TENANTS[tenant]}/`;
       await workload.order("retain", { isOn: true });
       const wanted = await workload.during("hold", tenant, () => workload.order("dump", { tenant, text: prefix }));
       await workload.order("churn", { tenant, ms: random.below(MISTAKE_MS_MAX) });
       await withTenant(life, tenant, async () => {
-        const retained = delay(random.below(BREAK_MS_MAX)).then(() => workload.order("retain", { isOn: false }));
+        // Keys were also deleted, and the namespace may have no space for them any more.
+        const isLimited = life.setup.features.has("namespaces") && !life.site.hasGuests && random.below(3) === 0;
+        const limitKeys = (count: number) =>
+          operator.insist(["namespace", "update", TENANTS[tenant]!, `--keys=${count}`]);
+        if (isLimited) {
+          await operator.insist(["del", "--prefix", `${prefix}app/1`]);
+          await limitKeys(Object.keys(wanted.values).length - 1);
+        }
         const args = ["rollback", `--prefix=${prefix}`, `--to-revision=${wanted.revision}`];
-        await Promise.all([rewrite(life, random, tenant, prefix, wanted, args), retained]);
+        await rewrite(life, random, { tenant, prefix, wanted, args });
+        if (!isLimited) return;
+        await limitKeys(0);
+        // The tenant continues when every member knows.
+        await observe(life, OUTAGE_MS);
       });
     }),
 };
@@ -95,8 +120,9 @@ const exportAndImport: Event = {
         ] as const);
       if (code !== 0) return story.comment("there is nothing to import");
       await delay(random.below(MISTAKE_MS_MAX));
+      await workload.order("retain", { isOn: true });
       const args = ["import", EXPORT_FILE, `--prefix=${target}`, "--prune"];
-      await withTenant(life, tenant, () => rewrite(life, random, tenant, target, wanted, args));
+      await withTenant(life, tenant, () => rewrite(life, random, { tenant, prefix: target, wanted, args }));
     }),
 };
 

@@ -53,12 +53,12 @@ export async function observe(life: Life, ms: number): Promise<{ views: View[]; 
 
 /** Waits until the cluster is whole, and returns its ID. */
 export async function heal(life: Life): Promise<string> {
-  const { views, defect } = await observe(life, HEAL_MS);
+  const emptied = [...life.emptied], { views, defect } = await observe(life, HEAL_MS);
   if (defect !== undefined) {
     await explain(life, defect);
     life.story.abort(3, defect.includes(EXITS) ? `a member ${EXITS}` : "the cluster does not heal", defect);
   }
-  life.emptied.clear();
+  for (const machine of emptied) life.emptied.delete(machine);
   if (views.some(({ alarms }) => alarms.some((alarm) => alarm.includes("NOSPACE")))) await clearAlarm(life);
   for (const { disk, label } of life.site.members) {
     for (const { path } of disk.volumes) {

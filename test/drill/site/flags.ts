@@ -1,6 +1,6 @@
 /** The flags and the sizes of disks and memory that a setup gives to a member. */
 import { BACKUP_URL, CLIENT_PORT, DOMAIN } from "../../robustness/pods/deployment.ts";
-import { type Feature, KIB, MIB, type Setup } from "../setup.ts";
+import { type Feature, KIB, MIB, type Setup, SMALL_TRANSACTION_SIZE } from "../setup.ts";
 import type { Program } from "./programs.ts";
 
 export const WAL_DIRECTORY = "/wal/wal";
@@ -17,6 +17,7 @@ const ROOMY_SIZE = 1024 * MIB;
 const COMMON_FLAGS: Partial<Record<Feature, readonly string[]>> = {
   "users": ["--bcrypt-cost=4"],
   "WAL volume": [`--wal-dir=${WAL_DIRECTORY}`],
+  "small transactions": [`--max-txn-ops=${SMALL_TRANSACTION_SIZE}`],
   "short log": ["--snapshot-count=200", "--snapshot-catchup-entries=50"],
 };
 const KEELSON_FLAGS: Partial<Record<Feature, readonly string[]>> = {

@@ -4,11 +4,12 @@ import { DOMAIN, SECRET_FILE } from "../../robustness/pods/deployment.ts";
 import type { Pod } from "../../robustness/pods/pod.ts";
 import { delay } from "../../robustness/server.ts";
 import { Deadline, patienceMs } from "../patience.ts";
+import { OUTAGE_MS } from "../workload.ts";
 import type { Machine } from "./machine.ts";
 import { mountsOf } from "./programs.ts";
 import type { Site } from "./site.ts";
 
-const COMMAND_MS = 90_000, CALL_MS = 10_000, RETRY_MS = 1000, INSIST_MS = 60_000;
+const COMMAND_MS = 90_000, CALL_MS = 10_000, RETRY_MS = 1000;
 
 export interface Outcome {
   /** Null: a signal ended it. */
@@ -26,6 +27,8 @@ export interface Interruption {
 
 export interface RunOptions {
   readonly interruption?: Interruption;
+  /** Called for each part of the output, with all of it so far. */
+  readonly onOutput?: (text: string) => void;
   /** Default: all members. */
   readonly endpoints?: readonly Machine[];
   /** The story shows neither the command nor its output. */
@@ -66,7 +69,7 @@ export class Operator {
 
   /** Repeats a command until it succeeds, or says what `isDone` matches. */
   async insist(args: readonly string[], isDone?: RegExp, options: RunOptions = {}): Promise<Outcome> {
-    for (const deadline = new Deadline(INSIST_MS);; await delay(RETRY_MS)) {
+    for (const deadline = new Deadline(OUTAGE_MS);; await delay(RETRY_MS)) {
       const outcome = await this.run(args, options);
       if (outcome.code === 0 || isDone?.test(outcome.text)) return outcome;
       if (deadline.isOver) this.#site.story.abort(3, `\`${args[0]} ${args[1]}\` keeps failing`, outcome.text);
@@ -82,13 +85,16 @@ export class Operator {
     where: string,
     pod: Pod,
     args: readonly string[],
-    { interruption, isQuiet, endpoints }: RunOptions,
+    { interruption, onOutput, isQuiet, endpoints }: RunOptions,
     environment: Record<string, string>,
   ): Promise<Outcome> {
     const { story, context } = this.#site, timeoutMs = patienceMs(COMMAND_MS), beganMs = performance.now();
     const shown = ["keelson", ...args, ...endpoints ? [`--endpoints=${this.#site.endpointsOf(endpoints)}`] : []];
     if (!isQuiet) story.command(where, shown);
-    const onStart = (child: ChildProcess) => interruption && this.#interrupt(child, interruption);
+    const onStart = (child: ChildProcess) => {
+      if (interruption !== undefined) this.#interrupt(child, interruption);
+      if (onOutput !== undefined) follow(child, onOutput);
+    };
     const { code, output, errors } = await pod.exec([...context.settings.subject, ...args], {
       environment: { TMPDIR: "/scratch", ...environment },
       timeoutMs,
@@ -101,13 +107,17 @@ export class Operator {
   }
 
   #interrupt(child: ChildProcess, { signal, after, delayMs }: Interruption): void {
-    let text = "", isArmed = false;
-    const look = (more: unknown) => {
-      if (isArmed || after?.test(text += more) === false) return;
+    let isArmed = false;
+    follow(child, (text) => {
+      if (isArmed || after?.test(text) === false) return;
       isArmed = true;
       setTimeout(() => child.kill(signal) && this.#site.story.comment(`the operator sends it ${signal}`), delayMs);
-    };
-    for (const stream of [child.stdout!, child.stderr!]) stream.on("data", look);
-    look("");
+    });
   }
+}
+
+function follow(child: ChildProcess, look: (text: string) => void): void {
+  let text = "";
+  for (const stream of [child.stdout!, child.stderr!]) stream.on("data", (more) => look(text += more));
+  look(text);
 }

@@ -29,6 +29,7 @@ type settings struct {
 	// BytesPerSecond paces the writes of all tenants together.
 	BytesPerSecond int64
 	ValueSizeMin   int
+	BatchKeysMax   int
 	ValueSizeMax   int
 	// With users, each one's password is its name.
 	HasUsers bool

@@ -17,7 +17,6 @@ import (
 const (
 	clientsPerTenant = 2
 	meanPause        = 150 * time.Millisecond
-	batchKeysMax     = 100
 	pageSize         = 1 << 20
 	// A tenant's keys below "app/" are few and small, so that a copy of them fits into any quota.
 	appKeyCount = 20
@@ -107,7 +106,7 @@ func (t *tenant) step(random *rand.Rand) (pause time.Duration) {
 // batch is a page that fits into a transaction.
 func (t *tenant) batch(first int, size int64) []*key {
 	keys := t.page(first, size)
-	return keys[:min(len(keys), batchKeysMax)]
+	return keys[:min(len(keys), t.BatchKeysMax)]
 }
 
 // page returns consecutive keys: at least one, and no more than fit into a size.

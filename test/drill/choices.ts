@@ -1,0 +1,15 @@
+import { createHash } from "node:crypto";
+import { Random } from "../robustness/context.ts";
+
+/** A source of its own for each named choice, so that a new feature or event changes little of what a seed means. */
+export function randomFor(...names: (string | number)[]): Random {
+  return new Random(createHash("md5").update(names.join("/")).digest().readUInt32LE());
+}
+
+export function pick<T>(random: Random, choices: readonly T[]): T {
+  return choices[random.below(choices.length)]!;
+}
+
+export function shuffled<T>(random: Random, items: readonly T[]): T[] {
+  return items.map((item) => ({ item, rank: random.next() })).sort((a, b) => a.rank - b.rank).map(({ item }) => item);
+}
