@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { EVENTS } from "./events/mod.ts";
 import { differences } from "./events/prefixes.ts";
 import { defectOf } from "./invariants/healing.ts";
+import { KEPT, planOfKept } from "./kept.ts";
 import { MetPairs, pairsOf, possiblePairs } from "./pairs.ts";
 import { planOf, stepNumbersOf, withSteps } from "./plan.ts";
 import { shrink } from "./shrink.ts";
@@ -18,6 +19,13 @@ test("a seed always gives the same plan, and removing steps leaves the others as
   expect(planOf(7)).toEqual(plan);
   expect(stepNumbersOf(shorter)).toEqual([2, 9]);
   expect(shorter.episodes.flat()).toEqual([plan.episodes.flat()[1]!, plan.episodes.flat()[8]!]);
+});
+
+test("each kept life still has the events that it was kept for", () => {
+  for (const kept of KEPT) {
+    const steps = planOfKept(kept).episodes.flat().map(({ number, event }) => [number, event.name]);
+    expect({ seed: kept.seed, steps: Object.fromEntries(steps) }).toEqual({ seed: kept.seed, steps: kept.steps });
+  }
 });
 
 test("seeds choose every event, and only in setups that allow it", () => {

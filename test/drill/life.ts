@@ -77,7 +77,8 @@ export class Life {
     await found(this);
     await this.verify();
     for (const [number, steps] of episodes.entries()) {
-      if (isOver() || this.story.violations.some(({ invariant }) => invariant === 1)) return;
+      this.story.endIfDataIsLost();
+      if (isOver()) return;
       if (episodes.slice(number).flat().some(({ event }) => event.needsCopies)) {
         const machine = pick(new Random(seed + steps[0]!.number), this.site.members);
         this.copies.push({ machine, disk: await this.site.copyDiskOf(machine) });

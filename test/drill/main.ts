@@ -4,7 +4,8 @@
  *
  *   --seed N           the seed of the first life; the next has N + 1
  *   --minutes M        begin no episode after this time (default: run one whole life)
- *   --seeds A,B        run exactly these lives; "kept" stands for those of seeds.ts
+ *   --seeds A,B        run exactly these lives
+ *   --tier ci|nightly  run the lives of kept.ts
  *   --steps 3,4,9      run only these steps of the life
  *   --subject COMMAND  test another executable
  *   --shrink M         minutes for removing steps from each kind of failure (default 10)
@@ -15,7 +16,7 @@
  * Time limits grow with the machine's load, by a factor of up to KEELSON_PATIENCE (default 4).
  * A seed fixes the setup, the events and their choices, but not the timing, so a failure may need several attempts.
  *
- * Files in reading order: setup, plan, life, founding, site/, workload, events/, invariants/, story, shrink, pairs, soak.
+ * Files in reading order: setup, plan, life, founding, site/, workload, events/, invariants/, story, shrink, pairs, kept, soak.
  */
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -23,6 +24,7 @@ import { programPath } from "../interop/tools.ts";
 import { Context } from "../robustness/context.ts";
 import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER } from "../runner/mod.ts";
 import { DRILL_ID, isolate } from "./isolation.ts";
+import { KEPT, planOfKept } from "./kept.ts";
 import { type Life, live } from "./life.ts";
 import { MetPairs, pairsOf } from "./pairs.ts";
 import { type Plan, planOf, stepNumbersOf, withSteps } from "./plan.ts";
@@ -37,6 +39,7 @@ const { values: flags } = parseArgs({
     seed: { type: "string", default: String(Math.floor(Date.now() / 1000)) },
     minutes: { type: "string" },
     seeds: { type: "string" },
+    tier: { type: "string" },
     steps: { type: "string" },
     subject: { type: "string" },
     shrink: { type: "string", default: "10" },
@@ -51,14 +54,18 @@ const firstSeed = numberOf("seed", flags.seed), shrinkMinutes = numberOf("shrink
 const minutes = flags.minutes === undefined ? Infinity : numberOf("minutes", flags.minutes);
 const listedSeeds = flags.seeds?.split(",").map((seed) => numberOf("seeds", seed));
 const steps = flags.steps?.split(",").filter((step) => step !== "").map((step) => numberOf("steps", step));
+if (![undefined, "ci", "nightly"].includes(flags.tier)) refuse(`--tier is ci or nightly, not "${flags.tier}"`);
 
 if (flags.plan) printPlans();
 else if (DRILL_ID === undefined) process.exit(await begin());
 else process.exit(flags.soak === undefined ? await drill() : await runSoak(numberOf("soak", flags.soak)));
 
 function numberOf(flag: string, text: string): number {
-  if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
-  console.error(`--${flag} takes numbers, not "${text}"`);
+  return /^\d+(\.\d+)?$/.test(text) ? Number(text) : refuse(`--${flag} takes numbers, not "${text}"`);
+}
+
+function refuse(text: string): never {
+  console.error(text);
   process.exit(2);
 }
 
@@ -67,6 +74,7 @@ function minutesSince(ms: number): number {
 }
 
 function* plans(): Generator<Plan> {
+  if (flags.tier !== undefined) return yield* KEPT.filter(({ tier }) => tier === flags.tier).map(planOfKept);
   const seeds = listedSeeds ?? (minutes === Infinity || flags.plan ? [firstSeed] : undefined);
   for (let i = 0; i < (seeds?.length ?? Infinity) && minutesSince(beganMs) < minutes; i++) {
     const plan = planOf(seeds?.[i] ?? firstSeed + i);

@@ -57,6 +57,11 @@ export class Story {
     throw new LifeEnded();
   }
 
+  /** Once data is lost, the ledger no longer describes the cluster. */
+  endIfDataIsLost(): void {
+    if (this.violations.some(({ invariant }) => invariant === 1)) throw new LifeEnded();
+  }
+
   /** What happens while a life is torn down is not part of it. */
   close(): void {
     this.#isClosed = true;

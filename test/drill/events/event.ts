@@ -2,6 +2,7 @@ import type { Random } from "../../robustness/context.ts";
 import { pick, shuffled } from "../choices.ts";
 import type { Life } from "../life.ts";
 import type { Setup } from "../setup.ts";
+import { patienceMs } from "../patience.ts";
 import type { Machine } from "../site/machine.ts";
 import type { Interruption } from "../site/operator.ts";
 
@@ -38,7 +39,7 @@ export function maybeInterruption(random: Random, delayMsMax: number, after?: Re
   const interruption = {
     signal: pick(random, ["SIGINT", "SIGKILL"] as const),
     after,
-    delayMs: random.below(delayMsMax),
+    delayMs: patienceMs(random.below(delayMsMax)),
   };
   return random.below(2) === 0 ? interruption : undefined;
 }

@@ -47,6 +47,7 @@ export async function observe(life: Life, ms: number): Promise<{ views: View[]; 
       await explain(life, "two clusters serve");
       life.story.abort(1, "two clusters serve", text);
     }
+    life.story.endIfDataIsLost();
     if (defect === undefined || deadline.isOver) return { views, defect };
   }
 }
@@ -71,14 +72,16 @@ export async function heal(life: Life): Promise<string> {
   return views[0]!.clusterId;
 }
 
-/** Asks `status` about a cluster with this defect, and returns its output. */
+/** Asks `status` and `doctor` about a cluster with this defect, and returns the output of `status`. */
 export async function explain(life: Life, defect: string): Promise<string> {
   const { code, text } = await life.operator.run(["status"]);
+  const doctor = await life.operator.run(["doctor", "--data-dir=/scratch"], { isQuiet: true });
   const views = await life.workload.order("survey", {});
   // It may have healed meanwhile.
   if (defectOf(life.site.members.map(({ name }) => name), views) === undefined) return text;
   if (HEALTHY.test(text)) life.story.violate(3, "status calls a broken cluster healthy", defect);
   else if (code === 0 && !PROBLEM.test(text)) life.story.violate(3, "status names no problem", defect);
+  else if (doctor.code === 0) life.story.violate(3, "doctor finds no problem in a broken cluster", defect);
   return text;
 }
 

@@ -107,7 +107,7 @@ func (w *watcher) followJSON(m *member) {
 		}
 		if message[len(message)-1] != '}' || json.Unmarshal(message, &envelope) != nil {
 			if !m.IsGuest {
-				w.fail(1, "a JSON message is split", "%s sends %d bytes of a watch response as an HTTP chunk", m.Name, len(chunk))
+				w.fail(2, "a JSON message is split", "%s sends %d bytes of a watch response as an HTTP chunk", m.Name, len(chunk))
 			}
 			continue
 		}
