@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Context } from "../../robustness/context.ts";
-import { CLIENT_PORT, Deployment } from "../../robustness/pods/deployment.ts";
+import { CLIENT_PORT, Deployment, DOMAIN } from "../../robustness/pods/deployment.ts";
 import type { Mount } from "../../robustness/pods/pod.ts";
 import type { Setup } from "../setup.ts";
 import type { Story } from "../story.ts";
@@ -77,7 +77,9 @@ export class Site {
   }
 
   endpointsOf(machines: readonly Machine[]): string {
-    return machines.map(({ name }) => urlOf(this.setup, name, "client")).join(",");
+    const urls = machines.map(({ name }) => urlOf(this.setup, name, "client")).join(",");
+    // Under one DNS name, a member's certificate has only its short host name.
+    return this.isSelfManaging ? urls.replaceAll(`.${DOMAIN}`, "") : urls;
   }
 
   initialClusterOf(machines: readonly Machine[]): string {
