@@ -2,7 +2,7 @@
  * One self-managing cluster with everything on, under steady load. Its wall clock runs past the renewal of certificates,
  * and the intervals of the backup and the scrub are short. Nothing may keep growing after the first quarter.
  */
-import { readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { delay } from "../robustness/server.ts";
 import { fromDebian, SetupFailure } from "../runner/mod.ts";
@@ -37,7 +37,8 @@ export type Sample = Record<keyof typeof TOLERANCES, number>;
 /** libfaketime, which lies in the tree of the `faketime` program. */
 export function hastenedClockLibrary(): string {
   const root = dirname(dirname(FAKETIME.path));
-  const [path] = new Bun.Glob("{usr/,}lib/*/faketime/libfaketimeMT.so.1").scanSync({ cwd: root, absolute: true });
+  const glob = new Bun.Glob("lib/*/faketime/libfaketimeMT.so.1");
+  const [path] = [root, join(root, "usr")].filter(existsSync).flatMap((cwd) => [...glob.scanSync({ cwd, absolute: true })]);
   if (path === undefined) throw new SetupFailure(`there is no libfaketime below ${root}`);
   return path;
 }
