@@ -50,6 +50,8 @@ const VALUES = {
   "large values": { quotaSize: 32 * MIB, valueSizeMin: 20, valueSizeMax: MIB },
 } as const;
 const FILL_MIN = 0.4, FILL_MAX = 0.85;
+/** From 85 % of the quota on, tenants of namespaces may be refused, so both limits are lower by this much. */
+const NAMESPACES_MARGIN = 0.11;
 /** The live data and three times the history stay below this part of the quota: a rollback and its undo also write. */
 const RETAINED_MAX = 0.95;
 const HISTORY_MAX = 0.06;
@@ -70,13 +72,17 @@ export function chooseSetup(seed: number): Setup {
   if (features.has("etcd member")) features.delete("last release");
   // Beside the WAL's segments of 64 MB, no disk is small.
   if (!features.has("WAL volume")) features.delete("small disk");
-  return setupOf(features, size, FILL_MIN + random.next() * (FILL_MAX - FILL_MIN));
+  return setupOf(features, size, FILL_MIN + random.next() * (FILL_MAX - marginOf(features) - FILL_MIN));
+}
+
+function marginOf(features: ReadonlySet<Feature>): number {
+  return features.has("namespaces") ? NAMESPACES_MARGIN : 0;
 }
 
 /** `fill` is the part of the quota that the current values take. */
 export function setupOf(features: ReadonlySet<Feature>, size: number, fill: number): Setup {
   const { quotaSize, valueSizeMin, valueSizeMax } = VALUES[ALTERNATIVES.values.find((kind) => features.has(kind))!];
-  const historySize = Math.floor(quotaSize * Math.min(HISTORY_MAX, (RETAINED_MAX - fill) / 3));
+  const historySize = Math.floor(quotaSize * Math.min(HISTORY_MAX, (RETAINED_MAX - marginOf(features) - fill) / 3));
   const liveSize = Math.floor(quotaSize * fill);
   return {
     features,

@@ -38,7 +38,9 @@ export type Sample = Record<keyof typeof TOLERANCES, number>;
 export function hastenedClockLibrary(): string {
   const root = dirname(dirname(FAKETIME.path));
   const glob = new Bun.Glob("lib/*/faketime/libfaketimeMT.so.1");
-  const [path] = [root, join(root, "usr")].filter(existsSync).flatMap((cwd) => [...glob.scanSync({ cwd, absolute: true })]);
+  const [path] = [root, join(root, "usr")].filter(existsSync).flatMap((
+    cwd,
+  ) => [...glob.scanSync({ cwd, absolute: true })]);
   if (path === undefined) throw new SetupFailure(`there is no libfaketime below ${root}`);
   return path;
 }

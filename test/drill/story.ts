@@ -19,7 +19,7 @@ export interface Violation {
 /** Thrown to end a life that cannot continue. Its violation is in the story. */
 export class LifeEnded extends Error {}
 
-const OUTPUT_LINES_MAX = 12, LINE_LENGTH_MAX = 400;
+const OUTPUT_LINES_MAX = 20, LINE_LENGTH_MAX = 400;
 
 export class Story {
   readonly lines: string[] = [];

@@ -15,7 +15,7 @@ import { emptyDisk } from "./membership.ts";
 /** How long an operator watches a cluster that may need a decision. */
 const ATTENTION_MS = 15_000;
 const MISSING_MS_MIN = 3000, MISSING_MS_MAX = 8000, NOTICE_MS = 3000, CLONE_MS_MAX = 10_000;
-const ADVICE_TO_EMPTY = /empty (its|the) data directory|(move|remove|delete) (its|the) data/i;
+const ADVICE_TO_EMPTY = /data (?:directory )?of ([\w-]+)(?:, move its data directory away|[^.\n]*: empty it)/g;
 
 const isSelfManaging = ({ features }: Setup) => features.has("self-managing");
 
@@ -68,19 +68,23 @@ const comeback: Event = {
     }),
 };
 
-/** Gives the cluster time, then follows the advice of `status`. If that is not enough, mounts the right disks again. */
+/**
+ * Gives the cluster time, then follows the advice of `status` to give up the data of a minority. If that is not enough,
+ * mounts the right disks again.
+ */
 async function attend(life: Life, right: readonly OldDisk[]): Promise<void> {
-  const { defect } = await observe(life, ATTENTION_MS);
+  const { members } = life.site, { defect } = await observe(life, ATTENTION_MS);
   if (defect !== undefined) {
     const advice = await explain(life, defect);
-    for (const finding of advice.split(/^(?=problem|warning)/m).filter((finding) => ADVICE_TO_EMPTY.test(finding))) {
-      const machine = life.site.members.find(({ name }) => new RegExp(`^\\w+ +${name}:`).test(finding));
-      if (machine === undefined) continue;
-      life.story.comment(`the operator follows the advice, and empties the disk of ${machine.label}`);
-      await emptyDisk(life, machine);
-      await machine.start();
-    }
-    if (right.length > 0 && (await observe(life, ATTENTION_MS)).defect !== undefined) await exchange(right);
+    const names = [...advice.matchAll(ADVICE_TO_EMPTY)].map(([, name]) => name);
+    const advised = members.filter(({ name }) => names.includes(name));
+    if (advised.length > 0 && 2 * advised.length < members.length) {
+      for (const machine of advised) {
+        life.story.comment(`the operator follows the advice, and empties the disk of ${machine.label}`);
+        await emptyDisk(life, machine);
+        await machine.start();
+      }
+    } else await exchange(right);
   }
   await heal(life);
 }

@@ -14,7 +14,7 @@ const HEAL_MS = 60_000, POLL_MS = 500;
 const EXITS_MAX = 10, EXITS = "exits at every start";
 const HEALTHY = /^Healthy/m, PROBLEM = /^problem/m;
 /** What members and `recover` keep for the operator to delete. */
-const LEFTOVER = /^removed-|^superseded-|lost-\d/;
+const LEFTOVER = /^removed-|lost-\d/;
 
 /** What keeps the cluster from being whole, or undefined. */
 export function defectOf(names: readonly string[], views: readonly View[]): string | undefined {
