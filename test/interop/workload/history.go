@@ -18,7 +18,7 @@ const (
 	// Unless writers wait for space, this many ticks of history are kept, so that watchers can resume.
 	keptTicks     = 12
 	greedySize    = 256 << 10
-	greedyTimeout = 30 * time.Second
+	greedyTimeout = 90 * time.Second
 )
 
 // history keeps the uncompacted writes within HistoryBytes. So the retained data always fits, however slow the machine is.
