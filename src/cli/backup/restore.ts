@@ -90,6 +90,15 @@ function detailsOf({ history, base, entryCount }: Replayed): string {
 
 function readTarget(flags: FlagValues): Target {
   const revision = flags.integer("to-revision");
+  if (flags.isSet("cluster") && flags.string("cluster") === "") {
+    throw new CommandError(ExitCode.BAD_ARGUMENTS, "--cluster is empty");
+  }
+  if (revision === 0n && flags.isSet("to-revision")) {
+    throw new CommandError(
+      ExitCode.BAD_ARGUMENTS,
+      "--to-revision: 0 is not a revision; omit the flag for the newest state",
+    );
+  }
   if (revision > 0n && flags.isSet("to-time")) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "--to-revision and --to-time are mutually exclusive");
   }

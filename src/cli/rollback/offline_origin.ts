@@ -67,11 +67,11 @@ export async function snapshotOrigin(
   if (target.kind === "time") {
     throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
   }
-  const state = await loadSnapshot(path, console);
+  const { state, close } = await loadSnapshot(path, console);
   const revision = target.kind === "revision" ? target.revision : state.revision;
   if (revision < state.compactRevision || revision > state.revision) {
     const held = `revisions ${Math.max(1, state.compactRevision)} to ${state.revision}`;
-    await state.close();
+    await close();
     throw new CommandError(ExitCode.ERROR, `${path} does not hold revision ${revision}: it has ${held}`);
   }
   return {
@@ -79,7 +79,7 @@ export async function snapshotOrigin(
     revision,
     description: `revision ${revision} of ${path}`,
     words: ["--from", path, "--to-revision", `${revision}`],
-    close: () => state.close(),
+    close,
   };
 }
 

@@ -29,6 +29,7 @@ export async function openCluster(invocation: Invocation): Promise<Session> {
 export function originKind(flags: FlagValues): "history" | "backup" | "snapshot" {
   const from = flags.string("from");
   if (flags.isSet("from") && from === "") throw badArguments("--from is empty");
+  if (flags.isSet("cluster") && flags.string("cluster") === "") throw badArguments("--cluster is empty");
   if (/^[a-z0-9]+:\/\//i.test(from)) return "backup";
   const stray = ARCHIVE_FLAGS.find(({ name }) => flags.isSet(name));
   if (stray !== undefined) throw badArguments(`--${stray.name} needs --from with a backup URL`);
@@ -58,7 +59,7 @@ export async function historyOrigin(session: Session, prefix: Uint8Array, target
   };
 }
 
-/** A member that was down or cut off recorded revisions late, so the highest revision among the endpoints is the best. */
+/** A member asks its peers, unless it is etcd or an older Keelson. So every endpoint is asked, and the highest revision wins. */
 async function bestMoment({ settings, caller }: Session, ms: number): Promise<Moment> {
   if (settings.endpoints.length === 1) return await momentAt(caller, ms);
   const callers = settings.endpoints.map((endpoint) => openCaller({ ...settings, endpoints: [endpoint] }));

@@ -10,6 +10,7 @@ import { type HashKv, printerOf } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
 import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
+import { warnOfWal } from "./source_wal.ts";
 
 /** Initial capacity for rows and keys; it doubles when full. */
 const HASHED_ROWS_MIN = 65536;
@@ -23,8 +24,11 @@ export async function hashFile({ flags, arguments: paths, console }: Invocation)
     paths[0],
     flags.duration("timeout"),
     progress,
-    // The rows are read twice.
-    (database) => progress.reading("hashing", 2 * database.size, () => hashHistory(database, revision)),
+    async (database) => {
+      await warnOfWal(database, console);
+      // The rows are read twice.
+      return await progress.reading("hashing", 2 * database.size, () => hashHistory(database, revision));
+    },
   );
   console.out(printer.hashKv(hash));
   return ExitCode.SUCCESS;

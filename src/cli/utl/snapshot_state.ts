@@ -7,13 +7,17 @@ import { DataDirectoryError } from "../../storage/error.ts";
 import { CommandError, type Console, ExitCode } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { asCommandError, openDatabase, openLocked, requireFile } from "./database.ts";
-import { checkDigest } from "./digest.ts";
+import { checkDigest, hasDigest } from "./digest.ts";
+import { applyWal } from "./source_wal.ts";
 
 /** Milliseconds to wait for a process that has the file locked. */
 const LOCK_WAIT_MS = 1000;
 
-/** Checks the digest, if the file has one. The file stays locked until the state is closed. Throws a CommandError. */
-export async function loadSnapshot(path: string, console: Console): Promise<OfflineState> {
+/** Checks the digest, or else applies the WAL beside the file, which stays locked until `close`. Throws a CommandError. */
+export async function loadSnapshot(
+  path: string,
+  console: Console,
+): Promise<{ state: OfflineState; close(): Promise<void> }> {
   await requireFile(path);
   try {
     if ((await systemDisk.stat(path))?.isDirectory) {
@@ -27,7 +31,13 @@ export async function loadSnapshot(path: string, console: Console): Promise<Offl
     try {
       await checkDigest(file, progress);
       const database = await openDatabase(file);
-      return await progress.reading("loading", database.size, () => OfflineState.adopt(database, silentLogger));
+      const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, silentLogger));
+      // Only a saved snapshot has a digest. Any other file comes from a data directory.
+      const replayed = hasDigest(await file.size())
+        ? undefined
+        : await applyWal(database, load, { log: await console.log(), verb: "reading" });
+      const state = replayed ?? await load();
+      return { state, close: () => state.close().finally(() => file.close()) };
     } catch (error) {
       await file.close();
       throw error;

@@ -11,6 +11,7 @@ import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
 import { checkDigest } from "./digest.ts";
 import { findKey, isTombstoneKey, mainRevision, readStorageVersion } from "./schema.ts";
+import { warnOfWal } from "./source_wal.ts";
 
 export async function showSnapshotStatus({ flags, arguments: paths, console }: Invocation): Promise<number> {
   if (paths.length !== 1) {
@@ -21,6 +22,7 @@ export async function showSnapshotStatus({ flags, arguments: paths, console }: I
   const progress = new FileProgress(console);
   const status = await withDatabase(paths[0], flags.duration("timeout"), progress, async (database) => {
     await checkFile(database, progress);
+    await warnOfWal(database, console);
     return await progress.reading("hashing", database.size, () => readStatus(database));
   });
   console.out(printer.status(status));

@@ -1,8 +1,9 @@
 /**
- * The WAL of the member whose `member/snap/db` is being restored. That file is a checkpoint: if the member was killed, its
- * last acknowledged writes are in the WAL only.
+ * The WAL beside a `member/snap/db` that a command reads. That file is a checkpoint: if the member was killed, its last
+ * acknowledged writes are in the WAL only. A command that needs the state applies it here; one that describes the file
+ * warns of it.
  *
- * This restore is a last resort, so a WAL that cannot be used does not prevent it. The operator is told what is missing.
+ * Such a file is a last resort, so a WAL that cannot be used does not stop a command. The operator is told what is missing.
  */
 
 import * as fs from "node:fs/promises";
@@ -16,7 +17,13 @@ import type { Entry } from "../../cluster/raft/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { findSnapshot, readWal, Wal, WalError } from "../../storage/wal/mod.ts";
-import { CommandError, type CommandLog, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
+import {
+  CommandError,
+  type CommandLog,
+  type Console,
+  ExitCode,
+  type FlagValues,
+} from "../../terminal/command_line/mod.ts";
 import { randomSuffix } from "./data_directory.ts";
 import type { Interruption, MemberPlan } from "./restored_member.ts";
 import { readUint64 } from "./schema.ts";
@@ -28,6 +35,19 @@ export interface SourceWalOptions {
   readonly plan: MemberPlan;
 }
 
+export interface WalChoice {
+  readonly log: Pick<CommandLog, "info" | "warn">;
+  /** What the command does with the file, for warnings: "restoring". */
+  readonly verb: string;
+  /** `--source-wal-dir`, which must be usable, and `--skip-wal`. */
+  readonly named?: string;
+  readonly skips?: boolean;
+  /** Other members are restored from copies of the file, which have no WAL. */
+  readonly isOneOfSeveral?: boolean;
+  /** Throws to interrupt. */
+  readonly check?: () => void;
+}
+
 /** What a WAL holds beyond a database. */
 interface Remainder {
   readonly memberId: bigint;
@@ -37,34 +57,69 @@ interface Remainder {
   readonly problem?: string;
 }
 
+/** `applyWal` for a restore. */
+export function applySourceWal(
+  database: BoltDatabase,
+  { flags, log, interruption, plan }: SourceWalOptions,
+  load: () => Promise<OfflineState>,
+): Promise<OfflineState | undefined> {
+  return applyWal(database, load, {
+    log,
+    verb: "restoring",
+    named: flags.string("source-wal-dir"),
+    skips: flags.boolean("skip-wal"),
+    isOneOfSeveral: plan.members.length > 1,
+    check: () => interruption.check(),
+  });
+}
+
+/** For a command whose result is about the file alone. */
+export async function warnOfWal(database: BoltDatabase, console: Console): Promise<void> {
+  const directory = walBeside(database.file.path);
+  try {
+    if (directory === "" || !await Wal.exists(systemDisk, directory)) return;
+    const { entries } = await readRemainder(database, directory);
+    const count = entries.filter(({ data }) => data.length > 0).length;
+    if (count > 0) console.error(`Warning: the WAL in ${directory} has ${count} entries that this file lacks\n`);
+  } catch (error) {
+    if (!(error instanceof DiskError || error instanceof DataDirectoryError)) throw error;
+    console.error(`Warning: the WAL in ${directory} may have writes that this file lacks: ${error.message}\n`);
+  }
+}
+
+/** Empty if the file does not have the name that it has in a data directory. */
+function walBeside(path: string): string {
+  return basename(path) === "db" ? join(dirname(path), "..", "wal") : "";
+}
+
 /**
  * The state of `database` with its WAL applied, which the caller closes; undefined if there is nothing to apply. Throws a
  * CommandError, or a DiskError if there is no space to work in.
  */
-export async function applySourceWal(
+export async function applyWal(
   database: BoltDatabase,
-  options: SourceWalOptions,
   load: () => Promise<OfflineState>,
+  { log, verb, named = "", skips = false, isOneOfSeveral = false, check = () => {} }: WalChoice,
 ): Promise<OfflineState | undefined> {
-  const { flags, log, interruption, plan } = options;
   const { path } = database.file;
-  const named = flags.string("source-wal-dir");
-  const directory = named || (basename(path) === "db" ? join(dirname(path), "..", "wal") : "");
+  const directory = named || walBeside(path);
   const skip = async (reason: string): Promise<undefined> => {
     if (named !== "") throw new CommandError(ExitCode.ERROR, `cannot use --source-wal-dir ${named}: ${reason}`);
-    log.warn("restoring a database file without its WAL: writes after its last checkpoint are missing", {
+    log.warn(`${verb} a database file without its WAL: writes after its last checkpoint are missing`, {
       path,
       "file-modified": timeText((await fs.stat(path)).mtimeMs),
       reason,
     });
   };
-  if (flags.boolean("skip-wal")) return await skip("--skip-wal is set");
+  if (skips) return await skip("--skip-wal is set");
   let state: OfflineState | undefined;
   let isRead = false;
   try {
     if (directory === "" || !await Wal.exists(systemDisk, directory)) {
       return await skip(
-        `no WAL was found${named === "" ? "; if the member's WAL exists, pass it with --source-wal-dir" : ""}`,
+        `no WAL was found${
+          named === "" && verb === "restoring" ? "; if the member's WAL exists, pass it with --source-wal-dir" : ""
+        }`,
       );
     }
     const { memberId, entries, problem } = await readRemainder(database, directory);
@@ -76,15 +131,15 @@ export async function applySourceWal(
       await state.close();
       return await skip(`the WAL belongs to member ${idText(memberId)}, which the database does not list`);
     }
-    if (plan.members.length > 1 && named === "") throw ambiguousSource(directory, entries.length);
+    if (isOneOfSeveral && named === "") throw ambiguousSource(directory, entries.length);
     const before = state.revision;
-    const damage = await applyAll(state, entries, interruption);
+    const damage = await applyAll(state, entries, check);
     if (damage !== undefined) {
       // That entry is half applied. The member stopped at it too, so it has acknowledged none from there on.
       const { index } = state;
       await state.close();
       state = await load();
-      await applyAll(state, entries.filter((entry) => entry.index <= index), interruption);
+      await applyAll(state, entries.filter((entry) => entry.index <= index), check);
       log.warn("a WAL entry needs a damaged value: it and all later ones are left out", {
         "entry": index + 1,
         "reason": damage.message,
@@ -110,10 +165,10 @@ export async function applySourceWal(
 async function applyAll(
   state: OfflineState,
   entries: readonly Entry[],
-  interruption: Interruption,
+  check: () => void,
 ): Promise<Error | undefined> {
   for (const entry of entries) {
-    interruption.check();
+    check();
     try {
       await state.apply(entry);
     } catch (error) {

@@ -1,4 +1,4 @@
-/** `snapshot restore` of member/snap/db, whose member was killed with writes in its WAL only. */
+/** Commands that read member/snap/db, whose member was killed with writes in its WAL only. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -70,6 +70,21 @@ test("the WAL beside the file is applied, its uncommitted end included, and is n
   const before = readFileSync(segment());
   expect(await restore()).toEqual({ revision: REVISION, warnings: "" });
   expect(readFileSync(segment()).equals(before)).toBe(true);
+});
+
+test("export applies the WAL too, and commands that describe the file warn of it", async () => {
+  const source = join(work, "member/snap/db");
+  const exportIt = () => runTool(["export", "--all", "--from", source, join(work, "export")], { program: "keelson" });
+  expect((await exportIt()).out).toContain(`at revision ${REVISION} `);
+  for (const command of [["hashkv"], ["snapshot", "status"]]) {
+    expect((await runTool([...command, source])).error).toContain(
+      `${REVISION - FILE_REVISION} entries that this file lacks`,
+    );
+  }
+  rmSync(wal, { recursive: true });
+  const { out, logged } = await exportIt();
+  expect([out, JSON.stringify(logged)])
+    .toEqual([expect.stringContaining(`at revision ${FILE_REVISION} `), expect.stringContaining("without its WAL")]);
 });
 
 test("without a WAL it warns with the age of the file, and --source-wal-dir names one elsewhere", async () => {
