@@ -27,7 +27,7 @@ export const NAMESPACES_SCREEN: ScreenCase = {
     const link = (name: string | RegExp) => page.getByRole("link", { name, exact: true });
     await sees("There are no namespaces");
     await define(etcd);
-    await page.getByRole("row", { name: /^acme Nearly full \/acme\/ 9\.4 kB of 10 kB.* 1 of 500,000.* 500$/ })
+    await page.getByRole("row", { name: /^acme Nearly full \/acme\/ 9\.4 kB of 10 kB.* 1 of 500,000.* of 500\b/ })
       .waitFor();
     await sees("The definition of damaged is ignored");
     await link(/^<img.*\\xff$/).click();
@@ -52,6 +52,25 @@ export const NAMESPACES_SCREEN: ScreenCase = {
     const texts = async (prefix: string) => (await etcd.list(prefix)).map((entry) => entry.text()).join();
     check(await texts("/teams/219/") === "old", "the child was not rolled back");
     check(await texts("/teams/218/") === "new", "another child was rolled back");
+
+    const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+    await press("Edit limits");
+    await page.getByLabel(/^Keys:/).fill("7");
+    await press("Save");
+    await sees("of 7");
+    await link("All namespaces").click();
+    await press("New namespace");
+    await page.getByLabel("Name", { exact: true }).fill("new");
+    await page.getByLabel(/^Prefix/).fill("/new/");
+    await page.getByLabel(/^Bytes:/).fill("much");
+    await press("Create");
+    await sees(/Bytes must be a size/);
+    await page.getByLabel(/^Bytes:/).fill("9TB");
+    await press("Create");
+    await sees(/quotas of all namespaces add up to/);
+    await press("Done");
+    await sees("Keys that begin with /new/");
+    await etcd.call(Namespaces.delete, { name: utf8("new") });
   },
   async keys({ page, sees }) {
     for (const key of ["g", "n"]) await page.keyboard.press(key);

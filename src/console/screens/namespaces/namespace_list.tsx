@@ -7,6 +7,7 @@ import { Empty, Problem } from "../../parts/screen.tsx";
 import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
+import { FormButton } from "./namespace_form.tsx";
 import { FullTag, REFRESH_MS, UsageCells, UsageHeads } from "./usage.tsx";
 
 /** The filter reaches the others. */
@@ -18,6 +19,7 @@ export function NamespaceList() {
   if (value === undefined) return problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />;
   return (
     <>
+      <FormButton onSaved={reload} />
       {value.ignored.length > 0 && <Ignored ignored={value.ignored} />}
       {value.namespaces.length > 0 ? <Table namespaces={value.namespaces} /> : (
         <Empty title="There are no namespaces">
@@ -70,7 +72,6 @@ function Table({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
               <th>Name</th>
               <th>Prefix</th>
               <UsageHeads />
-              <th class="number">Requests/s</th>
             </tr>
           </thead>
           <tbody>{shown.map((namespace) => <Row key={keyText(namespace.name)} namespace={namespace} />)}</tbody>
@@ -82,7 +83,7 @@ function Table({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
 
 function Row({ namespace }: { readonly namespace: Namespace }) {
   const { limits, usage, each } = namespace;
-  const name = keyText(namespace.name), rate = limits?.requests_per_second ?? 0n;
+  const name = keyText(namespace.name);
   return (
     <tr>
       <td class="wrap">
@@ -94,7 +95,6 @@ function Row({ namespace }: { readonly namespace: Namespace }) {
         {each && <span class="tag">{counted(namespace.child_count, "child", "children")}</span>}
       </td>
       <UsageCells usage={usage} limits={limits} isSum={each} />
-      <td class="number">{rate === 0n ? <span class="quiet small">no limit</span> : count(rate)}</td>
     </tr>
   );
 }

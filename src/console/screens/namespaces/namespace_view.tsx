@@ -6,6 +6,7 @@ import { Problem } from "../../parts/screen.tsx";
 import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
+import { FormButton } from "./namespace_form.tsx";
 import { FullTag, REFRESH_MS, UsageCells, UsageFigures, UsageHeads } from "./usage.tsx";
 
 const CHILDREN_PER_PAGE = 100;
@@ -41,7 +42,7 @@ export function NamespaceView(place: Place) {
         )}
       </h2>
       <Problem text={problem} />
-      {value !== undefined && <Details place={place} response={value} />}
+      {value !== undefined && <Details place={place} response={value} reload={reload} />}
     </>
   );
 }
@@ -51,13 +52,14 @@ interface DetailsProps {
   readonly response: NamespaceResponse;
 }
 
-function Details({ place, response }: DetailsProps) {
+function Details({ place, response, reload }: DetailsProps & { readonly reload: () => void }) {
   const namespace = response.namespace!;
   const isSum = namespace.each && place.child === "";
   const prefix = place.child || keyText(namespace.prefix);
   const shown = place.child === "" ? namespace : response.children.find((one) => keyText(one.prefix) === prefix);
   if (shown === undefined) return <Problem text={`This page of the namespace has no child ${prefix}.`} />;
-  const usage = { usage: shown.usage, limits: namespace.limits, isSum };
+  const usage = { usage: shown.usage, limits: shown.limits, isSum };
+  const edited = { name: namespace.name, child: place.child === "" ? undefined : shown.prefix, limits: shown.limits! };
   return (
     <>
       <p class="wrap">
@@ -65,6 +67,8 @@ function Details({ place, response }: DetailsProps) {
         {namespace.is_counting && <span class="tag">Counting</span>}
       </p>
       <UsageFigures {...usage} />
+      <p class="quiet small">Leases, watchers and requests are those of the member that serves this page.</p>
+      <FormButton edited={edited} onSaved={reload} />
       {isSum ? <Children place={place} response={response} /> : <Rollback key={prefix} prefix={shown.prefix} />}
     </>
   );
@@ -72,7 +76,7 @@ function Details({ place, response }: DetailsProps) {
 
 function Children({ place: { name, after }, response }: DetailsProps) {
   const { children, has_more_children: hasMore } = response;
-  const { limits, prefix, child_count: childCount } = response.namespace!;
+  const { prefix, child_count: childCount } = response.namespace!;
   return (
     <section class="section" aria-labelledby="children">
       <div class="tools">
@@ -98,9 +102,9 @@ function Children({ place: { name, after }, response }: DetailsProps) {
                       {child === keyText(prefix)
                         ? "All other keys"
                         : <a class="mono" href={href("namespaces", { name, after, child })}>{child}</a>}{" "}
-                      <FullTag usage={one.usage} limits={limits} isSum={false} />
+                      <FullTag usage={one.usage} limits={one.limits} isSum={false} />
                     </td>
-                    <UsageCells usage={one.usage} limits={limits} isSum={false} />
+                    <UsageCells usage={one.usage} limits={one.limits} isSum={false} />
                   </tr>
                 );
               })}

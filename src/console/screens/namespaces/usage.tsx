@@ -1,5 +1,6 @@
 /** Usage beside its limit, in tables and as headline numbers. */
 
+import { NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import type { NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
 import { count, size } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
@@ -20,28 +21,36 @@ export interface UsageProps {
 interface Quota {
   readonly title: string;
   readonly used: string;
+  /** Empty: there is none. */
   readonly limit: string;
   /** Undefined if no limit applies to the usage as a whole. */
   readonly share: number | undefined;
 }
 
+const MEASURED_LIMITS = NAMESPACE_LIMITS.filter((limit) => limit.usage !== undefined);
+
 function quotasOf({ usage, limits, isSum }: UsageProps): Quota[] {
-  const quota = (title: string, format: (amount: bigint) => string, used = 0n, limit = 0n): Quota => ({
-    title,
-    used: format(used),
-    limit: limit === 0n ? "(no limit)" : isSum ? `(${format(limit)} per child)` : `of ${format(limit)}`,
-    share: limit === 0n || isSum ? undefined : Number(used) / Number(limit),
+  return MEASURED_LIMITS.map((row) => {
+    const used = usage?.[row.usage] ?? 0n,
+      limit = limits?.[row.field] ?? 0n,
+      format = row.kind === "size" ? size : count;
+    return {
+      title: row.title,
+      used: format(used),
+      limit: limit === 0n ? "" : isSum ? `(${format(limit)} per child)` : `of ${format(limit)}`,
+      share: limit === 0n || isSum ? undefined : Number(used) / Number(limit),
+    };
   });
-  return [quota("Live data", size, usage?.live_bytes, limits?.bytes), quota("Keys", count, usage?.keys, limits?.keys)];
 }
 
 function QuotaMeter({ quota: { title, share } }: { readonly quota: Quota }) {
   if (share === undefined) return null;
-  const label = `${title}: ${Math.floor(share * 100)} % of the quota`;
+  const label = `${title}: ${Math.floor(share * 100)} % of the limit`;
   return <Meter label={label} parts={[[share, share >= NEARLY_FULL ? "bad" : "first"]]} />;
 }
 
 export function FullTag(props: UsageProps) {
+  if (props.limits?.read_only) return <span class="tag warn">Read-only</span>;
   const share = Math.max(...quotasOf(props).map(({ share }) => share ?? 0));
   if (share < NEARLY_FULL) return null;
   const kind = share < 1 ? "warn" : "bad";
@@ -54,31 +63,24 @@ export function FullTag(props: UsageProps) {
 }
 
 export function UsageHeads() {
-  return (
-    <>
-      <th>Live data</th>
-      <th>Keys</th>
-      <th class="number">History</th>
-    </>
-  );
+  return <>{MEASURED_LIMITS.map(({ title }) => <th key={title}>{title}</th>)}</>;
 }
 
 export function UsageCells(props: UsageProps) {
   return (
     <>
       {quotasOf(props).map((quota) => (
-        <td key={quota.title} class="quota">
+        <td key={quota.title} class={quota.share === undefined ? "" : "quota"}>
           {quota.used} <span class="quiet small">{quota.limit}</span>
           <QuotaMeter quota={quota} />
         </td>
       ))}
-      <td class="number">{size(props.usage?.history_bytes ?? 0n)}</td>
     </>
   );
 }
 
 export function UsageFigures(props: UsageProps) {
-  const rate = props.limits?.requests_per_second ?? 0n;
+  const share = props.usage?.share_bytes ?? 0n;
   return (
     <dl class="figures">
       {quotasOf(props).map((quota) => (
@@ -86,20 +88,15 @@ export function UsageFigures(props: UsageProps) {
           <dt>{quota.title}</dt>
           <dd>{quota.used}</dd>
           <dd class="small quiet">
-            {quota.limit}
+            {quota.limit || "(no limit)"}
             <QuotaMeter quota={quota} />
           </dd>
         </div>
       ))}
       <div>
-        <dt>History</dt>
-        <dd>{size(props.usage?.history_bytes ?? 0n)}</dd>
-        <dd class="small quiet">until the next compaction</dd>
-      </div>
-      <div>
-        <dt>Rate limit</dt>
-        <dd>{rate === 0n ? "None" : `${count(rate)}/s`}</dd>
-        {rate > 0n && <dd class="small quiet">{props.isSum ? "per child and member" : "per member"}</dd>}
+        <dt>Of the cluster's quota</dt>
+        <dd>{size(props.usage?.stored_bytes ?? 0n)}</dd>
+        {share > 0n && <dd class="small quiet">fair share: {size(share)}</dd>}
       </div>
     </dl>
   );
