@@ -3,14 +3,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../harness/certificates.ts";
 
-export async function writeCertificates(directory: string): Promise<void> {
+/** `users`: the names of further client certificates. */
+export async function writeCertificates(directory: string, users: readonly string[] = []): Promise<void> {
   const authority = await Authority.create("authority");
   const write = (name: string, { certificate, key }: Identity) => {
     writeFileSync(join(directory, `${name}.crt`), certificate);
     writeFileSync(join(directory, `${name}.key`), key);
   };
   write("server", await authority.issue("server", { names: ["127.0.0.1"] }));
-  write("client", await authority.issue("client"));
+  for (const name of ["client", ...users]) write(name, await authority.issue(name));
   writeFileSync(join(directory, "ca.crt"), authority.certificate);
 }
 

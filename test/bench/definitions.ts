@@ -34,6 +34,8 @@ export interface Scale {
   /** Seconds of a Kubernetes profile, which are one interval between compactions, and the share of its objects and rates. */
   readonly kubernetesSeconds: number;
   readonly kubernetesShare: number;
+  /** Seconds for which some of many tenants misbehave. */
+  readonly tenantSeconds: number;
   /** How long a follower is down. */
   readonly awaySeconds: number;
 }
@@ -59,6 +61,7 @@ export const FULL: Scale = {
   killsPerRound: 4,
   kubernetesSeconds: 300,
   kubernetesShare: 1,
+  tenantSeconds: 600,
   awaySeconds: 60,
 };
 
@@ -84,6 +87,7 @@ export const SMOKE: Scale = {
   killsPerRound: 3,
   kubernetesSeconds: 4,
   kubernetesShare: 0.02,
+  tenantSeconds: 4,
   awaySeconds: 3,
 };
 

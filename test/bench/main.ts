@@ -7,6 +7,7 @@
  *   --smoke                a run that is too short to be quoted
  *   --rounds N             rounds of each group
  *   --kubernetes-seconds N length of a Kubernetes profile; below 300, compactions are more frequent than in Kubernetes
+ *   --tenant-seconds N     length of the row namespace-tenants
  *   --alone                measures only Keelson, so there are no ratios
  *   --reference "command"  takes etcd's place, for example the executable of the previous commit
  *
@@ -44,6 +45,7 @@ const { values: flags } = parseArgs({
     alone: { type: "boolean", default: false },
     rounds: { type: "string" },
     "kubernetes-seconds": { type: "string" },
+    "tenant-seconds": { type: "string" },
     reference: { type: "string" },
   },
 });
@@ -51,6 +53,7 @@ const scale: Scale = {
   ...(flags.smoke ? SMOKE : FULL),
   ...(flags.rounds && { rounds: positive("rounds") }),
   ...(flags["kubernetes-seconds"] && { kubernetesSeconds: positive("kubernetes-seconds") }),
+  ...(flags["tenant-seconds"] && { tenantSeconds: positive("tenant-seconds") }),
 };
 const wanted = (row: string) =>
   flags.only?.split(",").includes(row) ?? !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
@@ -73,7 +76,7 @@ process.exitCode = await runSuite({
   finish,
 });
 
-function positive(option: "rounds" | "kubernetes-seconds"): number {
+function positive(option: "rounds" | "kubernetes-seconds" | "tenant-seconds"): number {
   const number = Number(flags[option]);
   if (!Number.isInteger(number) || number < 1) {
     throw new Error(`--${option} ${flags[option]} is not a positive integer`);

@@ -1,9 +1,11 @@
 /** The rows of namespaces: what a flooding tenant costs its neighbor, and what many namespaces cost. etcd has none. */
-import { utf8 } from "../../src/base/bytes.ts";
-import { KV, Namespaces } from "../../src/client/messages/mod.ts";
+import { join } from "node:path";
+import { prefixEnd, utf8 } from "../../src/base/bytes.ts";
+import { Auth, KV, Namespaces } from "../../src/client/messages/mod.ts";
 import { type Client, connect } from "../../src/client/mod.ts";
 import { until } from "../interop/cluster/cluster.ts";
 import type { Server } from "../interop/process.ts";
+import { serverTlsFlags, writeCertificates } from "./certificates.ts";
 import { bound, type FigureDefinition, type Group, latency, type Row, type Scale, throughput } from "./definitions.ts";
 import { type Figures, load, withCpu } from "./measure.ts";
 
@@ -33,11 +35,39 @@ export const NAMESPACE_ROWS: Row[] = [{
     putMain: relative("main thread per put"),
     getMain: relative("main thread per get"),
   },
+}, {
+  name: "namespace-tenants",
+  title: "200 tenants with mTLS; five flood, rewrite one key, leak leases, leak watchers and list in a loop",
+  isOptIn: true,
+  figures: {
+    failed: { title: "failed requests of the others", unit: "", digits: 0, bar: bound(0), isWorst: true },
+    quiet: latency("their p99 without the five"),
+    p99: latency("their p99 with the five"),
+    times: { title: "times as long", unit: "", digits: 1, bar: bound(3) },
+    served: { ...throughput(), title: "requests of the five that succeed" },
+    refused: { ...throughput(), title: "requests of the five that are refused" },
+  },
 }];
+
+const TENANT_NAMES = Array.from({ length: 200 }, (_, number) => `tenant-${number}`);
+const BAD_TENANT_COUNT = 5;
+/** Kubernetes' interval: each compaction discards what is older than the one before it. */
+const COMPACTION_SECONDS = 300;
 
 export const NAMESPACE_GROUPS: Group[] = [
   { rows: ["namespace-flood"], once: false, isOursAlone: true, run: flood },
   { rows: ["namespace-many"], once: false, isOursAlone: true, run: many },
+  {
+    rows: ["namespace-tenants"],
+    once: true,
+    isOursAlone: true,
+    async flags(directory, port) {
+      await writeCertificates(directory, TENANT_NAMES);
+      const urls = `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`;
+      return ["--listen-client-urls", urls, ...serverTlsFlags(directory)];
+    },
+    run: tenants,
+  },
 ];
 
 const CLIENTS = ["--clients", "100", "--conns", "10"];
@@ -68,6 +98,56 @@ async function flood(server: Server, scale: Scale): Promise<Record<string, Figur
     new Promise((resolve) => setTimeout(resolve, MARGIN_SECONDS * 1000)).then(steady),
   ]);
   return { "namespace-flood": { quiet, p99, times: p99 / quiet, puts: puts.perSecond, lists: lists.perSecond } };
+}
+
+/**
+ * The only limit is that on live bytes, so the five are held back by their fair shares alone. KEELSON_MISBEHAVIORS selects
+ * some of them: "flood,rewrite,leases,watchers,list".
+ */
+async function tenants(server: Server, { tenantSeconds: seconds }: Scale): Promise<Record<string, Figures>> {
+  await addTenants(server);
+  using root = connect(server.url, { user: "root", password: "root" });
+  const target = { endpoint: `127.0.0.1:${Number(server.endpoint.split(":")[1]) + 2}` };
+  const run = (command: string, seconds: number, ...args: string[]) =>
+    load(target, command, ["--certificates", join(server.dataDirectory, ".."), "--duration", `${seconds}s`, ...args]);
+  const good = (seconds: number) =>
+    run("tenants", seconds, "--first", `${BAD_TENANT_COUNT}`, "--tenants", `${TENANT_NAMES.length - BAD_TENANT_COUNT}`);
+  await good(Math.min(seconds, 10));
+  const quiet = await good(Math.min(seconds, 60));
+  let revision = await root.put("marker", "");
+  const compactions = setInterval(async () => {
+    await root.call(KV.compact, { revision: BigInt(revision) });
+    revision = await root.put("marker", "");
+  }, COMPACTION_SECONDS * 1000);
+  const [others, five] = await Promise.all([
+    good(seconds),
+    run("bad-tenants", seconds + 2 * MARGIN_SECONDS, "--only", process.env.KEELSON_MISBEHAVIORS ?? ""),
+  ]).finally(() => clearInterval(compactions));
+  const failed = (quiet.extra ?? 0) + (others.extra ?? 0);
+  if (failed > 0) console.error(`the first failure: ${quiet.firstError ?? others.firstError}`);
+  const [served, refused] = [five.count, five.extra ?? 0].map((count) => count / five.seconds);
+  const times = others.p99Ms / quiet.p99Ms;
+  return { "namespace-tenants": { failed, quiet: quiet.p99Ms, p99: others.p99Ms, times, served, refused } };
+}
+
+async function addTenants(server: Server): Promise<void> {
+  using etcd = connect(server.url);
+  await etcd.call(Namespaces.create, {
+    name: utf8("tenants"),
+    prefix: utf8("/"),
+    each: true,
+    limits: { bytes: 8_000_000n },
+  });
+  await Promise.all(TENANT_NAMES.map(async (name) => {
+    const key = utf8(`/${name}/`);
+    await etcd.call(Auth.userAdd, { name, options: { no_password: true } });
+    await etcd.call(Auth.roleAdd, { name });
+    await etcd.call(Auth.roleGrantPermission, { name, perm: { permType: 2, key, range_end: prefixEnd(key) } });
+    await etcd.call(Auth.userGrantRole, { user: name, role: name });
+  }));
+  await etcd.call(Auth.userAdd, { name: "root", password: "root" });
+  await etcd.call(Auth.userGrantRole, { user: "root", role: "root" });
+  await etcd.call(Auth.enable, {});
 }
 
 const NAMESPACE_COUNT = 1000;

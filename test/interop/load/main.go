@@ -3,7 +3,7 @@
 // who survive a leader, a member that catches up, new connections with certificates, logins. Each subcommand prints one line of JSON
 // with what it measured on the client's side.
 //
-// Files in reading order: main (subcommands, results), calls (put, get, list, txn), pages, watch, large_range, ready, leaderless, caught_up, connections, login.
+// Files in reading order: main (subcommands, results), calls (put, get, list, txn), pages, watch, large_range, ready, leaderless, caught_up, connections, login, tenants.
 package main
 
 import (
@@ -51,11 +51,13 @@ var commands = map[string]func(arguments []string) (result, error){
 	"connections": connectionsCommand,
 	"users":       usersCommand,
 	"login":       loginCommand,
+	"tenants":     tenantsCommand,
+	"bad-tenants": badTenantsCommand,
 }
 
 func main() {
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|pages|watch|large-range|ready|leaderless|caught-up|connections|users|login --endpoint HOST:PORT [flags]")
+		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|pages|watch|large-range|ready|leaderless|caught-up|connections|users|login|tenants|bad-tenants --endpoint HOST:PORT [flags]")
 		os.Exit(2)
 	}
 	r, err := commands[os.Args[1]](os.Args[2:])
