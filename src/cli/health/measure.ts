@@ -70,7 +70,15 @@ export function backupOf(page: string): Measurements {
 export function namespacesOf(page: string): Measurements {
   const valueOf = (name: string) => Number(new RegExp(`^keelson_${name} (\\S+)$`, "m").exec(page)?.[1]);
   const count = valueOf("namespaces");
-  if (!Number.isNaN(count)) return { namespaces: { count, ignoredCount: valueOf("namespaces_ignored") } };
+  if (!Number.isNaN(count)) {
+    return {
+      namespaces: {
+        count,
+        ignoredCount: valueOf("namespaces_ignored"),
+        committedRatio: valueOf("namespaces_committed_ratio"),
+      },
+    };
+  }
   return /^etcd_server_version\b/m.test(page) ? { namespaces: "unsupported" } : {};
 }
 

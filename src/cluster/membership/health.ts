@@ -53,7 +53,9 @@ export interface Measurements {
   /** Only with --backup-to. In a cluster, one member stores the backup and the others report nothing restorable. */
   readonly backup?: { readonly lagMs: number; readonly isRestorable: boolean };
   /** "unsupported": the member is etcd, or a release of Keelson without namespaces. */
-  readonly namespaces?: { readonly count: number; readonly ignoredCount: number } | "unsupported";
+  readonly namespaces?:
+    | { readonly count: number; readonly ignoredCount: number; readonly committedRatio?: number }
+    | "unsupported";
   /** Only with --cluster-peers: what its autopilot refuses to do at present, and why. */
   readonly autopilotRefusal?: string;
   /** It runs with --cluster-peers. */
@@ -318,6 +320,13 @@ function namespaceFindings(members: readonly MemberHealth[]): Finding[] {
     warn(
       `are not enforced by ${unaware.join(", ")}: etcd and older Keelson members enforce no limits`,
       "send tenants only to the other members, or replace these with the current Keelson",
+    );
+  }
+  const committedRatio = Math.max(0, ...known.map(({ committedRatio }) => committedRatio || 0));
+  if (committedRatio > 1) {
+    warn(
+      `have quotas that add up to ${Math.ceil(committedRatio * 100)}% of the cluster's`,
+      "tenants can be refused before they reach their quotas; lower those, or raise --quota-backend-bytes",
     );
   }
   if (ignoredCount > 0) {

@@ -230,12 +230,13 @@ export class NamespaceAdministration {
     });
   }
 
-  #catchUp(): Promise<void> {
-    return new Promise((resolve, reject) =>
+  async #catchUp(): Promise<void> {
+    await new Promise<void>((resolve, reject) =>
       this.#parts.requests.linearizableRead((error) =>
         error === undefined ? resolve() : reject(new NamespaceError({ member: error }))
       )
     );
+    await this.#parts.gate.directory.loading;
   }
 }
 

@@ -54,7 +54,7 @@ export class Directory implements RowObserver {
   #withReadOnly: Namespace[] = [];
   #uncounted: Namespace[] = [];
   #hasJob = false;
-  /** Definitions that are on disk, as long ones may be after a start. They take effect when they have been read. */
+  /** Definitions that are on disk, as any may be after a start. They take effect when they have been read. */
   readonly #window: ValueWindow;
   #requested = new Set<number>();
   readonly #onLoaded: () => void;
@@ -92,6 +92,11 @@ export class Directory implements RowObserver {
       if (tenant !== undefined) return tenant;
     }
     return undefined;
+  }
+
+  /** Resolves when the definitions that are being read from the disk are in effect. */
+  get loading(): Promise<unknown> | undefined {
+    return this.#window.wait;
   }
 
   /** Another store has replaced this one. */

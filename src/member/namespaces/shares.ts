@@ -64,17 +64,20 @@ export class Shares {
   /** Whether a write of this cost has to be refused. Under the alarm none is: its client gets etcd's error. */
   refuses(namespaces: readonly Namespace[], tenant: Tenant, cost: number, nowMs: number): boolean {
     const { quota, alarms } = this.#keyspace;
-    const used = quota.used + this.pendingCost, ratio = used / quota.limit;
-    const isPastEnd = used + cost >= SHARE_END_RATIO * quota.limit;
-    if ((ratio < SHARE_START_RATIO && !isPastEnd) || alarms.isRaised(AlarmType.NOSPACE)) return false;
+    if (quota.limit === Infinity) return false;
+    // Unlike `used`, this never counts rows that a running compaction is about to remove.
+    const isPastStart = !quota.hasRoomFor(this.pendingCost + (1 - SHARE_START_RATIO) * quota.limit);
+    const isPastEnd = !quota.hasRoomFor(this.pendingCost + cost + (1 - SHARE_END_RATIO) * quota.limit);
+    if (!(isPastStart || isPastEnd) || alarms.isRaised(AlarmType.NOSPACE)) return false;
     if (isPastEnd) return true;
-    const survey = this.survey(namespaces, nowMs);
+    const ratio = (quota.used + this.pendingCost) / quota.limit;
+    const survey = this.#survey(namespaces, nowMs);
     const excess = tenant.storedSize + tenant.pendingCost - survey.shareOf(tenant);
     return excess > 0 && excess >= survey.excessMax * (SHARE_END_RATIO - ratio) / (SHARE_END_RATIO - SHARE_START_RATIO);
   }
 
   /** A recent one: it takes a pass over all tenants. */
-  survey(namespaces: readonly Namespace[], nowMs: number): Survey {
+  #survey(namespaces: readonly Namespace[], nowMs: number): Survey {
     const { quota } = this.#keyspace, last = this.#last;
     const isRecent = last?.namespaces === namespaces && nowMs - last.atMs < SURVEY_MS_MAX &&
       Math.abs(quota.used - last.used) < SURVEY_CHANGE_RATIO * quota.limit;

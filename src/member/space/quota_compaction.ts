@@ -3,9 +3,13 @@
  *
  * It begins at QUOTA_COMPATIBLE_RATIO, below every warning. If live keys take more than half of the quota, it begins
  * halfway between them and the quota, so that watchers keep some history for as long as there is space for any. If
- * memory would run out before the quota, the usage at which it would takes the place of the quota.
+ * memory would run out before the quota, the usage at which it would takes the place of the quota. With namespaces
+ * it begins before a tenant is refused for its share, since a refused tenant adds nothing that would start it.
  */
+import { prefixEnd } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { formatSize } from "../../base/size.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 import { QUOTA_COMPATIBLE_RATIO } from "../../base/thresholds.ts";
@@ -57,13 +61,21 @@ export class QuotaCompaction {
     return Math.min(quota.limit, (store.storedSize + 1) * memory.unevictableSizeMax / memory.unevictableSize);
   }
 
+  /** The usage at which the next writes would be refused. */
+  #ceilingAbove(liveSize: number): number {
+    const { store, quota } = this.#parts.keyspace;
+    const hasNamespaces = store.liveRows(RESERVED_PREFIX, prefixEnd(RESERVED_PREFIX), 1, Infinity).length > 0;
+    const ratio = hasNamespaces ? [SHARE_START_RATIO, SHARE_END_RATIO].find((one) => one * quota.limit > liveSize) : 1;
+    return Math.min(this.#limit, (ratio ?? 1) * quota.limit);
+  }
+
   #onSurvey(survey: HistorySurvey): void {
     const { keyspace: { store, quota: { used } }, tasks } = this.#parts;
     const limit = this.#limit;
     this.#isRunning = false;
     if (!survey.describes(store)) return;
     const liveSize = used - survey.historySize;
-    const size = Math.max(QUOTA_COMPATIBLE_RATIO * limit, (liveSize + limit) / 2);
+    const size = Math.max(QUOTA_COMPATIBLE_RATIO * limit, (liveSize + this.#ceilingAbove(liveSize)) / 2);
     this.#threshold = { size, atMs: tasks.monotonicMs(), revision: store.revision };
     const mark = survey.markFor(survey.historySize - KEPT_SHARE * (size - liveSize));
     if (used < size || mark === undefined) return;

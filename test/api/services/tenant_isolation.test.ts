@@ -16,8 +16,12 @@ const QUOTA = 100_000;
 const name = utf8("teams");
 
 /** A member whose tenants are the children of "/t/". */
-async function start(limits: MessageInitShape<typeof NamespaceLimitsSchema> = {}, quotaBackendBytes = QUOTA) {
-  const member = await TestMember.start({ member: { quotaBackendBytes } });
+async function start(
+  limits: MessageInitShape<typeof NamespaceLimitsSchema> = {},
+  quotaBackendBytes = QUOTA,
+  quotaAutoCompaction = false,
+) {
+  const member = await TestMember.start({ member: { quotaBackendBytes, quotaAutoCompaction } });
   await member.call(Namespaces.method.create, { name, prefix: utf8("/t/"), each: true, limits });
   const entry = (key: string, size: number) => ({ key: utf8(key), value: new Uint8Array(size) });
   return {
@@ -77,6 +81,19 @@ test("a large tenant within its quota writes on while a smaller one is refused f
   expect(await untilRefused(() => put("/t/small/key", 1000))).toStartWith(SHARE);
   expect(await put("/t/large/more", 3000)).toBe(OK);
 });
+
+test.each([1000, 75_000])(
+  "with --quota-auto-compaction no tenant is refused for its history (%d live bytes)",
+  async (size) => {
+    const { put, facade } = await start({}, QUOTA, true);
+    await put("/t/large/data", size);
+    for (let count = 0; count < 120; count++) {
+      expect([await put("/t/busy/key", 500), await put("/t/large/key", 500)])
+        .toEqual([OK, OK]);
+    }
+    expect(facade.usage.compactRevision).toBeGreaterThan(1);
+  },
+);
 
 test("tenants never raise the alarm, however many write at once", async () => {
   const { member, facade, put } = await start();

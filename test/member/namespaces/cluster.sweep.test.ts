@@ -101,3 +101,18 @@ test("of overlapping namespaces that three members create at once, one is create
   expect(cluster.machines[0].running.facade.namespaces.directory.stored.size).toBe(4);
   await cluster.stopAll();
 });
+
+test("under NOSPACE a follower changes a namespace, while every member exceeds its quota and raises its alarm", async () => {
+  const cluster = await Cluster.start(3, { quotaBackendBytes: 20_000 });
+  const [follower] = cluster.others(await cluster.untilLeader());
+  const client = new ClusterClient(cluster, follower), name = utf8("acme");
+  const fill = () => client.errorOf(KV.method.put, { key: utf8("outside"), value: new Uint8Array(100) });
+  await client.call(Namespaces.method.create, { name, prefix: utf8("/acme/") });
+  while (await fill() === "none");
+  for (let keys = 1n; keys <= 10n; keys++) {
+    const { namespace } = await client.call(Namespaces.method.update, { name, newKeys: { case: "keys", value: keys } });
+    expect([namespace!.limits!.keys, await fill()]).toEqual([keys, expect.stringContaining("database space exceeded")]);
+  }
+  await expectRecount(cluster, 1);
+  for (const { running } of cluster.machines) expect(running.facade.alarms).toHaveLength(3);
+});

@@ -48,5 +48,6 @@ test("status names the members that enforce nothing, once there are namespaces",
   };
   expect(findings(0, 0)).toEqual([]);
   expect(findings(1, 0)).toEqual(["are not enforced by m2: etcd and older Keelson members enforce no limits"]);
+  expect(findings(0, 0, 1.5)).toEqual(["have quotas that add up to 150% of the cluster's"]);
   expect(findings(0, 1)).toEqual(["have 1 ignored definition, whose limits are not enforced"]);
 });
