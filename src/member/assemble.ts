@@ -102,6 +102,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     renewLease: (id) => serving.leaseDuties.renewLeaseFor(id),
     isAdministrator: (token) => facade.isAdministrator(token),
     state: () => figures.state(),
+    revisionAt: (ms) => serving.revisionAt(ms),
     series: (isDay) => figures.series(isDay),
     onConfState: (confState) => loop.onConfState(confState),
     onRemoved: (reason) => loop.isStopped || onFatal(reason),

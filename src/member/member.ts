@@ -5,6 +5,7 @@ import type { WireWriter } from "../base/varint.ts";
 import {
   type MemberState,
   MemberStateSchema,
+  type RevisionAtResponse,
   type SeriesResponse,
   SeriesResponseSchema,
 } from "../gen/keelson/v1/inspect_pb.ts";
@@ -29,7 +30,7 @@ import { Lifecycle, type StopOptions } from "./lifecycle.ts";
 import { logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
 import type { ReconfigurationSettle, Versions } from "./cluster/mod.ts";
-import type { FacadeSubsystem, StateFacade } from "./facade/mod.ts";
+import { bestRecords, type StateFacade } from "./facade/mod.ts";
 
 /** The part of `Status` about raft. */
 export interface RaftStatus {
@@ -223,9 +224,11 @@ export class Member implements MemberDatabase {
     return this.#parts.serving.revisionTimes.timeOf(revision);
   }
 
-  /** The recorded revisions around a time in milliseconds since 1970. */
-  revisionsAround(ms: number): ReturnType<FacadeSubsystem["revisionTimes"]["around"]> {
-    return this.#parts.serving.revisionTimes.around(ms);
+  /** The revisions that the cluster has recorded around a time in milliseconds since 1970. */
+  async revisionAt(ms: number): Promise<RevisionAtResponse> {
+    const { serving, cluster: { questions } } = this.#parts;
+    const own = serving.revisionAt(ms), others = this.members.filter(({ id }) => id !== this.id);
+    return bestRecords(own, await Promise.all(others.map(({ id }) => questions.revisionAt(id, ms))));
   }
 
   /** How a member has done in the last hour, or day. */

@@ -1,4 +1,4 @@
-import { create, toBinary } from "@bufbuild/protobuf";
+import { toBinary } from "@bufbuild/protobuf";
 import {
   RevisionAtRequestSchema,
   RevisionAtResponseSchema,
@@ -52,7 +52,7 @@ export function inspectService(member: Member, { clock, console, slowCalls, even
       "request",
       (call, request, caller) => history(facade, call, request, caller, (revision) => member.timeOf(revision)),
     ),
-    unary("RevisionAt", "user", (call, request) => revisionAt(member, clock, call, request)),
+    unary("RevisionAt", "user", (call, request) => revisionAt(member, call, request)),
     stream("Search", "request", (call, request, caller) => search(facade, works, call, request, caller)),
     stream("Space", "request", (call, request, caller) => space(facade, works, call, request, caller)),
     stream("SlowCalls", "user", (call, request, caller) => slowCalls.open(call, request, caller)),
@@ -60,18 +60,9 @@ export function inspectService(member: Member, { clock, console, slowCalls, even
   ];
 }
 
-function revisionAt(member: Member, clock: Clock, call: UnaryCall, request: Uint8Array): void {
-  const { before, after, isExact } = member.revisionsAround(
-    Number(decodeMessage(RevisionAtRequestSchema, request).timeMs),
-  );
-  const response = create(RevisionAtResponseSchema, {
-    revision: BigInt(before?.revision ?? 0),
-    timeMs: BigInt(before?.ms ?? 0),
-    nextRevision: BigInt(after?.revision ?? 0),
-    nextTimeMs: BigInt(after?.ms ?? 0),
-    isExact,
-    nowMs: BigInt(Math.round(clock.wallMs())),
-  });
+async function revisionAt(member: Member, call: UnaryCall, request: Uint8Array): Promise<void> {
+  const ms = Number(decodeMessage(RevisionAtRequestSchema, request).timeMs);
+  const response = await member.revisionAt(Math.min(ms, Number.MAX_SAFE_INTEGER));
   replyWithMessage(call, toBinary(RevisionAtResponseSchema, response));
 }
 

@@ -733,6 +733,7 @@ export const RevisionAtResponse = schema("RevisionAtResponse", () => ({
   next_time_ms: int64(4),
   is_exact: bool(5),
   now_ms: int64(6),
+  unheard_members: uint32(7),
 }));
 export type RevisionAtResponse = Of<typeof RevisionAtResponse>;
 

@@ -1,4 +1,4 @@
-/** The revision of a time, from the times that a Keelson member records. */
+/** The revision of a time, from the times that Keelson members record. */
 
 import { timeText } from "../../base/time_text.ts";
 import { EtcdError } from "../mod.ts";
@@ -10,7 +10,7 @@ import { callFirst, type Cluster } from "./requests.ts";
 const CLOCK_SKEW_MS = 2000;
 
 export interface Moment {
-  /** The newest revision that the member had recorded by that time: never a later state. */
+  /** The newest revision that a member had recorded by that time: never a later state. */
   readonly revision: number;
   /** A sentence, if the cluster may have been at a later revision. */
   readonly caveat: string | undefined;
@@ -38,7 +38,18 @@ export async function momentAt(cluster: Cluster, ms: number): Promise<Moment> {
         `when the revisions up to ${next} were written`,
     );
   }
-  const caveat = `The member recorded revision ${revision} at ${noted} and revision ${next} at ${nextNoted}. Changes ` +
-    `between the two may be older than ${timeText(ms)}, but count as newer.`;
-  return { revision: Number(revision), caveat: found.is_exact ? undefined : caveat };
+  const unheard = found.unheard_members;
+  const caveats = [
+    ...found.is_exact ? [] : [
+      `The member recorded revision ${revision} at ${noted} and revision ${next} at ${nextNoted}. Changes between the ` +
+      `two may be older than ${timeText(ms)}, but count as newer.`,
+    ],
+    ...unheard === 0 || next === 0n ? [] : [
+      `${unheard} ${
+        unheard === 1 ? "member" : "members"
+      } gave no usable record. If the others were behind at that time, ` +
+      `the cluster had a later revision than ${revision}.`,
+    ],
+  ];
+  return { revision: Number(revision), caveat: caveats.join(" ") || undefined };
 }

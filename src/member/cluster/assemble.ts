@@ -16,7 +16,7 @@ export interface ClusterLinks
   extends
     Pick<PeersParts, "onGone">,
     Pick<ReconfigurationParts, "learnerProgress">,
-    Pick<PeerAnswersParts, "renewLease" | "isAdministrator" | "state" | "series">,
+    Pick<PeerAnswersParts, "renewLease" | "isAdministrator" | "state" | "series" | "revisionAt">,
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
   readonly checkpointer: Checkpointer;
   readonly integrity: IntegritySubsystem;

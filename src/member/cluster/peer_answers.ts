@@ -11,7 +11,13 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
-import { MemberStateSchema, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import {
+  MemberStateSchema,
+  RevisionAtRequestSchema,
+  type RevisionAtResponse,
+  RevisionAtResponseSchema,
+  SeriesResponseSchema,
+} from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { idFromText, type Membership, membersJson } from "../../cluster/membership/mod.ts";
 import type { Answer, Question } from "../../cluster/peer/mod.ts";
@@ -33,6 +39,7 @@ import {
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
   REPAIR_PATH,
+  REVISION_AT_PATH,
   ROWS_HASH_PATH,
   SERIES_PATH,
   STATE_PATH,
@@ -77,6 +84,7 @@ export interface PeerAnswersParts {
   /** This member as people are shown it. */
   readonly state: () => MessageShape<typeof MemberStateSchema>;
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
+  readonly revisionAt: (ms: number) => RevisionAtResponse;
   readonly membership: Membership;
   readonly keyspace: Keyspace;
   readonly nowMs: () => number;
@@ -132,6 +140,14 @@ export class PeerAnswers {
         answer: ({ path }) => {
           const series = create(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY)));
           return protobufAnswer(toBinary(SeriesResponseSchema, series));
+        },
+      }],
+      [REVISION_AT_PATH, {
+        method: "POST",
+        answer: (question) => {
+          const request = readQuestion(RevisionAtRequestSchema, question);
+          if ("status" in request) return request;
+          return protobufAnswer(toBinary(RevisionAtResponseSchema, parts.revisionAt(Number(request.timeMs))));
         },
       }],
       [LEASES_PATH, { method: "POST", answer: (question) => this.#renewLease(question) }],
@@ -207,7 +223,7 @@ export class PeerAnswers {
   }
 
   async #renewLease(question: Question): Promise<Answer> {
-    const request = readLeaseQuestion(LeaseKeepAliveRequestSchema, question);
+    const request = readQuestion(LeaseKeepAliveRequestSchema, question);
     if ("status" in request) return request;
     if (!await this.#isCaughtUp()) return textAnswer(408, LEASE_TEXTS.TIMEOUT);
     const ttl = await this.#parts.renewLease(request.ID);
@@ -218,7 +234,7 @@ export class PeerAnswers {
   }
 
   async #timeToLive(question: Question): Promise<Answer> {
-    const request = readLeaseQuestion(LeaseInternalRequestSchema, question);
+    const request = readQuestion(LeaseInternalRequestSchema, question);
     if ("status" in request) return request;
     const { LeaseTimeToLiveRequest: asked } = request;
     // etcd's server breaks off here.
@@ -293,7 +309,7 @@ function pathOf({ path }: Question): string {
 }
 
 /** The request, or the answer to what is none. */
-function readLeaseQuestion<Desc extends DescMessage>(schema: Desc, { body }: Question): MessageShape<Desc> | Answer {
+function readQuestion<Desc extends DescMessage>(schema: Desc, { body }: Question): MessageShape<Desc> | Answer {
   if (body.length > LEASE_QUESTION_SIZE_MAX) return textAnswer(413, "request body too large");
   try {
     return fromBinary(schema, body);

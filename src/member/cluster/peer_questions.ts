@@ -5,7 +5,13 @@
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
-import { MemberStateSchema, SeriesResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
+import {
+  MemberStateSchema,
+  RevisionAtRequestSchema,
+  type RevisionAtResponse,
+  RevisionAtResponseSchema,
+  SeriesResponseSchema,
+} from "../../gen/keelson/v1/inspect_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
 import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
 import type { Answer, Question, Transport } from "../../cluster/peer/mod.ts";
@@ -23,6 +29,7 @@ import {
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
   REPAIR_PATH,
+  REVISION_AT_PATH,
   ROWS_HASH_PATH,
   SERIES_PATH,
   STATE_PATH,
@@ -164,6 +171,13 @@ export class PeerQuestions {
   async series(to: bigint, isDay: boolean): Promise<MessageShape<typeof SeriesResponseSchema> | undefined> {
     const path = isDay ? SERIES_PATH + DAY_QUERY : SERIES_PATH;
     return read(SeriesResponseSchema, await this.#ask(to, { ...NO_BODY, path }, PEER_STATE_MS_MAX));
+  }
+
+  /** Asks a member for its own records around a time in milliseconds since 1970. */
+  async revisionAt(to: bigint, ms: number): Promise<RevisionAtResponse | undefined> {
+    const body = toBinary(RevisionAtRequestSchema, create(RevisionAtRequestSchema, { timeMs: BigInt(ms) }));
+    const question = { method: "POST", path: REVISION_AT_PATH, contentType: PROTOBUF_TYPE, body } as const;
+    return read(RevisionAtResponseSchema, await this.#ask(to, question, PEER_STATE_MS_MAX));
   }
 
   #askForLease(to: bigint, path: string, body: Uint8Array): Promise<Answer | undefined> {

@@ -13,6 +13,8 @@ export const PROMOTE_PATH = "/members/promote/";
 /** Ours: no etcd knows them. */
 export const STATE_PATH = "/keelson/state";
 export const SERIES_PATH = "/keelson/series";
+/** The body is a RevisionAtRequest. */
+export const REVISION_AT_PATH = "/keelson/v1/revision-at";
 export const DAY_QUERY = "?day";
 /** The hash of the rows as they are; the way to tell a member that its data differs; the way to a whole database. */
 export const ROWS_HASH_PATH = "/keelson/v1/hash";

@@ -1,6 +1,7 @@
 /** Assembles the facade and the duties behind it. */
 
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
+import type { RevisionAtResponse } from "../../gen/keelson/v1/inspect_pb.ts";
 import { HeaderIdentity } from "../../transport/wire/mod.ts";
 import type { ClusterSubsystem } from "../cluster/mod.ts";
 import type { Core } from "../core/mod.ts";
@@ -9,6 +10,7 @@ import type { Requests } from "../loop/mod.ts";
 import type { SpaceSubsystem } from "../space/mod.ts";
 import { AppliedOperations } from "./applied_operations.ts";
 import { LeaseDuties } from "../leases/mod.ts";
+import { recordsOf } from "./cluster_times.ts";
 import { ResponseHeaders } from "./response_headers.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { StateFacade, type StateFacadeParts } from "./state_facade.ts";
@@ -25,6 +27,8 @@ export interface FacadeSubsystem {
   readonly leaseDuties: LeaseDuties;
   readonly headers: ResponseHeaders;
   readonly revisionTimes: RevisionTimes;
+  /** This member's own records. */
+  readonly revisionAt: (ms: number) => RevisionAtResponse;
   readonly appliedOperations: AppliedOperations;
 }
 
@@ -73,5 +77,6 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     onAccessChanged: () => facade.onAccessChanged(),
     warningApplyMs: options.warningApplyMs,
   });
-  return { facade, leaseDuties: duties, headers, revisionTimes, appliedOperations };
+  const revisionAt = (ms: number) => recordsOf(revisionTimes.around(ms), core.clock.wallMs());
+  return { facade, leaseDuties: duties, headers, revisionTimes, revisionAt, appliedOperations };
 }

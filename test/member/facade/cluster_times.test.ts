@@ -1,0 +1,33 @@
+import { expect, test } from "bun:test";
+import { bestRecords, recordsOf } from "../../../src/member/facade/cluster_times.ts";
+import { Cluster } from "../../harness/cluster.ts";
+import { put, untilEqual } from "../cluster_support.ts";
+
+test("a member that was cut off gives the revision that the cluster had, and says if it cannot ask", async () => {
+  const cluster = await Cluster.start(3), { clock } = cluster;
+  const leader = await cluster.untilLeader(), [late] = cluster.others(leader);
+  await put(cluster, leader, "first", "");
+  await clock.advance(3000);
+  cluster.isolate(late);
+  await put(cluster, leader, "wanted", "");
+  await clock.advance(3000);
+  const ms = Math.floor(clock.wallMs());
+  await clock.advance(3000);
+  await put(cluster, leader, "mistake", "");
+  cluster.network.heal();
+  await untilEqual(cluster);
+  await clock.advance(2000);
+  expect(await cluster.wait(late.running.revisionAt(ms))).toMatchObject({
+    revision: 3n,
+    isExact: true,
+    unheardMembers: 0,
+  });
+  cluster.isolate(late);
+  expect(await cluster.wait(late.running.revisionAt(ms))).toMatchObject({ revision: 2n, unheardMembers: 2 });
+});
+
+test("a member whose clock is behind does not select a later state", () => {
+  const at = (revision: number, nowMs: number) =>
+    recordsOf({ before: { revision, ms: 1000 }, after: undefined, isExact: true }, nowMs);
+  expect(bestRecords(at(5, 600_000), [at(9, 1000), at(6, 600_500)])).toMatchObject({ revision: 6n, unheardMembers: 1 });
+});
