@@ -37,6 +37,8 @@ const SMALL_SIZE_MAX = 64 * 1024;
 const Fraction = { LASTING: 2 / 3, LOOSE: 0.68, LARGE: 0.7, SMALL: 0.72, CALLS: 3 / 4 } as const;
 /** It is tight too if its calls and their queued responses hold more than this part of what they could. */
 const QUEUED_FRACTION = 1 / 4;
+/** Responses on their way to a front thread are not counted yet. */
+const UNSEEN_SIZE = 2 * 1024 * 1024;
 /** Milliseconds after which a client may try again that was refused because it, or all clients, hold too much... */
 export const CLIENT_WAIT_MS = 1000;
 /** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
@@ -119,7 +121,7 @@ export class BudgetShare implements MemoryBudget {
     // By the client, not the connection: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
     const available = Math.min(furtherPool.limit - furtherPool.used + queued, limits.clientBytesMax);
-    return queued > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LOOSE);
+    return queued + UNSEEN_SIZE > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LOOSE);
   }
 
   get tenant(): NamedTenant | undefined {

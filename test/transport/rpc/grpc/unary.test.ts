@@ -434,7 +434,7 @@ describe("memory", () => {
   test("replies that a client does not take stay within the budget, and small calls of others continue", async () => {
     const budget = new Budget(1_000_000);
     const large = unary("/t.T/Large", (call) => call.reply(new Uint8Array(300_000)));
-    const medium = unary("/t.T/Medium", (call) => call.reply(new Uint8Array(100_000)));
+    const medium = unary("/t.T/Medium", (call) => call.reply(new Uint8Array(70_000)));
     const { peer, server } = serve([large, medium, echo], { budget });
     const ids = [1, 2, 3, 4].map(() => peer.open("/t.T/Large"));
     for (const id of ids) peer.data(id, message(""), true);
@@ -447,7 +447,7 @@ describe("memory", () => {
 
     const other = new GrpcPeer(server);
     expect(await statusOf(other, other.call("/t.T/Medium", ""))).toBeUndefined();
-    expect(await statusOf(other, other.call("/t.T/Medium", ""))).toBe("8");
+    expect((await other.answer(other.call("/t.T/Medium", ""))).reset).toBe(ErrorCode.REFUSED_STREAM);
     expect(budget.peak).toBeLessThanOrEqual(1_000_000);
 
     const third = new GrpcPeer(server);

@@ -15,10 +15,12 @@ const PATH = "/test.Service/Hold";
 class Uploader {
   readonly peer: GrpcPeer;
   initialWindow = HTTP2_STREAM_WINDOW_SIZE;
-  #window = HTTP2_STREAM_WINDOW_SIZE;
+  #window: number;
   readonly #uploads = new Map<number, { rest: Uint8Array; window: number }>();
 
-  constructor(peer: GrpcPeer) {
+  /** The peer has read the server's greeting, which grants `budget.looseSize` for the connection. */
+  constructor(peer: GrpcPeer, budget: Budget) {
+    this.#window = budget.looseSize;
     this.peer = peer;
   }
 
@@ -65,7 +67,7 @@ function start(mayBlock?: true) {
   const method: Method = { kind: "unary", path: PATH, mayBlock, handle };
   const served = serve([method], { budget });
   const replyToAll = (): void => open.splice(0).forEach((call) => call.reply(new Uint8Array(0)));
-  return { ...served, budget, open, sizes, replyToAll, client: new Uploader(served.peer) };
+  return { ...served, budget, open, sizes, replyToAll, client: new Uploader(served.peer, budget) };
 }
 
 test("requests of many times the budget are all served, and a small one does not wait for them", async () => {
@@ -114,7 +116,7 @@ test("a client that stalls in a request is refused only once others wait for its
   peer.data(stalled, framed.subarray(0, 100));
   await clock.advance(3 * STALL_MS);
   expect(refused).toEqual([]);
-  const other = new Uploader(new GrpcPeer(server));
+  const other = new Uploader(new GrpcPeer(server), budget);
   other.add(framed);
   await other.send();
   await clock.advance(STALL_MS + 2000);
