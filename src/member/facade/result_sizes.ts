@@ -4,8 +4,9 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
+import { newRangeRequest } from "../../base/range_request.ts";
 import type { Steps } from "../../base/steps.ts";
-import { rangeOf, RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
+import { RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { NO_ROW, RECORD_FULL } from "../../state/mvcc/mod.ts";
 import type { RangeRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
@@ -28,7 +29,7 @@ export class ResultSizes {
       const row = store.getRow(key, 0);
       return row === NO_ROW ? 0 : ROW_SIZE + store.recordSize(row, RECORD_FULL);
     }
-    const job = store.openRange({ ...rangeOf(key, rangeEnd), countOnly: true });
+    const job = store.openRange({ ...newRangeRequest(key, rangeEnd), countOnly: true });
     if (typeof job === "string") return 0;
     // The index knows the count, unless an entry is half applied. A part of it is good enough then.
     job.step(JOB_STEP_BUDGET);

@@ -36,7 +36,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     ),
     gauge("keelson_slab_allocated_bytes", "Memory of the slabs that hold revisions.", usage.slabAllocated),
     gauge("keelson_slab_live_bytes", "Bytes of revisions in memory that can be read.", usage.slabLive),
-    gauge("keelson_shelved_bytes", "Bytes of large values that only the database file has.", usage.evicted),
+    gauge("keelson_shelved_bytes", "Bytes of values that only the database file has.", usage.evicted),
     gauge(
       "keelson_quota_used_bytes",
       "Bytes that count against the quota: live keys, their history and leases.",

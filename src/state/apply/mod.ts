@@ -33,7 +33,7 @@ export { Applier, TXN_TURN_SIZE_MAX } from "./applier.ts";
 export { OldRequestError, refuseOldRequest } from "./old_requests.ts";
 export { decodeMessage, TextError } from "./message.ts";
 export { changesAccess, decodeTxn, readEntry } from "./request.ts";
-export { finishRange, rangeOf } from "./operations.ts";
+export { finishRange } from "./operations.ts";
 export { expectedRows } from "./values.ts";
 export { DeferredCopy } from "../mvcc/mod.ts";
 export { isReadOnly, isSerializable, readTxn } from "./txn.ts";

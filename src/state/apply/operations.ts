@@ -97,5 +97,3 @@ function* detachDeleted(keyspace: Keyspace, firstRow: number, endRow: number): S
     if (visited % JOB_STEP_BUDGET === 0) yield;
   }
 }
-
-export { newRangeRequest as rangeOf };
