@@ -44,6 +44,8 @@ export class History {
   /** The main revision of the newest row, 0 before the first. */
   lastMain = 0;
   rowCount = 0;
+  /** Bytes of memory that the chunks take. */
+  size = 0;
   /** Where the last successful `find` found its row. */
   chunk: HistoryChunk;
   /** Where the last `locateKey` found its key. */
@@ -66,6 +68,7 @@ export class History {
     this.#tail.push(0, 0, REMOVED, 0, 0, 0);
     this.#tail.alive = 0;
     this.#chunks.push(this.#tail);
+    this.size = this.#tail.size;
     this.chunk = this.#tail;
     this.keyBytes = EMPTY_BYTES;
   }
@@ -76,6 +79,7 @@ export class History {
       const sealed = tail;
       tail = new HistoryChunk(sealed.firstRow + HISTORY_CHUNK_ROWS, HISTORY_CHUNK_ROWS);
       this.#chunks.push(tail);
+      this.size += tail.size;
       this.#tail = tail;
       // Compaction may have removed its rows while it was the newest chunk, which is never packed.
       this.tidy(sealed);
@@ -381,16 +385,11 @@ export class History {
     this.#replace(chunk, chunk.alive === 0 ? undefined : chunk.packed());
   }
 
-  get size(): number {
-    let size = this.#chunks.length * 8;
-    for (const chunk of this.#chunks) if (chunk !== undefined) size += chunk.size;
-    return size;
-  }
-
   #replace(chunk: HistoryChunk, by: HistoryChunk | undefined): void {
     const index = chunk.firstRow / HISTORY_CHUNK_ROWS - this.#dropped;
     assert(this.#chunks[index] === chunk, "a chunk is where its ids say");
     this.#chunks[index] = by;
+    this.size += (by?.size ?? 0) - chunk.size;
     if (index > 0 || by !== undefined) return;
     let empty = 0;
     while (empty < this.#chunks.length && this.#chunks[empty] === undefined) empty++;

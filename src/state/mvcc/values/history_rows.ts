@@ -8,6 +8,7 @@ export interface HistoryRows {
   readonly slabs: Slabs;
   readonly files: ValueFiles;
   readonly chunk: HistoryChunk;
+  size: number;
   find(row: number): number;
   readHeadAt(chunk: HistoryChunk, position: number, view: RecordView): void;
 }

@@ -19,7 +19,7 @@ import type { HistoryRows } from "./history_rows.ts";
 import { framedSize, recordSizeAt, RecordView } from "../record.ts";
 import { KEPT_VALUES, MOVED } from "../slab.ts";
 import { stubSize, writeStub } from "./stub.ts";
-import { SMALL_RECORD_SIZE_MAX, ValueSegment } from "./value_segment.ts";
+import { SEGMENT_ENTRY_SIZE, SMALL_RECORD_SIZE_MAX, ValueSegment } from "./value_segment.ts";
 
 /** Outdated values are rarely read. Above this size, or this share of the limit, large ones leave even if there is space. */
 const OUTDATED_SIZE_MAX = 32 * 1024 * 1024;
@@ -39,6 +39,8 @@ export class ValueCache {
   unplacedSize = 0;
   /** Bytes of the copies. */
   copiedSize = 0;
+  /** Bytes appended to the value slabs that exist, swept ones included. */
+  usedSize = 0;
   sizeMax = Infinity;
   readonly #history: HistoryRows;
   readonly #onEvicting: EvictionListener;
@@ -47,6 +49,7 @@ export class ValueCache {
   /** The segments that have unplaced records. */
   #unplaced: ValueSegment[] = [];
   #sequence = 0;
+  #entryCount = 0;
   /** The size of the largest copy for which there was no space since the last eviction. */
   #wantedSize = 0;
   readonly #view = new RecordView();
@@ -62,14 +65,9 @@ export class ValueCache {
     return this.#sequence;
   }
 
-  /** Bytes appended to the value slabs that exist, swept ones included. */
-  get usedSize(): number {
-    return this.#segments.reduce((sum, segment) => sum + (segment?.offsetAt(segment.count) ?? 0), 0);
-  }
-
-  /** Bytes of the lists that the segments keep of their records. */
+  /** Bytes of the lists that the segments keep of their records, about. */
   get listsSize(): number {
-    return this.#segments.reduce((sum, segment) => sum + (segment?.listSize ?? 0), 0);
+    return this.#entryCount * SEGMENT_ENTRY_SIZE;
   }
 
   /** Whether eviction is near enough that point reads should mark their rows. */
@@ -96,7 +94,7 @@ export class ValueCache {
   onWritten(row: number, slab: number, size: number): void {
     const segment = this.#segmentOf(slab);
     if (segment.placed === segment.count) this.#unplaced.push(segment);
-    segment.push(row, size);
+    this.#push(segment, row, size);
     this.unplacedSize += size;
     segment.currentSize += size;
   }
@@ -140,7 +138,9 @@ export class ValueCache {
     }
     const { slabs } = this.#history;
     this.#keep(chunk, position, bytes.subarray(start, start + size));
+    const chunkSize = chunk.size;
     chunk.setCopyAddress(position, slabs.slab, slabs.offset);
+    this.#history.size += chunk.size - chunkSize;
     chunk.setFlags(position, chunk.flagsAt(position) & ~HOT | COPIED);
     this.copiedSize += size;
   }
@@ -240,7 +240,7 @@ export class ValueCache {
     slabs.reserve(record.length, KEPT_VALUES);
     slabs.buffers[slabs.slab].set(record, slabs.offset);
     const segment = this.#segmentOf(slabs.slab);
-    segment.push(chunk.rowAt(position), record.length);
+    this.#push(segment, chunk.rowAt(position), record.length);
     segment.placed++;
     // A slab that fills slowly would otherwise be the oldest, and the record would be evicted next.
     segment.sequence = this.#sequence++;
@@ -253,6 +253,12 @@ export class ValueCache {
     this.#history.slabs.markDead(slab, size);
   }
 
+  #push(segment: ValueSegment, row: number, size: number): void {
+    segment.push(row, size);
+    this.usedSize += size;
+    this.#entryCount++;
+  }
+
   #segmentOf(slab: number): ValueSegment {
     while (this.#segments.length <= slab) this.#segments.push(undefined);
     return this.#segments[slab] ??= new ValueSegment(slab, this.#sequence++);
@@ -262,6 +268,8 @@ export class ValueCache {
     const segment = this.#segments.at(slab);
     if (segment === undefined) return;
     this.#segments[slab] = undefined;
+    this.usedSize -= segment.sizeOf(0, segment.count);
+    this.#entryCount -= segment.count;
     this.size -= segment.sizeOf(segment.swept, segment.placed);
     this.unplacedSize -= segment.sizeOf(segment.placed, segment.count);
     if (segment.placed < segment.count) this.#unplaced = this.#unplaced.filter((other) => other !== segment);

@@ -1,4 +1,6 @@
 const ENTRIES_MIN = 4;
+/** Bytes of memory for an entry, with the unused part of the lists. */
+export const SEGMENT_ENTRY_SIZE = 18;
 /** For a smaller record the read costs far more than its bytes, so it stays in memory for as long as the cache has space. */
 export const SMALL_RECORD_SIZE_MAX = 1024;
 
@@ -33,11 +35,6 @@ export class ValueSegment {
   /** Bytes of the entries that are not swept yet, and outdated or stale. */
   get outdatedSize(): number {
     return this.sizeOf(this.swept, this.count) - this.currentSize;
-  }
-
-  /** Bytes of memory that the entries take. */
-  get listSize(): number {
-    return this.#rows.byteLength + this.#offsets.byteLength;
   }
 
   rowAt(index: number): number {
