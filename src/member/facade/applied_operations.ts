@@ -30,7 +30,7 @@ const OPERATION_NAMES: Readonly<Record<number, string>> = Object.fromEntries(
   Object.entries(RaftOperation).map(([name, operation]) => [operation, name.toLowerCase().replaceAll("_", " ")]),
 );
 
-/** Consequences of an applied operation besides its answer: counts, lines in the log, and duties that waited for it. */
+/** Consequences of an applied operation besides its response: counts, lines in the log, and duties that waited for it. */
 export class AppliedOperations {
   readonly #parts: AppliedOperationsParts;
 
@@ -45,7 +45,7 @@ export class AppliedOperations {
     if (operation === RaftOperation.LEASE_REVOKE && outcome.error === undefined && namespaces.countsLeases) {
       for (const id of leasesOf(operation, body)) namespaces.onLeaseRevoked(id);
     }
-    // As in etcd, a range at a revision that is compacted counts as answered.
+    // As in etcd, a range at a revision that is compacted counts as a success.
     const hasSucceeded = outcome.error === undefined || outcome.error === "compacted";
     statistics.applySeconds.observe(operation, hasSucceeded, durationMs);
     if (outcome.error === "invalid_request") logPassedOver(log, replica.appliedIndex, operation);

@@ -30,7 +30,7 @@ export class Callers {
     if (!replica.keyspace.auth.isEnabled) return ANYBODY;
     const shown = shownToken(call);
     if (shown === undefined) {
-      // A gateway shows its own certificate, whoever has called it.
+      // A gateway shows its own certificate, for every client.
       const isOwn = call.metadata.get(GATEWAY_SIGN) === undefined;
       const username = isOwn && call.certificate ? certificateUser?.(call.certificate) : undefined;
       return username === undefined ? ANYBODY : new CertifiedCaller(this.#parts, username);
@@ -133,9 +133,9 @@ class SignedTokenCaller implements Caller {
 }
 
 /**
- * The users that people of an identity provider are. Somebody is a user here only where there is a user of that name, of their own
- * or of one of their groups. So an entry of the log names its user as etcd's do, and every member finds the same rights when it
- * applies the entry, whether or not it has ever heard of the provider. The rights of several groups count together, as each
+ * The users that people of an identity provider are. A person is a user here only where there is a user of that name, of their own
+ * or of one of their groups. So an entry of the log names its user as etcd's do, and every member finds the same permissions when it
+ * applies the entry, whether or not it has ever heard of the provider. The permissions of several groups count together, as each
  * request is made on behalf of a group that may make it.
  */
 class People {
@@ -168,7 +168,7 @@ class People {
     return (users.length > 1 ? users.find(may) : undefined) ?? users[0];
   }
 
-  /** Whoever has a user of their own is nobody else. */
+  /** A person with a user of their own is no other user. */
   #find({ usernames }: Person): FoundUsers {
     const { log, replica: { keyspace: { auth } } } = this.#parts;
     const known = usernames.filter((name) => auth.user(name) !== undefined);
@@ -179,7 +179,7 @@ class People {
   }
 }
 
-/** The users that somebody is, as of a revision of users and roles. */
+/** The users that a person is, as of a revision of users and roles. */
 interface FoundUsers {
   readonly authRevision: number;
   readonly users: readonly Requester[];

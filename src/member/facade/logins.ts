@@ -73,7 +73,7 @@ export class Logins {
       const error = await this.#check(username, password);
       if (error !== undefined) {
         if (error !== "auth_not_enabled") {
-          // Anybody may send a name as long as a request: a hundred lines of it in a second would fill the disk.
+          // Any client may send a name as long as a request: a hundred lines of it in a second would fill the disk.
           const user = username.slice(0, LOGIN_NAME_SIZE_MAX);
           log.warn("invalid authentication was requested", { user, error });
         }

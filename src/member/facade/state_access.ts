@@ -12,12 +12,12 @@ export class StateAccess {
     this.#replica = replica;
   }
 
-  /** Somebody has enabled access control. */
+  /** Authentication is enabled. */
   get isEnabled(): boolean {
     return this.#replica.keyspace.auth.isEnabled;
   }
 
-  /** Whether the caller has proved to be anybody. */
+  /** Whether the caller is authenticated. */
   checkUser(caller: Caller): AuthError | undefined {
     if (!this.isEnabled) return undefined;
     const requester = caller.identify();

@@ -58,8 +58,8 @@ export interface WatchOptions extends GuardedWatch {
 }
 
 /**
- * One complete etcd, as its clients may use it: the only door between the services and the replicated state. Requests come
- * in as bytes or decoded, answers leave as bytes or as bodies that are read in pieces; the store, the lessor and the hub
+ * One complete etcd, as its clients may use it: the only interface between the services and the replicated state. Requests come
+ * in as bytes or decoded, responses leave as bytes or as bodies that are read in pieces; the store, the lessor and the hub
  * of watchers stay behind it. A member serves one facade, the default one.
  */
 export class StateFacade {
@@ -117,7 +117,7 @@ export class StateFacade {
     return this.#callers.callerOf(call);
   }
 
-  /** Whether the token is that of somebody who may administer: everybody may without access control. */
+  /** Whether the token is that of an administrator: without authentication every caller is one. */
   async isAdministrator(token: string | undefined): Promise<boolean> {
     const metadata = metadataFromPairs(token === undefined ? [] : [["token", token]]);
     const caller = await this.callerOf({ metadata, certificate: undefined });
@@ -131,7 +131,7 @@ export class StateFacade {
     this.#reads.range(caller, call, request, settle);
   }
 
-  /** The same for a part of a longer answer, which holds what is found. `request` has to own its bytes. */
+  /** The same for a part of a longer response, which holds what is found. `request` has to own its bytes. */
   rangePart(
     caller: Caller,
     call: WaitingCall,
@@ -149,7 +149,7 @@ export class StateFacade {
 
   /**
    * Replicates an operation (a RaftOperation and its request in wire form, which is copied) and settles with its outcome.
-   * `answer` counts what a response with records holds: whoever asks ends it, also after an error, when the entry may be
+   * `answer` counts what a response with records holds: the caller ends it, also after an error, when the entry may be
    * half applied.
    */
   propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, answer?: Reservation): void {
@@ -223,7 +223,7 @@ export class StateFacade {
     return this.#watchRights.isChecking;
   }
 
-  /** A stream has been read or changed: watchers that wait for that go on in the next turn. */
+  /** A stream has been read or changed: watchers that wait for that continue in the next turn. */
   serveWatchers(): void {
     if (this.#keyspace.watchHub.hasWork) this.#parts.wake();
   }
@@ -240,13 +240,13 @@ export class StateFacade {
     return usageOf(this.#keyspace);
   }
 
-  /** Computes the checksum over everything stored, unless the asker `isGone` by then. */
+  /** Computes the checksum over everything stored, unless the caller `isGone` by then. */
   hash(settle: HashSettle, isGone: () => boolean): void {
     const begin: Begin<HashSettle> = (done) => this.#parts.hash(done);
     this.#hashes.ask(0, begin, settle, isGone);
   }
 
-  /** Hashes the revisions up to `revision`, 0 or less for the newest, unless the asker `isGone` by then. */
+  /** Hashes the revisions up to `revision`, 0 or less for the newest, unless the caller `isGone` by then. */
   hashKv(revision: number, settle: KvHashSettle, isGone: () => boolean): void {
     const begin: Begin<KvHashSettle> = (done, isCancelled) => this.#parts.hashKv(revision, done, isCancelled);
     this.#kvHashes.ask(Math.max(revision, 0), begin, settle, isGone);

@@ -44,7 +44,7 @@ export class StateLeases {
 
   /**
    * Renews a lease; `settle` gets its TTL in seconds, or 0 when there is no such lease. A lease that has expired but is not
-   * yet revoked is waited for, so that nobody is told of a renewal that a revocation undoes. Only the leader can renew. With
+   * yet revoked is waited for, so that no client is told of a renewal that a revocation undoes. Only the leader can renew. With
    * access control, the caller must be allowed to write all keys attached to it.
    */
   renew(caller: Caller, id: bigint, settle: LeaseRenewalSettle): void {
@@ -112,7 +112,7 @@ export class StateLeases {
     return yield* leaseAccess(keyspace, requester, id);
   }
 
-  /** As in etcd, whoever may not read one attached key hears of no lease at all. */
+  /** As in etcd, a user who may not read one attached key hears of no lease at all. */
   *#listAccess(caller: Caller): Steps<AuthError | undefined> {
     const { keyspace } = this.#parts.replica;
     const requester = identifyUser(caller, (user) => keyspace.auth.checkAdmin(user) === undefined);

@@ -43,7 +43,7 @@ export type ReadError = ApplyError | MemberError;
 
 /**
  * Gets the records that were found, or the reason why there are none. `held` is all that they hold, and ends with the
- * answer; without it they are few, hold nothing, and have to be copied before `settle` returns.
+ * response; without it they are few, hold nothing, and have to be copied before `settle` returns.
  */
 export type RangeSettle = (
   found: SmallRange | FoundRange | undefined,
@@ -51,11 +51,11 @@ export type RangeSettle = (
   error: ReadError | undefined,
 ) => void;
 
-/** How a part of a longer answer is read. */
+/** How a part of a longer response is read. */
 export interface PartOptions {
   /** Keys that a limit leaves out are counted, too. */
   readonly withCount: boolean;
-  /** For what is found, and perhaps for more of the same answer. It ends with the call, or where nothing is found. */
+  /** For what is found, and perhaps for more of the same response. It ends with the call, or where nothing is found. */
   readonly held: Reservation;
 }
 
@@ -64,7 +64,7 @@ export type PartSettle = (found: FoundRange | undefined, error: ReadError | unde
 /** As RangeSettle, with an outcome whose error is its own. */
 export type TxnSettle = (outcome: Outcome | undefined, held: Reservation | undefined, error?: MemberError) => void;
 
-/** Work on a range before anything is set up to go on with it later. */
+/** Work on a range before anything is set up to continue it later. */
 const SMALL_RANGE_BUDGET = 100;
 /** A result up to this size needs no reservation even if its client holds much. */
 const TINY_RESULT_SIZE_MAX = 1024;
@@ -184,7 +184,7 @@ export class StateReads {
     });
   }
 
-  /** While a read is answered, the timeline knows its phases. */
+  /** While a read is served, the timeline knows its phases. */
   #answer<Found, Reason>(
     startMs: number,
     settle: (found: Found, held: Reservation | undefined, error: Reason) => void,

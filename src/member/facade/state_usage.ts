@@ -33,7 +33,7 @@ export interface StateUsage {
   };
   /** Bytes that count against the quota: live keys, their history and leases. */
   readonly quotaUsed: number;
-  /** As etcd reports it: the setting where there is no bound. */
+  /** As etcd reports it: the setting where there is no limit. */
   readonly quotaLimit: number;
 }
 

@@ -30,7 +30,7 @@ export class VerifiedPasswords {
     const isFresh = known !== undefined && known.hash === hash && nowMs - known.sinceMs < VERIFIED_PASSWORD_MS;
     if (isFresh && equalBytes(known.digest, digest)) return known.isRight;
     const isRight = verify();
-    // Somebody who tries wrong passwords must not take away what is known of the right one.
+    // A client that tries wrong passwords must not take away what is known of the right one.
     if (isFresh) return isRight;
     const verified = { digest, hash, isRight, sinceMs: nowMs };
     const forget = () => {

@@ -14,7 +14,7 @@ export interface InspectionParts {
   readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
 
-/** Questions about keys, answered from the state of this member as it is. */
+/** Queries about keys, served from the state of this member as it is. */
 export class Inspection {
   readonly #parts: InspectionParts;
 
@@ -49,7 +49,7 @@ export class Inspection {
     beginJob({ step: () => call.isClosed ? "done" : job.step() }, (job) => this.#parts.runJob(job, call.budget.time));
   }
 
-  /** Both throw an InspectionError from a step that may not go on. */
+  /** Both throw an InspectionError from a step that may not continue. */
   search(caller: Caller, query: SearchQuery): ReportingSteps<SearchProgress> {
     return search(new Reader(this.#parts.replica, caller), query);
   }
@@ -59,7 +59,7 @@ export class Inspection {
   }
 }
 
-/** What was found counts only if the asker's rights are still the same. */
+/** What was found counts only if the caller's permissions are still the same. */
 function* whileAllowed<T>(reader: Reader, steps: Steps<T>): Steps<T | ApplyError> {
   const { accessRevision } = reader;
   try {

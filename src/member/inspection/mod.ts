@@ -1,11 +1,11 @@
 /**
  * What people want to know about the keys: folders with counts, the past of a key, where a text stands, what takes the
- * space. All of it within what the asker may read.
+ * space. All of it within what the caller may read.
  *
  * It knows nothing of messages and calls.
  *
  * Invariants
- * 1. Nothing outside of the asker's spans is named, counted or measured; they are looked up again after each pause.
+ * 1. Nothing outside of the caller's spans is named, counted or measured; they are looked up again after each pause.
  * 2. Work that grows with the data is done in steps. No step keeps a store, a row or a view for the next one: a snapshot
  *    may replace the state in between.
  *

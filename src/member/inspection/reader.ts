@@ -7,7 +7,7 @@ import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state
 import type { Caller, Replica } from "../core/mod.ts";
 import { unite } from "./spans.ts";
 
-/** Why an inspection cannot go on. It is thrown between two steps, and ends at the door of this folder. */
+/** Why an inspection cannot continue. It is thrown between two steps, and ends within this folder. */
 export class InspectionError extends Error {
   readonly reason: ApplyError;
 
@@ -47,7 +47,7 @@ export class Reader {
   /** All that the caller may read now. */
   spans(): readonly KeySpan[] {
     const { auth } = this.#replica.keyspace;
-    // Somebody of several groups sees what any of them may read: each is offered, and none is chosen.
+    // A member of several groups sees what any of them may read: each is offered, and none is chosen.
     const ofGroups: (readonly KeySpan[])[] = [];
     const requester = this.#caller.identify((user) => {
       const spans = auth.permittedKeys(user, "read");
@@ -119,7 +119,7 @@ export class Reader {
       isDone = true;
       return job;
     } finally {
-      // Also where whoever asked has left in between.
+      // Also if the caller has left in between.
       if (!isDone) job.close();
     }
   }

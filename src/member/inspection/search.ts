@@ -7,7 +7,7 @@ import { clip, prefixSpan } from "./spans.ts";
 
 /** Bytes that a search looks at in one step: about half a millisecond. */
 const SEARCH_SIZE_PER_STEP = 512 * 1024;
-/** Of each value so many bytes are searched; longer ones are no text that somebody looks for. */
+/** Of each value so many bytes are searched; longer ones are no text that a user looks for. */
 const SEARCHED_VALUE_SIZE_MAX = 1024 * 1024;
 
 export interface SearchQuery {
@@ -26,7 +26,7 @@ export interface SearchMatch {
 }
 
 export interface SearchProgress {
-  /** Those found since the last answer. */
+  /** Those found since the last response. */
   readonly matches: readonly SearchMatch[];
   readonly searchedKeys: number;
   readonly totalKeys: number;
@@ -40,7 +40,7 @@ const EXCERPT_BEFORE = 40;
 
 /**
  * Looks at a portion of the keys in each step, at their newest revision, and says how far it is. So a search holds nothing
- * between two steps but the place where it goes on.
+ * between two steps but the place where it continues.
  */
 export function* search(
   reader: Reader,
