@@ -55,17 +55,17 @@ export const NAMESPACES_SCREEN: ScreenCase = {
 
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     await press("Edit limits");
-    await page.getByLabel(/^Keys:/).fill("7");
+    await page.getByLabel(/^Keys: max/).fill("7");
     await press("Save");
     await sees("of 7");
     await link("All namespaces").click();
     await press("New namespace");
     await page.getByLabel("Name", { exact: true }).fill("new");
     await page.getByLabel(/^Prefix/).fill("/new/");
-    await page.getByLabel(/^Bytes:/).fill("much");
+    await page.getByLabel(/^Bytes: max/).fill("much");
     await press("Create");
     await sees(/Bytes must be a size/);
-    await page.getByLabel(/^Bytes:/).fill("9TB");
+    await page.getByLabel(/^Bytes: max/).fill("9TB");
     await press("Create");
     await sees(/quotas of all namespaces add up to/);
     await press("Done");
