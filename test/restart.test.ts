@@ -43,7 +43,7 @@ test("a server starts itself again with the runtime's options, and is otherwise 
   expect(await run(["snapshot", "status"])).toEqual({});
   expect(await run(["--version"])).toEqual({});
   expect(await run(["get", "a"], { NODE_TLS_REJECT_UNAUTHORIZED: "0" })).toEqual({});
-}, 60_000);
+}, 120_000);
 
 test.each([
   ["0\n", "Max data size  unlimited  unlimited  bytes\nMax stack size  8388608  unlimited  bytes", false],

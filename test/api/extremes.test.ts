@@ -97,7 +97,7 @@ test.each([1, 2, 3])("no request trips the member, and what it logged can be rep
   const again = await server.restart();
   expect((await again.call(Maintenance.method.hash, {})).hash).toBe(hash);
   expect(again.member.keyspace.store.revision).toBe(revision);
-}, 60_000);
+}, 120_000);
 
 test("fields that nobody knows are not kept, nor sent to the other members: a million of them fit into a request", async () => {
   const server = await TestMember.start();

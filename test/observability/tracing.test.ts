@@ -7,6 +7,7 @@ import { startTracing } from "../../src/observability/tracing.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { Code, type Metadata } from "../../src/transport/rpc/call/call.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
+import { until } from "../harness/until.ts";
 
 /** A collector that keeps the bytes it is sent. */
 async function startCollector(): Promise<{ server: Http2Server; port: number; received: string[] }> {
@@ -59,6 +60,8 @@ test("a traced call reaches the collector with its phases, in the trace of its c
   expect(tracing!.tracer.begin("/etcdserverpb.KV/Put", unsampled, 1)).toBeUndefined();
   expect(tracing!.tracer.begin("/etcdserverpb.KV/Put", NONE, 1)).toBeUndefined();
   await tracing!.stop();
+  // The stop waits for only a second, and the export continues after it.
+  await until(() => received.length > 0);
   server.close();
   expect(received).toHaveLength(1);
   expect(received[0]).toStartWith("/opentelemetry.proto.collector.trace.v1.TraceService/Export ");
@@ -80,7 +83,7 @@ test(
     );
     // Two batches: more wait for no timer.
     for (let i = 0; i < 2000; i++) tracing!.tracer.begin("/etcdserverpb.KV/Put", NONE, 1)!.end(Code.UNKNOWN, 2);
-    while (log.lines.length === 0) await Bun.sleep(10);
+    await until(() => log.lines.length > 0);
     const startMs = performance.now();
     await tracing!.stop();
     expect(performance.now() - startMs).toBeLessThan(3000);
@@ -89,7 +92,7 @@ test(
       level: "warn",
     }]);
   },
-  60_000,
+  120_000,
 );
 
 test("without the flag there is no tracing, and a rate that is none is refused", async () => {

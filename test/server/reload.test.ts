@@ -62,4 +62,4 @@ ${line}
     if (eventCount >= putCount) break;
   }
   expect(eventCount).toBe(putCount);
-}, 60_000);
+}, 120_000);

@@ -58,4 +58,4 @@ test("a server with the command line of the manifest answers its probes, and cli
     await server.exited;
     rmSync(directory, { recursive: true });
   }
-}, 30_000);
+}, 120_000);

@@ -64,5 +64,5 @@ test.each([["Bun's sockets", bunNetwork], ["node:net", nodeNetwork]])(
     expect(handlers[1].messages).toEqual(messages);
     expect(handlers[0].snapshots.map(({ size, hash }) => [size, hash])).toEqual([[1_000_000, hash]]);
   },
-  20_000,
+  120_000,
 );

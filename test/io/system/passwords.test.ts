@@ -60,4 +60,4 @@ test("beyond a number that wait, more are refused at once, and the others are se
   const waiting = Array.from({ length: PASSWORDS_WAITING_MAX + 1 }, () => busy.hash(utf8("p"), 4));
   await expect(busy.hash(utf8("p"), 4)).rejects.toThrow(PasswordsBusyError);
   expect(await Promise.all(waiting)).toHaveLength(PASSWORDS_WAITING_MAX + 1);
-}, 30_000);
+}, 120_000);

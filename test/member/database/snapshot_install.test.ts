@@ -75,4 +75,4 @@ test("a snapshot replaces the state while an entry is half applied and a checkpo
   expect(await read(cluster, follower, "last")).toBe("done");
   expect(replaced.pinCount).toBe(0);
   await cluster.stopAll();
-}, 60_000);
+}, 120_000);

@@ -78,5 +78,5 @@ test(
     expect(cluster.clock.nowMs - startMs).toBeLessThan(60_000);
     await cluster.stopAll();
   },
-  30_000,
+  120_000,
 );

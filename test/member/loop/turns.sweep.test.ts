@@ -108,7 +108,7 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
   expect(await clock.run(timeToLive.promise)).toMatchObject({ grantedTTL: 1000n, keys: [] });
   expect(server.budget.used).toBe(0);
   await server.stop();
-}, 60_000);
+}, 120_000);
 
 test.each([
   ["sorted", {

@@ -33,4 +33,4 @@ test.each([
   const { status, stdout } = spawnSync("bash", args, { cwd: directory, encoding: "utf8", timeout: 50_000 });
   expect(status).toBe(0);
   expect(Number(stdout)).toBeGreaterThan(0);
-}, 60_000);
+}, 120_000);

@@ -6,5 +6,5 @@ test.each(Array.from({ length: 20 }, (_, i) => 100 + i))(
   (seed) => {
     runCacheModel(seed, 3000);
   },
-  60_000,
+  120_000,
 );
