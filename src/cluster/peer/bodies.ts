@@ -1,9 +1,8 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { HttpExchange } from "../../io/net.ts";
-import { PEER_MESSAGE_SIZE_MAX } from "./limits.ts";
 
 /** Bytes of posted messages and questions that are not complete yet, of all requests together; one more is answered 503. */
-const PEER_BODIES_SIZE_MAX = PEER_MESSAGE_SIZE_MAX;
+const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
 
 /** Why a body is not taken. */
 export type BodyError = "too large" | "no room";
@@ -33,7 +32,8 @@ export class Bodies {
     exchange.onData((chunk) => {
       if (isDone) return;
       if (size + chunk.length > sizeMax) return refuse("too large");
-      if (this.#size + chunk.length > PEER_BODIES_SIZE_MAX) return refuse("no room");
+      // A body that is alone may be as large as any message.
+      if (this.#size > size && this.#size + chunk.length > PEER_BODIES_SIZE_MAX) return refuse("no room");
       chunks.push(chunk.slice());
       size += chunk.length;
       this.#size += chunk.length;
