@@ -6,7 +6,16 @@
 import { compareLogs, forkFrom, quorumOf, successorOf } from "../membership/mod.ts";
 import { judgeBackup } from "./archived.ts";
 import { byName, conflict, type Decision, hold, namesOf, type View } from "./decision.ts";
-import { GONE_ADVICE, type Holder, type Holders, holdersOf, isFreshRestore, keepAdvice, setAside } from "./holders.ts";
+import {
+  GONE_ADVICE,
+  type Holder,
+  type Holders,
+  holdersOf,
+  isFreshRestore,
+  isOnlyVoter,
+  keepAdvice,
+  setAside,
+} from "./holders.ts";
 import { judgeLoss } from "./losses.ts";
 
 /** "hold" or "set_aside"; undefined if nothing speaks against this data. */
@@ -86,7 +95,8 @@ function supersededBy(rival: Holder, own: Holder, kin: readonly Holder[]): Decis
   } (cluster ${rival.history.clusterId}) has replaced this history by a restore or a recovery`;
   const fork = forkFrom(rival.history, own);
   // After two restores with one command line, the member IDs in a snapshot do not tell which history it was taken from.
-  const isContained = fork !== undefined && forkFrom(own.history, rival) === undefined &&
+  // An only voter may have been reverted, and have written other entries at the same positions.
+  const isContained = fork !== undefined && !isOnlyVoter(own) && forkFrom(own.history, rival) === undefined &&
     compareLogs(own.lastWrite, fork) <= 0 && own.revision <= fork.revision;
   if (!isContained) return hold(`${text}, and may lack writes that this member holds. ${keepAdvice(own)}`, "disk");
   if (kin.some(({ state }) => state === "serving")) {

@@ -80,6 +80,7 @@ test.each<[string, Report[], string]>([
     "set_aside",
   ],
   ["a descendant serves that lacks a write", [held("b", BEYOND), serving("a", HEIR)], "hold disk"],
+  ["a descendant serves, and it may have written alone", [held("a", ALONE), serving("b", HEIR)], "hold disk"],
   ["a descendant has not begun to serve", [held("b"), held("a", HEIR)], "hold disk"],
   ["it descends from a history that does not serve", [held("a", HEIR), held("b"), held("c")], "continue"],
   ["it descends from a history that serves", [held("a", HEIR), serving("b")], "hold round"],

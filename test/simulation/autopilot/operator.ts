@@ -16,6 +16,7 @@ const FAULT_WEIGHTS = {
   dns: 4,
   oldDisk: 2,
   revert: 3,
+  revertFounder: 2,
   clone: 1,
   recover: 1,
   repair: 3,
@@ -33,7 +34,9 @@ const ADDRESS_COUNT = 8;
 export class Operator {
   readonly #world: World;
   readonly #oldDisks = new Map<Machine, Disk>();
-  readonly #snapshots = new Map<Machine, Disk>();
+  readonly #snapshots = new Map<Machine, Disk[]>();
+  /** The last disk that was an only voter, as it was when its cluster began to grow. */
+  #founder: { readonly machine: Machine; readonly disk: Disk } | undefined;
   /** The chance of a kill right after an action. */
   #killChance = 0;
   lastFaultMs = 0;
@@ -54,7 +57,7 @@ export class Operator {
     this.isCalm = this.#killChance === 0;
     this.#startAll();
     for (let count = random.within(1, FAULTS_AT_ONCE_MAX); count > 0; count--) {
-      for (const machine of world.machines) if (random.chance(0.2)) this.#snapshots.set(machine, copyOf(machine.disk));
+      this.#takeSnapshots();
       this.#inject(random.weighted(FAULT_WEIGHTS));
       this.#runUntil(random.exponential(random.pick([500, 3000, 12_000])), () => false);
     }
@@ -64,6 +67,9 @@ export class Operator {
   }
 
   afterAction(machine: Machine, { kind }: Decision): void {
+    if (kind === "add_learner" && machine.disk.seat!.group.voters.length === 1) {
+      this.#founder = { machine, disk: copyOf(machine.disk) };
+    }
     if (kind === "none" || kind === "wait" || !this.#world.random.chance(this.#killChance)) return;
     this.#fault("kill after an action", machine.name);
     machine.start();
@@ -109,7 +115,9 @@ export class Operator {
       case "oldDisk":
         return this.#revive(machine);
       case "revert":
-        return this.#mount(machine, this.#snapshots.get(machine));
+        return this.#revert(machine, this.#snapshots.get(machine));
+      case "revertFounder":
+        return this.#founder && this.#revert(this.#founder.machine, [this.#founder.disk]);
       case "clone":
         return this.#mount(machine, random.pick(machines.filter((other) => other !== machine)).disk);
       case "recover":
@@ -138,6 +146,20 @@ export class Operator {
     const disk = this.#oldDisks.get(machine);
     this.#oldDisks.delete(machine);
     this.#mount(machine, disk);
+  }
+
+  #takeSnapshots(): void {
+    for (const machine of this.#world.machines.filter(({ disk }) => disk.seat && this.#world.random.chance(0.2))) {
+      this.#snapshots.set(machine, [...this.#snapshots.get(machine) ?? [], copyOf(machine.disk)]);
+    }
+  }
+
+  /** The machine may boot before its network works, and then cannot ask its peers. */
+  #revert(machine: Machine, snapshots: readonly Disk[] | undefined): void {
+    const { random } = this.#world;
+    if (snapshots === undefined) return;
+    if (random.chance(0.4)) machine.side = 2;
+    this.#mount(machine, random.pick(snapshots));
   }
 
   #mount(machine: Machine, disk: Disk | undefined): void {
@@ -171,6 +193,7 @@ export class Operator {
     }
     this.#oldDisks.clear();
     this.#snapshots.clear();
+    this.#founder = undefined;
     this.#startAll();
   }
 
@@ -250,7 +273,9 @@ export class Operator {
     if (group === heir) return true;
     const [fork] = heir.history.ancestors;
     return heir.parent === group && heir.id !== group.id && !this.#world.consensus.leaderOf(group) &&
-      (logSize === 0 || group.lastWrite(logSize) <= fork.index);
+      (logSize === 0 ||
+        (group.lastWrite(logSize) <= fork.index &&
+          group.log[logSize - 1].members.filter(({ isLearner }) => !isLearner).length > 1));
   }
 
   #canCommit(group: Group): boolean {
