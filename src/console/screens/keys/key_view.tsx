@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { type Change, Inspect, type KeyValue } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { deleteKey, restoreKey, saveValue, takeBack } from "../../parts/changes.ts";
@@ -52,7 +52,14 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
     (signal) => read(key, BigInt(revision || 0), isLargeWanted, signal),
     [isLargeWanted],
   );
-  useChangesOf(key, revision === "", reload);
+  // Reloading cancels the previous load, so a key that changes faster than it loads would never be shown again.
+  const [isStale, setStale] = useState(false);
+  useChangesOf(key, revision === "", () => setStale(true));
+  useEffect(() => {
+    if (!isStale || isLoading) return;
+    setStale(false);
+    reload();
+  }, [isStale, isLoading]);
   const kv = found?.change?.kv;
   const isThere = kv !== undefined && found?.change?.is_delete === false;
   const mayChange = mayWrite.value && revision === "";
