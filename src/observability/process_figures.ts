@@ -1,6 +1,7 @@
 /** What a member shows of the process that it runs in, and of its clients. */
 
 import process from "node:process";
+import { residentSize } from "../io/system/mod.ts";
 import type { Budget } from "../transport/admission/mod.ts";
 import { Code, type Method } from "../transport/rpc/call/mod.ts";
 import type { BackupFigures, ProcessFigures } from "../member/mod.ts";
@@ -29,7 +30,7 @@ export function processFigures(parts: ProcessFiguresParts): ProcessFigures {
   }
   return {
     ...sums,
-    memorySize: process.memoryUsage.rss(),
+    memorySize: residentSize(),
     processorSeconds: (user + system) / 1e6,
     connectionCount: budget.connections.used,
     ...(backup !== undefined && { backup }),

@@ -9,7 +9,11 @@ export async function canonicalPath(path: string): Promise<string> {
   try {
     return await fs.realpath(absolute);
   } catch {
-    return join(await canonicalPath(dirname(absolute)), basename(absolute));
+    // Bun's realpath needs /proc, so it may also fail for what exists.
+    if (dirname(absolute) === absolute) return absolute;
+    const parent = await canonicalPath(dirname(absolute));
+    const target = await fs.stat(absolute).then(() => fs.readlink(absolute)).catch(() => undefined);
+    return target === undefined ? join(parent, basename(absolute)) : await canonicalPath(resolve(parent, target));
   }
 }
 

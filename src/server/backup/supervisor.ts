@@ -4,6 +4,7 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import type { ArchiverFigures } from "../../backup/mod.ts";
 import {
   BACKUP_LAST_ROUND_MS,
@@ -93,7 +94,8 @@ export class BackupProcess {
       program,
       [...args, "backup", "run", "--for-parent", "--data-dir", dataDirectory, ...wal, ...settings.args],
       // What it says on standard error is about its own end. Ctrl-C is for the member, which then ends it.
-      { stdio: ["pipe", "pipe", "inherit"], detached: true },
+      // The runtime does not start in a working directory that has been deleted.
+      { stdio: ["pipe", "pipe", "inherit"], detached: true, cwd: existsSync(process.cwd()) ? process.cwd() : "/" },
     );
     this.#child = child;
     // Written to while it ends.
