@@ -4,6 +4,7 @@ import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectAlike, memberFlags, type Outcomes, Program } from "../forms.ts";
 import { execute, type ServerKind } from "../process.ts";
+import { SECCOMP } from "../seccomp.ts";
 
 export const signalForms: Case = {
   name: "signal_forms",
@@ -63,17 +64,7 @@ async function terminate(program: Program): Promise<Program["end"]> {
 }
 
 /** Applies what a systemd setting does to a process, then runs the program. System calls are those of x86-64. */
-const CONFINE = `
-import ctypes, os, struct, sys
-libc = ctypes.CDLL(None)
-load, equal, give, allow = 0x20, 0x15, 6, 0x7fff0000
-def install(steps):
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps + [(give, 0, 0, allow)]))
-    libc.prctl(38, 1, 0, 0, 0)
-    assert libc.prctl(22, 2, struct.pack("HP", len(steps) + 1, ctypes.addressof(code)), 0, 0) == 0
-def refuse(call, argument, mask, value, errno):
-    install([(load, 0, 0, 0), (equal, 0, 4, call), (load, 0, 0, 16 + 8 * argument), (0x54, 0, 0, mask),
-             (equal, 0, 1, value), (give, 0, 0, 0x50000 | errno)])
+const CONFINE = `${SECCOMP}
 if sys.argv[1].startswith("MemoryDenyWriteExecute"):
     refuse(9, 2, 6, 6, 1)  # mmap(PROT_WRITE | PROT_EXEC)
     refuse(10, 2, 4, 4, 1)  # mprotect(PROT_EXEC)

@@ -1,0 +1,112 @@
+/** Machines that are unlike the one that we build on. */
+import { match, ok, strictEqual } from "node:assert/strict";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../../harness/until.ts";
+import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
+import type { Case, Context } from "../context.ts";
+import { commandOf, memberFlags, Program } from "../forms.ts";
+import { doMainJob } from "../main_job.ts";
+import { execute } from "../process.ts";
+import { SECCOMP } from "../seccomp.ts";
+
+/**
+ * Hides /proc and /sys, and makes every optional system call that we make fail with the errno in the first argument. The
+ * runtime itself needs two entries of /proc, and madvise. flock is not optional.
+ */
+const BARE = `${SECCOMP}
+errno = int(sys.argv[1])
+def mount(source, target, kind, flags): assert libc.mount(source, target, kind, flags, None) == 0
+assert libc.unshare(0x20000) == 0  # CLONE_NEWNS
+mount(None, b"/", None, 0x44000)  # MS_REC | MS_PRIVATE
+for path in [b"/proc", b"/sys"]: mount(b"none", path, b"tmpfs", 0)
+for path in ["/proc/real", "/proc/self"]: os.mkdir(path)
+mount(b"proc", b"/proc/real", b"proc", 0)
+for name in ["maps", "exe"]: os.symlink("/proc/real/self/" + name, "/proc/self/" + name)
+for name in sys.argv[2].split(): open("/proc/" + name, "w").close()
+# statfs, fstatfs, setpriority, mlockall, fallocate, renameat2, preadv2
+for call in [137, 138, 141, 151, 285, 316, 327]: refuse(call, 0, 0, 0, errno)
+for command in [37, 1024]: refuse(72, 1, 0xffffffff, command, 22)  # fcntl(F_OFD_SETLK, F_SETLEASE)
+refuse(10, 2, 7, 5, errno)  # mprotect(PROT_READ | PROT_EXEC)
+refuse(41, 0, 0xffffffff, 16, errno)  # socket(AF_NETLINK)
+os.execvp(sys.argv[3], sys.argv[3:])
+`;
+
+const [EPERM, ENOSYS] = ["1", "38"];
+const EMPTY_FILES =
+  "stat meminfo self/limits self/stat self/statm self/status self/smaps self/cgroup self/mountinfo self/fd";
+
+function bare(context: Context, errno: string, emptyFiles: string): string[] {
+  if (process.arch !== "x64") throw new MissingRequirement("the filters are written for x86-64");
+  return ["python3", "-S", "-c", BARE, errno, emptyFiles, ...commandOf(context, "subject")];
+}
+
+export const bareMachine: Case = {
+  name: "bare_machine",
+  about: "the member and its tools do their main job without /proc, /sys and every optional system call",
+  needs: [ROOT_USER, onPath("python3")],
+  run: (context) => doMainJob(context, bare(context, ENOSYS, "")),
+};
+
+export const sandboxedMachine: Case = {
+  name: "sandboxed_machine",
+  about: "the same where the files of /proc are empty, and the calls are forbidden",
+  nightly: "repeats bare_machine",
+  needs: [ROOT_USER, onPath("python3")],
+  run: (context) => doMainJob(context, bare(context, EPERM, EMPTY_FILES)),
+};
+
+/** `ulimit -d` counts writable mappings as vm.overcommit_memory=2 does, but for one process. */
+function withCommitLimit(context: Context, megabytes: number): string[] {
+  return ["sh", "-c", `ulimit -c 0; ulimit -d ${megabytes << 10}; exec "$@"`, "sh", ...commandOf(context, "subject")];
+}
+
+export const strictOvercommit: Case = {
+  name: "strict_overcommit",
+  about: "where reserved memory counts, a member and the tools that lock files work in 900 MB",
+  async run(context) {
+    const [program, ...words] = withCommitLimit(context, 900), { flags, client } = memberFlags(context);
+    const member = new Program(context, [program, ...words, ...flags, `--data-dir=${context.directory}/data`]);
+    ok(await member.serves(), member.output);
+    strictEqual((await execute(program, [...words, "put", "a", "b", `--endpoints=${client}`])).stdout, "OK\n");
+    const reserved = /^VmData:\s+(\d+)/m.exec(readFileSync(`/proc/${member.pid}/status`, "utf8"))![1];
+    await member.stop("SIGTERM");
+    const { code, stderr } = await execute(program, [...words, "defrag", `--data-dir=${context.directory}/data`]);
+    strictEqual(code, 0, stderr);
+
+    const starved = new Program(context, [program, ...words, ...flags], {
+      BUN_JSC_jitMemoryReservationSize: String(2 ** 30),
+    });
+    strictEqual(await starved.serves(), false);
+    match(starved.output, /ulimit -d.*vm.overcommit_memory=2/);
+    return `${Number(reserved) >> 10} MB reserved`;
+  },
+};
+
+export const deletedDirectory: Case = {
+  name: "deleted_directory",
+  about: "a command names its deleted working directory, and a member that loses its own can still start its backup",
+  async run(context) {
+    const subject = commandOf(context, "subject");
+    const script = 'mkdir gone; cd gone; rmdir ../gone; exec "$@" version';
+    const { code, stderr } = await execute("sh", ["-c", script, "sh", ...subject], { directory: context.directory });
+    // The runtime ends before any code of ours runs.
+    if (code !== 0) match(stderr, /working directory was deleted.*cd into a different directory/);
+
+    const store = join(context.directory, "store"), { flags, client } = memberFlags(context);
+    mkdirSync(store);
+    const own = [`--data-dir=${context.directory}/data`, `--backup-to=file://${store}`, "--backup-interval=1s"];
+    const member = new Program(context, [...subject, ...flags, ...own]);
+    await member.serves();
+    const archiverPid = (): number => parseInt(readFileSync(`/proc/${member.pid}/task/${member.pid}/children`, "utf8"));
+    await until(() => archiverPid() > 0, "the member starts its archiver");
+    rmSync(member.directory, { recursive: true });
+    process.kill(archiverPid(), "SIGKILL");
+    const run = (...args: string[]) => execute(subject[0], [...subject.slice(1), ...args]);
+    await run("put", "a", "b", `--endpoints=${client}`);
+    await until(
+      async () => /to 2\b/.test((await run("backup", "list", `--from=file://${store}`)).stdout),
+      "a new archiver",
+    );
+  },
+};

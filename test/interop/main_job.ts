@@ -1,0 +1,90 @@
+/** A member's main job and its operator's, for a machine or a build that is unlike ours. */
+import { match, strictEqual } from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Context } from "./context.ts";
+import { memberFlags, Program } from "./forms.ts";
+import { eventually } from "./kubernetes/api_server.ts";
+import { execute, executeOrThrow } from "./process.ts";
+
+const COMMAND_MS_MAX = 300_000;
+
+/**
+ * With TLS, authentication and a backup: writes, reads, is killed, and is restored from a snapshot and from the backup.
+ * `command` starts Keelson, as the member and as every tool.
+ */
+export async function doMainJob(context: Context, [program, ...words]: readonly string[]): Promise<void> {
+  const directory = join(realpathSync(context.directory), `job-${context.takePort()}`);
+  const path = (name: string): string => join(directory, name);
+  mkdirSync(path("backup"), { recursive: true });
+  const options = { directory, timeoutMs: COMMAND_MS_MAX };
+  const tool = async (...args: string[]) => (await executeOrThrow(program, [...words, ...args], options)).stdout;
+  writeFileSync(path("secret"), await tool("secret", "new"), { mode: 0o600 });
+
+  const { flags, client, peer } = memberFlags(context, { clientScheme: "https", peerScheme: "https" });
+  const secret = `--secret-file=${path("secret")}`, backup = `file://${path("backup")}`;
+  const metrics = `http://127.0.0.1:${context.takePort()}`;
+  const connection = [secret, `--endpoints=${client}`, "--dial-timeout=60s", "--command-timeout=60s"];
+  const ask = (...args: string[]): Promise<string> => tool(...args, ...connection);
+  const start = async (data: string, ...more: string[]): Promise<Program> => {
+    const durable = flags.filter((flag) => flag !== "--unsafe-no-fsync");
+    const own = [secret, `--data-dir=${path(data)}`, `--listen-metrics-urls=${metrics}`, ...more];
+    const member = new Program(context, [program, ...words, ...durable, ...own]);
+    // A Program shows its log only while it runs.
+    context.adopt({ stop: () => Promise.resolve(), logTail: () => member.end ? member.output.slice(-2000) : "" });
+    if (!await serves(member)) throw new Error("the member does not start");
+    return member;
+  };
+  // Large enough to be read from the database file after a restart.
+  const value = randomBytes(30_000).toString("hex");
+  const expectValue = async () => strictEqual(await ask("get", "large", "--print-value-only"), `${value}\n`);
+
+  const first = await start("data", `--backup-to=${backup}`, "--backup-interval=1s");
+  await ask("user", "add", "ann:password");
+  await ask("put", "large", value);
+  await eventually("the backup holds the put", async () => {
+    return /to 2\b/.test((await execute(program, [...words, "backup", "list", `--from=${backup}`], options)).stdout);
+  });
+  await ask("defrag");
+  await ask("snapshot", "save", "snapshot.db");
+  match(await ask("status"), /Healthy/);
+  const { stdout, stderr } = await execute(program, [...words, "doctor", "--data-dir=data", ...connection], options);
+  match(stdout + stderr, /open files.*the limit is \d+/);
+  const page = await (await fetch(`${metrics}/metrics`)).text();
+  match(page, /^process_max_fds \d+$/m);
+  strictEqual(/^\w+ NaN$/m.exec(page)?.[0], undefined);
+  const ca = await tool("cert", "ca", secret);
+  match(await (await fetch(`${client}/debug/vars`, { tls: { ca } })).text(), /"Sys": ?[1-9]/);
+  const second = new Program(context, [program, ...words, ...memberFlags(context).flags, `--data-dir=${path("data")}`]);
+  strictEqual(await serves(second), false, "a second member has opened the data directory");
+  strictEqual(/.*"level":"(?:error|fatal|panic)".*/.exec(first.output)?.[0], undefined);
+  await first.stop("SIGKILL");
+
+  const identity = ["--name=m", `--initial-advertise-peer-urls=${peer}`];
+  await tool(
+    "backup",
+    "restore",
+    `--from=${backup}`,
+    "--data-dir=from-backup",
+    ...identity,
+    `--initial-cluster=m=${peer}`,
+  );
+  const withLostPeer = `--initial-cluster=m=${peer},lost=https://127.0.0.1:${context.takePort()}`;
+  await tool("snapshot", "restore", "snapshot.db", "--data-dir=from-snapshot", ...identity, withLostPeer);
+  await tool("recover", "--data-dir=from-snapshot", "--yes");
+  for (const data of ["data", "from-snapshot", "from-backup"]) {
+    const member = await start(data);
+    await expectValue();
+    await member.stop("SIGTERM");
+  }
+}
+
+/** Waits longer than `Program.serves`, for an emulator. */
+async function serves(member: Program): Promise<boolean> {
+  await eventually(
+    "the member serves or exits",
+    () => member.end !== undefined || member.output.includes("serving client"),
+  );
+  return await member.serves();
+}
