@@ -4,13 +4,14 @@
  */
 import type { ApplyError } from "../state/apply/mod.ts";
 import { Code, RESPONSE_DROPPED, RESULT_TOO_LARGE, RpcError } from "../transport/rpc/call/mod.ts";
-import type {
-  DowngradeError,
-  LoginError,
-  MemberError,
-  ReadError,
-  ReconfigurationError,
-  TransferError,
+import {
+  type DowngradeError,
+  type LoginError,
+  MEMBER_ERROR_TEXTS,
+  type MemberError,
+  type ReadError,
+  type ReconfigurationError,
+  type TransferError,
 } from "../member/mod.ts";
 
 function etcdError(code: Code, text: string): RpcError {
@@ -128,6 +129,7 @@ const FROM_MEMBER: Record<MemberError, RpcError> = {
   not_taken: new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded"),
   stopped: ApiError.STOPPED,
   too_many_requests: ApiError.TOO_MANY_REQUESTS,
+  disk_full: new RpcError(Code.RESOURCE_EXHAUSTED, MEMBER_ERROR_TEXTS.disk_full),
   request_too_large: ApiError.REQUEST_TOO_LARGE,
 };
 

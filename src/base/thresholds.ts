@@ -9,6 +9,8 @@ export const CERTIFICATE_WARNING_DAYS = 30;
 export const QUOTA_WARNING_RATIO = 0.8;
 /** Below this fraction of the quota the database file stays smaller than the quota, so etcd can take it over. */
 export const QUOTA_COMPATIBLE_RATIO = 0.75;
+/** A disk with this many times the retained data, besides the WAL, always has space to rewrite the database. */
+export const DISK_SIZE_FACTOR = 2.3;
 /** etcd's recommendation for the 99th percentile of WAL fsync latency. */
 export const FSYNC_WARNING_MS = 10;
 /** A value cache above this fraction of the memory limit may not fit: a member holds two while it installs a snapshot. */

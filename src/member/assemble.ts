@@ -14,7 +14,7 @@ import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
-import { BacklogLimit, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
+import { Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { type Bootstrapped, Publication } from "./startup/mod.ts";
 import { Figures } from "./stats/mod.ts";
@@ -72,8 +72,10 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
     onInstalled,
+    isRepairing: () => integrity.rebuild.isRunning,
+    handOver: () => void leading.handOverToMostCurrent(),
   });
-  const { checkpointer } = database;
+  const { checkpointer, pressure } = database;
 
   const space = assembleSpace(core, { databaseSizes: database.sizes, onAwaited: () => checkpointer.hurry() });
 
@@ -117,15 +119,9 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   });
   const { leadership } = leading;
 
-  const backlog = new BacklogLimit({
-    ...core,
-    isRepairing: () => integrity.rebuild.isRunning,
-    handOver: () => void leading.handOverToMostCurrent(),
-  });
-
   const requests: Requests = new Requests({
     ...core,
-    backlog,
+    pressure,
     leadership,
     addAsLeader: (data) => loop.proposer.addAsLeader(data),
   });
@@ -158,7 +154,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     ...core,
     wal,
     walCatchUp,
-    backlog,
+    pressure,
     applier,
     leadership,
     reconfiguration: cluster.reconfiguration,
@@ -169,7 +165,6 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
     saveSnapshot: database.saveSnapshot,
-    holdsWrites: (nowMs) => database.backPressure.holdsWrites(nowMs) || backlog.holdsWrites,
     installSnapshot: (snapshot) => database.install.install(snapshot),
     onBroken: (error) => integrity.quarantine.onBroken(error),
     applyConfChange: (entry) => cluster.ownMembership.apply(entry),

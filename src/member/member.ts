@@ -13,7 +13,7 @@ import type { Keyspace } from "../state/keyspace/mod.ts";
 import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
 import { bootstrap } from "./startup/mod.ts";
-import { type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
+import { type DiskUse, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
 import {
   type DatabaseSizes,
   measuredDisk,
@@ -312,6 +312,10 @@ export class Member implements MemberDatabase {
   /** See MemberDatabase. */
   get reclaimableSize(): number {
     return this.#parts.database.checkpointer.reclaimableSize;
+  }
+
+  get diskUse(): DiskUse {
+    return this.#parts.database.space.use;
   }
 
   /**

@@ -312,8 +312,6 @@ function startMember(start: MemberStart): Promise<Member> {
     keepsOldValues: valueCacheSize === Infinity,
     valueCacheSize,
     memoryLimit: memorySize,
-    savesRevisionTimes: true,
-    refreshesDatabase: true,
     processFigures: figures,
     onFatal,
   });

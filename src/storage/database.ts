@@ -7,7 +7,7 @@
  *             which the next start removes (etcd removes it too, by its prefix).
  *   seal      gives a file that another program wrote our checksums, so that it can be appended to (bolt/seal.ts).
  *
- * A rewrite that would take the space of the WAL is refused, or given up midway (free_space.ts).
+ * A write that does not fit on the disk is refused, or given up midway, before it takes the space of the WAL.
  *
  * Readers of a state keep the file open in which they found it. A replaced file has no name any more, but exists until
  * its last reader closes it; its space is then freed in steps.
@@ -17,7 +17,7 @@ import { assert } from "../base/assert.ts";
 import type { Disk, File } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
-import { closeRemoved, isDiskFull, requireSpace, WriteBack } from "./free_space.ts";
+import { closeRemoved, isDiskFull, NO_RESERVE, requireSpace, WriteBack } from "./free_space.ts";
 import { parentOf } from "./path.ts";
 
 /** etcd removes files with this prefix when it starts. */
@@ -75,6 +75,7 @@ export class Database {
   #file: SharedFile;
   readonly #held = new Set<HeldFile>();
   #size = 0;
+  #replacedSize = 0;
   #state: BoltDatabase | undefined;
   /** After a failure the contents of the file are unknown. The next checkpoint writes a new file. */
   #isDoubtful = false;
@@ -99,6 +100,11 @@ export class Database {
   /** Bytes of the file. */
   get size(): number {
     return this.#size;
+  }
+
+  /** Bytes of replaced files that readers hold, or that are still being freed. */
+  get replacedSize(): number {
+    return this.#replacedSize;
   }
 
   /** Whether new rows can be appended. That needs a file that we wrote and whose contents are known. */
@@ -141,7 +147,7 @@ export class Database {
     let writer: BoltWriter | undefined;
     try {
       writer = await BoltWriter.append(this.#state!, growing, others);
-      await run(writer, file, pace);
+      await this.#run(writer, file, pace);
     } catch (error) {
       // If the disk was full or the writing was given up, the old state is intact. After any other failure the contents
       // of the disk are unknown.
@@ -200,12 +206,11 @@ export class Database {
     const path = `${this.#directory}/${TEMPORARY_NAME}`;
     await this.#disk.remove(path);
     const file = await openLocked(this.#disk, path);
-    const checkSpace = (size: number): Promise<void> => requireSpace(this.#disk, path, size);
     try {
       let writer = BoltWriter.create(file, buckets);
       let size = 0;
       for (;;) {
-        await run(writer, file, pace, checkSpace);
+        await this.#run(writer, file, pace);
         size += writer.writeSize;
         const appendix = await next?.(writer.written);
         if (appendix === undefined) break;
@@ -263,13 +268,17 @@ export class Database {
     await this.#file.release();
   }
 
+  #run(writer: BoltWriter, file: File, pace: WritePace): Promise<void> {
+    return run(writer, file, pace, (size) => requireSpace(this.#disk, file.path, size, NO_RESERVE));
+  }
+
   /**
    * Gives the file at `path` the database's name. The file is locked already, so no other process finds it unlocked.
    */
   async #takePlace(path: string, file: File, state: BoltDatabase | undefined, size: number): Promise<void> {
     await this.#disk.rename(path, this.path);
     file.onRenamed?.(this.path);
-    const previous = this.#file;
+    const previous = this.#file, previousSize = this.#size;
     this.#file = new SharedFile(file);
     this.#state = state;
     this.#size = size;
@@ -278,7 +287,8 @@ export class Database {
     try {
       await this.#disk.syncDirectory(this.#directory);
       // Not earlier: after a crash the old file could have the name again, and would be truncated.
-      previous.isReplaced = true;
+      this.#replacedSize += previousSize;
+      previous.onFreed = () => void (this.#replacedSize -= previousSize);
     } finally {
       await previous.release();
     }
@@ -315,8 +325,8 @@ export class DatabaseView {
 /** An open file with several users, closed by the last. */
 class SharedFile {
   readonly file: File;
-  /** Another file has its name, durably. */
-  isReplaced = false;
+  /** Set once another file has its name, durably. */
+  onFreed: (() => void) | undefined;
   #users = 1;
 
   constructor(file: File) {
@@ -329,7 +339,7 @@ class SharedFile {
 
   async release(): Promise<void> {
     if (--this.#users > 0) return;
-    await (this.isReplaced ? closeRemoved(this.file) : this.file.close());
+    await (this.onFreed ? closeRemoved(this.file, this.onFreed) : this.file.close());
   }
 }
 
@@ -338,14 +348,14 @@ async function run(
   writer: BoltWriter,
   file: File,
   pace: WritePace,
-  checkSpace?: (size: number) => Promise<void>,
+  checkSpace: (size: number) => Promise<void>,
 ): Promise<void> {
   const measure = <Result>(work: () => Result): Result => pace.measure === undefined ? work() : pace.measure(work);
   while (!measure(() => writer.plan())) {
     await pace.turn();
     pace.check();
   }
-  await checkSpace?.(writer.writeSize);
+  await checkSpace(writer.writeSize);
   const writeBack = new WriteBack(file);
   for (;;) {
     if (!writer.isCommitting) pace.check();
@@ -359,7 +369,7 @@ async function run(
     pace.onProgress?.(flushedSize, writeSize);
     if (writeBack.isDue(flushedSize) || (writeBack.isDueEarly(flushedSize) && pace.isGentle?.() === true)) {
       await writeBack.sync(flushedSize);
-      await checkSpace?.(writeSize - flushedSize);
+      await checkSpace(writeSize - flushedSize);
     }
     await pace.turn();
   }

@@ -1,13 +1,18 @@
-/** Keeps large files (a rewritten or received database) from taking the space that the WAL needs, or from delaying its syncs. */
+/**
+ * Free space on a member's disk, and writing large files without delaying the WAL's syncs.
+ *
+ * The reserve is what deletes, their checkpoints and a small rewrite need to bring a full member back. Puts, a received
+ * snapshot and the index file leave it. A rewrite may use it, because it gives back more.
+ */
 
 import { formatSize } from "../base/size.ts";
-import { type Disk, DiskError, type File } from "../io/disk.ts";
+import { DISK_SIZE_FACTOR } from "../base/thresholds.ts";
+import { type Disk, DiskError, type DiskSpace, type File } from "../io/disk.ts";
 import { SEGMENT_SIZE } from "./wal/mod.ts";
 
-/** Free space that is left to the WAL and to checkpoints: this share of the file system, up to four segments. */
-const RESERVE_SHARE = 0.1;
+const RESERVE_SHARE = 0.05;
 const RESERVE_SIZE_MAX = 4 * SEGMENT_SIZE;
-/** For a tool, which has no WAL. */
+/** For a rewrite, and for tools. */
 export const NO_RESERVE = 0;
 /** A file up to this size is written without a check: it fails as fast as the check would, and starves nothing. */
 const UNCHECKED_SIZE_MAX = 1024 * 1024;
@@ -25,7 +30,7 @@ const GENTLE_WRITE_BACK_SIZE = 512 * 1024;
 /** A file was not written, or was given up midway, because it does not fit beside the reserve. */
 export class NoSpace extends DiskError {
   constructor(path: string, size: number, freeSize: number, reserveSize: number) {
-    const reserve = reserveSize > 0 ? `, ${formatSize(reserveSize)} reserved for the WAL` : "";
+    const reserve = reserveSize > 0 ? `, ${formatSize(reserveSize)} reserved` : "";
     const sizes = `${formatSize(size)} needed, ${formatSize(freeSize)} free${reserve}`;
     super("ENOSPC", "write", path, `no space left on device (${sizes})`);
   }
@@ -35,10 +40,19 @@ export function isDiskFull(error: unknown): error is DiskError {
   return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }
 
-/** Bytes that a large file may take on the file system of `path`. Infinity if it does not tell: the write will. */
-export async function usableSpace(disk: Disk, path: string): Promise<number> {
-  const { freeSize, reserveSize } = await spaceOf(disk, path, RESERVE_SIZE_MAX);
-  return freeSize - reserveSize;
+export function reserveOf({ totalSize }: DiskSpace): number {
+  return Math.min(Math.floor(totalSize * RESERVE_SHARE), RESERVE_SIZE_MAX);
+}
+
+/** Bytes that must stay free while WAL segments are kept for others: for a rewrite, the reserve, and the member's own WAL. */
+export function retentionReserve(space: DiskSpace, databaseSize: number): number {
+  return (DISK_SIZE_FACTOR - 1) * databaseSize + reserveOf(space) + 4 * SEGMENT_SIZE;
+}
+
+/** The file system of `path`. If it does not tell, the free size is Infinity: the write will. Never rejects. */
+export async function freeSpace(disk: Disk, path: string): Promise<DiskSpace & { readonly reserveSize: number }> {
+  const space = await disk.space(path).catch(() => ({ freeSize: Infinity, totalSize: 0 }));
+  return { ...space, reserveSize: reserveOf(space) };
 }
 
 /**
@@ -52,17 +66,9 @@ export async function requireSpace(
   reserveSizeMax: number = RESERVE_SIZE_MAX,
 ): Promise<void> {
   if (size <= UNCHECKED_SIZE_MAX) return;
-  const { freeSize, reserveSize } = await spaceOf(disk, path, reserveSizeMax);
-  if (size + reserveSize > freeSize) throw new NoSpace(path, size, freeSize, reserveSize);
-}
-
-async function spaceOf(
-  disk: Disk,
-  path: string,
-  reserveSizeMax: number,
-): Promise<{ freeSize: number; reserveSize: number }> {
-  const { freeSize, totalSize } = await disk.space(path).catch(() => ({ freeSize: Infinity, totalSize: 0 }));
-  return { freeSize, reserveSize: Math.min(Math.floor(totalSize * RESERVE_SHARE), reserveSizeMax) };
+  const space = await freeSpace(disk, path);
+  const reserveSize = Math.min(space.reserveSize, reserveSizeMax);
+  if (size + reserveSize > space.freeSize) throw new NoSpace(path, size, space.freeSize, reserveSize);
 }
 
 /**
@@ -71,7 +77,7 @@ async function spaceOf(
  */
 export async function removeUnfinished(disk: Disk, path: string): Promise<void> {
   const isLarge = ((await disk.stat(path))?.size ?? 0) > WRITE_BACK_SIZE;
-  const canWait = isLarge && await usableSpace(disk, path) > 0;
+  const canWait = isLarge && await freeSpace(disk, path).then(({ freeSize, reserveSize }) => freeSize > reserveSize);
   // If it cannot be opened, `remove` frees it at once or says what is wrong.
   const file = canWait ? await disk.open(path, { write: true }).catch(() => undefined) : undefined;
   try {
@@ -83,9 +89,9 @@ export async function removeUnfinished(disk: Disk, path: string): Promise<void> 
 }
 
 /** Closes a file that has lost its name. Freeing its space takes seconds and nothing depends on it, so that is not awaited. */
-export async function closeRemoved(file: File): Promise<void> {
-  if (file.discard !== undefined) file.discard().catch(() => {});
-  else await file.close();
+export async function closeRemoved(file: File, onFreed: () => void = () => {}): Promise<void> {
+  if (file.discard !== undefined) file.discard().then(onFreed, onFreed);
+  else await file.close().finally(onFreed);
 }
 
 /** Syncs a file while it is written. */

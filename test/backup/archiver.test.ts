@@ -212,7 +212,7 @@ test("when the disk runs short, held segments are released and no base is copied
   world.objects.fault = "away";
   await world.pass(8, 25);
   expect(heldCount()).toBeGreaterThan(3);
-  world.freeSize = 1e9;
+  world.freeSize = 3e8;
   // A round may be waiting for the store.
   await world.server.clock.run(world.archiver.observe());
   expect(heldCount()).toBe(0);

@@ -81,7 +81,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
 );
 
 test("a new member that has saved its database while it waited for its peers starts again", async () => {
-  const cluster = await Cluster.start(3, { refreshesDatabase: true });
+  const cluster = await Cluster.start(3);
   for (const machine of cluster.machines) {
     cluster.crash(machine);
     cluster.wipe(machine);

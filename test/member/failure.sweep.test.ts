@@ -4,8 +4,8 @@ import { runLifetimes } from "./lifetimes.ts";
 /** Only for what never ends: all time in here is simulated. */
 const TIMEOUT_MS = 600_000;
 
-/** Making room for the next segment may fail: the log goes on in the one it has. */
-const DISPENSABLE = /^(create|allocate) data\/member\/wal\/\d+\.tmp/;
+/** Preallocating the next segment may fail, since the WAL continues in the one it has. So may the times of revisions. */
+const DISPENSABLE = /^(create|allocate) data\/member\/wal\/\d+\.tmp|data\/member\/times/;
 /** So may everything about checkpoints once the member serves: they are made later, and files purged later. */
 const DISPENSABLE_LATER = /^([a-z-]+ data\/member\/snap($|\/|:)|remove data\/member\/wal\/.*\.wal)/;
 

@@ -232,6 +232,8 @@ export async function runLifetimes(options: LifetimesOptions): Promise<Lifetimes
   };
   let disk = new SimulatedDisk(diskOptions());
   disk.capacity = options.capacity ?? Infinity;
+  // The disk fills without notice, so that writes fail instead of being refused.
+  disk.space = () => Promise.resolve({ freeSize: Infinity, totalSize: 0 });
   const first = disk;
   let failure: Error | undefined;
   let startOperationCount = 0;

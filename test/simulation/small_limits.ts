@@ -30,6 +30,7 @@ const LIMITS: Readonly<Record<string, number>> = {
   INDEX_NODE_KEYS: 4,
   BACK_PRESSURE_FREE_SIZE: 300,
   BACK_PRESSURE_STALL_MS: 50,
+  REWRITE_STRETCH_MS: 2,
   INDEXED_SIZE_MIN: 500,
   INDEX_PAYLOAD_SIZE: 128,
   // Stubs are larger than most values here.

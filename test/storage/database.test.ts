@@ -116,13 +116,13 @@ test("a power loss while a rewrite catches up never leaves a file that is behind
 const value = new Uint8Array(MIB);
 const large = [sourceOf(GROWING, Array.from({ length: 12 }, (_, i) => ({ key: Uint8Array.of(i + 1), value })))];
 
-test("a rewrite that would take the WAL's reserve writes nothing", async () => {
-  const disk = diskWith(await fileOf(first), { seed: 1, capacity: 13 * MIB });
+test("a rewrite that does not fit writes nothing, and one that fits may use the reserve", async () => {
+  const disk = diskWith(await fileOf(first), { seed: 1, capacity: 12 * MIB });
   const database = await open(disk);
-  await expect(database.rewrite(large, PACE)).rejects.toThrow(
-    /no space left on device \(13 MB needed, .* reserved for the WAL/,
-  );
+  await expect(database.rewrite(large, PACE)).rejects.toThrow(/no space left on device \(13 MB needed/);
   expect([await disk.list("snap"), disk.trace.filter((line) => line.startsWith("write"))]).toEqual([["db"], []]);
+  disk.capacity = database.size + 12.1 * MIB;
+  expect((await database.rewrite(large, PACE)).isRewrite).toBe(true);
 });
 
 test("a rewrite syncs as it goes, and gives up when the disk fills up meanwhile", async () => {
@@ -131,7 +131,7 @@ test("a rewrite syncs as it goes, and gives up when the disk fills up meanwhile"
   let writtenSize = 0;
   const onProgress = (size: number): void => {
     writtenSize = size;
-    disk.capacity = 13 * MIB;
+    disk.capacity = 12 * MIB;
   };
   await expect(database.rewrite(large, { ...PACE, onProgress })).rejects.toBeInstanceOf(NoSpace);
   expect(writtenSize).toBeWithin(WRITE_BACK_SIZE, WRITE_BACK_SIZE + MIB);
@@ -153,7 +153,7 @@ test("a received database can be appended to, and one that does not fit is refus
   const file = await disk.open("snap/db", { write: true });
   const bytes = await foreignFile([9, 8], 0);
   const huge = new Uint8Array(MIB);
-  huge.set(encodeMeta(0, { ...(await opened(bytes)).meta, highWater: 46 * MIB / 4096 }, undefined));
+  huge.set(encodeMeta(0, { ...(await opened(bytes)).meta, highWater: 48 * MIB / 4096 }, undefined));
   await expect(writeReceived(disk, file, piecesOf(huge))).rejects.toBeInstanceOf(NoSpace);
   expect(await file.size()).toBe(0);
   expect(await writeReceived(disk, file, piecesOf(bytes))).toBe(bytes.length);

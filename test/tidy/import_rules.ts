@@ -75,7 +75,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "member/integrity": memberPart("core", "database"),
   "member/cluster": memberPart("core", "database", "integrity"),
   "member/leadership": memberPart("core", "cluster"),
-  "member/loop": memberPart("core", "cluster", "leadership"),
+  "member/loop": memberPart("core", "database", "cluster", "leadership"),
   "member/startup": memberPart("core", "database", "integrity", "cluster", "loop"),
   "member/leases": memberPart("core"),
   "member/inspection": memberPart("core"),

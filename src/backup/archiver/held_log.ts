@@ -7,10 +7,11 @@
 import { formatSize } from "../../base/size.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
+import { retentionReserve } from "../../storage/free_space.ts";
 import { LogFollower, LogGoneError, parseSegmentName, SEGMENT_SIZE, WalError } from "../../storage/wal/mod.ts";
 import { CHUNK_SIZE } from "../format.ts";
 import { LOOKBACK_ENTRIES } from "../log_cursor.ts";
-import { holdReserve, type SpaceOf } from "./space.ts";
+import type { SpaceOf } from "./space.ts";
 
 const PREFIX = "log-";
 
@@ -51,7 +52,7 @@ export class HeldLog {
       const sorted = [...all.values()].sort((a, b) => a.sequence - b.sequence);
       const first = Math.max(0, sorted.findLastIndex(({ firstIndex }) => firstIndex <= index - LOOKBACK_ENTRIES));
       const space = await spaceOf(walDirectory);
-      const reserve = holdReserve(space, databaseSize);
+      const reserve = retentionReserve(space, databaseSize);
       const countMax = Math.max(1, Math.floor(holdSize / SEGMENT_SIZE));
       const wanted = new Set(
         space.freeSize < reserve ? [] : sorted.slice(first).slice(-countMax).map(({ name }) => name),

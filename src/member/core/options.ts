@@ -105,7 +105,7 @@ export interface MemberOptions extends AccessOptions {
   readonly snapshotCatchUpEntries: number;
   /** Entries applied between two checkpoints, at least; how much more depends on what they wrote. */
   readonly snapshotCount: number;
-  /** Bytes of log after which that many entries are worth a checkpoint. Default: CHECKPOINT_LOG_SIZE. */
+  /** Bytes of log after which that many entries are worth a checkpoint. Default: 16 MiB. */
   readonly checkpointLogSize?: number;
   /** Bytes of revisions from which the database has an index file. Default: INDEXED_SIZE_MIN. */
   readonly indexedSizeMin?: number;
@@ -142,10 +142,6 @@ export interface MemberOptions extends AccessOptions {
   /** Time between looks at a running downgrade; 0: never. Default: etcd's 5 s. */
   readonly downgradeCheckMs?: number;
 
-  /** When things changed is known after a restart, too. Default: false. */
-  readonly savesRevisionTimes?: boolean;
-  /** Keeps the database file within seconds of the applied state, also between checkpoints. Default: false. */
-  readonly refreshesDatabase?: boolean;
   /** What people are shown of the process. Default: nothing is known of it. */
   readonly processFigures?: () => ProcessFigures;
 

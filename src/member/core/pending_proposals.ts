@@ -24,6 +24,8 @@ export type MemberError =
   | "not_taken"
   | "stopped"
   | "too_many_requests"
+  /** A put, while the disk has no space for its checkpoint. */
+  | "disk_full"
   | "request_too_large";
 
 /** How etcd puts these errors where they reach people (clients get them with a code). */
@@ -37,6 +39,7 @@ export const MEMBER_ERROR_TEXTS: Readonly<Record<MemberError, string>> = {
   not_taken: "context deadline exceeded",
   stopped: "etcdserver: server stopped",
   too_many_requests: "etcdserver: too many requests",
+  disk_full: "keelson: this member's disk is nearly full; delete keys and compact, or enlarge its volume",
   request_too_large: "etcdserver: request is too large",
 };
 

@@ -4,13 +4,18 @@ import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { Wal } from "../../storage/wal/mod.ts";
 import { type Core, type DatabaseSizes, databaseSizes } from "../core/mod.ts";
-import { BackPressure } from "./checkpoint/back_pressure.ts";
+import { CheckpointFile } from "./checkpoint/file.ts";
+import { WritePressure, type WritePressureParts } from "./checkpoint/pressure.ts";
+import { DatabaseSpace } from "./checkpoint/space.ts";
 import type { CheckpointState } from "./checkpoint/state.ts";
 import { Checkpointer, type CheckpointerParts } from "./checkpoint/checkpointer.ts";
 import { Eviction } from "./eviction.ts";
 import { SnapshotInstall } from "./snapshot_install.ts";
 
-export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" | "retention"> {
+export interface DatabaseLinks
+  extends
+    Pick<CheckpointerParts, "recordSnapshot" | "retention">,
+    Pick<WritePressureParts, "isRepairing" | "handOver"> {
   readonly wal: Wal;
   readonly checkpoint: CheckpointState;
   /** A snapshot has replaced the state, in which a compaction may be scheduled. */
@@ -20,7 +25,8 @@ export interface DatabaseLinks extends Pick<CheckpointerParts, "recordSnapshot" 
 export interface DatabaseSubsystem {
   readonly eviction: Eviction;
   readonly checkpointer: Checkpointer;
-  readonly backPressure: BackPressure;
+  readonly space: DatabaseSpace;
+  readonly pressure: WritePressure;
   readonly install: SnapshotInstall;
   /** Writes the `.snap` file that records the position of a snapshot. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
@@ -36,20 +42,20 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     return saved;
   };
   const eviction = new Eviction({ ...core, database: directory.database });
-  const backPressure = new BackPressure({ ...core, wal: links.wal });
-  const checkpointer = new Checkpointer({
+  const file = new CheckpointFile({ ...core, eviction, database: directory.database, state: links.checkpoint });
+  const space = new DatabaseSpace({ ...core, file, purge: (countMax) => checkpointer.purge(countMax) });
+  const pressure = new WritePressure({ ...core, ...links, isDiskFull: () => space.isFull });
+  const checkpointer: Checkpointer = new Checkpointer({
     ...core,
-    backPressure,
-    eviction,
-    confState: () => raft.confState,
-    wal: links.wal,
-    state: links.checkpoint,
+    ...links,
+    file,
+    space,
+    pressure,
     saveSnapshot,
+    confState: () => raft.confState,
     onReleased: core.retryJobs,
-    recordSnapshot: links.recordSnapshot,
-    retention: links.retention,
   });
   const install = new SnapshotInstall({ ...core, checkpointer, onInstalled: links.onInstalled });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);
-  return { eviction, checkpointer, backPressure, install, saveSnapshot, sizes };
+  return { eviction, checkpointer, space, pressure, install, saveSnapshot, sizes };
 }

@@ -17,7 +17,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { DiskError } from "../../io/disk.ts";
 import { STORAGE_VERSION } from "../../base/version.ts";
 import { captureState, KeyBucket, otherBuckets } from "./buckets.ts";
-import type { CheckpointState } from "./checkpoint/state.ts";
+import { addedSizeOf, type CheckpointState } from "./checkpoint/state.ts";
 import { LeaseRows } from "./lease_rows.ts";
 import { confStateOf, type MemberOptions } from "../core/mod.ts";
 import { encodeV2Store } from "./v2_store.ts";
@@ -208,6 +208,7 @@ export function checkpointState(
     storageVersion,
     finishedCompactRevision,
     storedSize,
+    addedSize: addedSizeOf(store),
     recordedIndex,
   };
 }

@@ -2,7 +2,7 @@ import type { ConfState } from "../../cluster/raft/mod.ts";
 import type { DatabaseView } from "../../storage/database.ts";
 import type { CheckpointState } from "./checkpoint/state.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";
-import type { Throttle } from "./checkpoint/throttle.ts";
+import type { Throttle } from "./checkpoint/pace.ts";
 
 /** The state of a checkpoint in the database file, for one reader. */
 export class OpenedSnapshot implements PositionedSnapshot {

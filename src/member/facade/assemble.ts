@@ -66,7 +66,7 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
   const revisionTimes = new RevisionTimes({
     ...core,
     disk: options.disk,
-    path: options.savesRevisionTimes === true ? `${options.dataDirectory}/member/times` : undefined,
+    path: `${options.dataDirectory}/member/times`,
     revision: () => keyspace.store.revision,
   });
   const appliedOperations = new AppliedOperations({

@@ -13,8 +13,7 @@ export interface RevisionTimesParts {
   /** The store's, now. */
   readonly revision: () => number;
   readonly disk: Disk;
-  /** Undefined: a restart forgets them. */
-  readonly path: string | undefined;
+  readonly path: string;
   /** Default: REVISION_TIMES_MAX. */
   readonly countMax?: number;
 }
@@ -146,7 +145,7 @@ export class RevisionTimes {
     const { disk, path } = this.#parts;
     const from = this.#savedCount;
     const notes = this.#notes.slice(from);
-    if (path === undefined || notes.length === 0) return;
+    if (notes.length === 0) return;
     const written = from === 0 ? `${path}.tmp` : path;
     this.#savedCount = this.#notes.length;
     const file = await disk.open(written, { write: true, create: true });
@@ -161,7 +160,6 @@ export class RevisionTimes {
 
   async #load(): Promise<RevisionTime[]> {
     const { disk, path } = this.#parts;
-    if (path === undefined) return [];
     const { notes, isWhole } = await readNotes(disk, path);
     this.#savedCount = isWhole ? notes.length : 0;
     return notes;

@@ -3,11 +3,10 @@
  *
  * It knows nothing of clients or of what entries mean.
  *
- * Read: backlog_limit, requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_history, wal_feed), apply_queue
+ * Read: requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_history, wal_feed), apply_queue
  * (value_prefetch), raft_messages, loop.
  */
 
-export { BacklogLimit } from "./backlog_limit.ts";
 export { Loop } from "./loop.ts";
 export { Requests } from "./requests.ts";
 export { WalCatchUp } from "./wal_catch_up.ts";

@@ -1,5 +1,5 @@
 import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
-import type { BacklogLimit } from "./backlog_limit.ts";
+import type { WritePressure } from "../database/mod.ts";
 import { HeldProposals } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
@@ -11,10 +11,8 @@ export interface ProposerParts {
   readonly leadership: Leadership;
   readonly log: LogWriter;
   readonly proposals: Proposals;
-  readonly backlog: BacklogLimit;
+  readonly pressure: WritePressure;
   readonly reconfiguration: Reconfiguration;
-  /** Checkpoints or commits are behind, so the writes of this member's clients wait. */
-  readonly holdsWrites: (nowMs: number) => boolean;
 }
 
 /** Hands raft all that is to enter the log: what clients of this member ask for, and what other members pass on. */
@@ -34,12 +32,12 @@ export class Proposer {
 
   /** Keeps a message for later: raft would refuse it now, or it has to be judged before. False: it is raft's. */
   hold(message: Message, nowMs: number): boolean {
-    const { raft, leadership, reconfiguration, backlog } = this.#parts;
+    const { raft, leadership, reconfiguration, pressure } = this.#parts;
     const hasLeader = leadership.takesProposals;
     // The proposal goes on to the leader.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
-    const isRefused = message.type === MessageType.PROPOSAL && backlog.refusesEntriesOf(message);
+    const isRefused = message.type === MessageType.PROPOSAL && pressure.holdsProposal(message);
     // A refused one that cannot be held is dropped, and its client times out.
     return ((isRefused || !hasLeader) && this.#forwarded.hold(message, nowMs)) || isRefused;
   }
@@ -50,11 +48,11 @@ export class Proposer {
    * its disk, and it could never start again (see joining).
    */
   propose(nowMs: number): void {
-    const { raft, leadership, log, proposals, reconfiguration, backlog, holdsWrites } = this.#parts;
+    const { raft, leadership, log, proposals, reconfiguration, pressure } = this.#parts;
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
-    if (raft.role !== "leader" || !backlog.isReached) this.#forwarded.release(nowMs, (data) => raft.propose(data));
-    if (!holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
+    if (raft.role !== "leader" || !pressure.isLimited) this.#forwarded.release(nowMs, (data) => raft.propose(data));
+    if (!pressure.holdsWrites(nowMs)) proposals.drain((data) => raft.propose(data));
     reconfiguration.propose();
   }
 

@@ -3,7 +3,7 @@ import type { Reservation } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
-import type { BacklogLimit } from "./backlog_limit.ts";
+import type { WritePressure } from "../database/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { PendingReads, Proposals, Read, Replica, RequestIds, Settle } from "../core/mod.ts";
 
@@ -15,7 +15,7 @@ export interface RequestsParts {
   readonly proposals: Proposals;
   readonly reads: PendingReads;
   readonly ids: RequestIds;
-  readonly backlog: BacklogLimit;
+  readonly pressure: WritePressure;
   /** How long proposals and reads are waited for. */
   readonly timeoutMs: number;
   /** See Proposer.addAsLeader. */
@@ -40,8 +40,9 @@ export class Requests {
     answer?: Reservation,
     requester?: Requester,
   ): void => {
-    const { clock, raft, replica, proposals, backlog, wake } = this.#parts;
-    if (backlog.refuses(operation)) return settle(undefined, "too_many_requests");
+    const { clock, raft, replica, proposals, pressure, wake } = this.#parts;
+    const refusal = pressure.refusal(operation, body);
+    if (refusal !== undefined) return settle(undefined, refusal);
     const unapplied = raft.commitIndex - replica.appliedIndex;
     proposals.add(operation, body, unapplied, clock.monotonicMs(), settle, answer, requester);
     wake();

@@ -10,6 +10,7 @@ import { DiskError } from "../../io/disk.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, NO_ENTRIES, type OlderLog, type Raft } from "../../cluster/raft/mod.ts";
 import { SEGMENT_SIZE, type SegmentRetention, WalCursor, WalError } from "../../storage/wal/mod.ts";
+import { retentionReserve } from "../../storage/free_space.ts";
 import type { LogHold } from "../cluster/mod.ts";
 import type { MemberOptions } from "../core/mod.ts";
 import { LogHistory } from "./log_history.ts";
@@ -23,13 +24,8 @@ const CATCH_UP_SIZE = 256 * 1024 * 1024;
 const CATCH_UP_IDLE_TICKS = 100;
 /** After a failed read, followers get snapshots for this long, and the entries behind those stay in memory. */
 const CATCH_UP_PAUSE_MS = 600_000;
-/**
- * Free space that retained segments leave besides a second database: a share of the file system, within limits. It is
- * more than the backup leaves, so that catching up gives way first.
- */
-const RESERVE_SHARE = 0.1;
-const RESERVE_SIZE_MIN = 8 * SEGMENT_SIZE;
-const RESERVE_SIZE_MAX = 4 * 1024 ** 3;
+/** Free space that retained segments leave beyond what the backup leaves, so that catching up gives way first. */
+const EXTRA_RESERVE_SIZE = 4 * SEGMENT_SIZE;
 
 export interface WalCatchUpParts {
   readonly options: Pick<MemberOptions, "disk" | "clock" | "log">;
@@ -126,8 +122,9 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     const { options: { disk, log }, raft, walDirectory, snapshotSize } = this.#parts;
     if (raft.role !== "leader" || raft.progress.members.length === 1) return Infinity;
     // Where the free space is unknown, there is taken to be none: a failure here must not stop the purge.
-    const { freeSize, totalSize } = await disk.space(walDirectory).catch(() => ({ freeSize: 0, totalSize: 0 }));
-    const reserve = snapshotSize() + Math.min(Math.max(totalSize * RESERVE_SHARE, RESERVE_SIZE_MIN), RESERVE_SIZE_MAX);
+    const space = await disk.space(walDirectory).catch(() => ({ freeSize: 0, totalSize: 0 }));
+    const { freeSize } = space;
+    const reserve = retentionReserve(space, snapshotSize()) + EXTRA_RESERVE_SIZE;
     const index = this.#neededIndex;
     this.#hasSpace = freeSize >= reserve;
     const isShort = !this.#hasSpace && index < raft.log.offset;

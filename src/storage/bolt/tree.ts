@@ -1,7 +1,7 @@
 /**
  * One bucket on its way into a file: first only sizes, to know how many pages it takes, then the pages.
  *
- * Leaves are filled to the last row that fits. A page of which large rows would leave more than a quarter unused goes on
+ * Leaves are filled to the last row that fits. A page of which large rows would leave more than an eighth unused continues
  * for some more pages; a row of its own may take as many as it likes, and its value is copied in pieces.
  */
 
@@ -35,7 +35,7 @@ export const Progress = { MORE: 0, FULL: 1, DONE: 2 } as const;
 
 /** Whether a leaf with `used` bytes gets no further rows if they do not fit in its pages. */
 export function isFilled(used: number, pageSize: number): boolean {
-  return used >= Math.ceil(used / pageSize) * pageSize * 3 / 4;
+  return used >= Math.ceil(used / pageSize) * pageSize * 7 / 8;
 }
 
 /** How the rows are divided into leaves: for each the number of its rows, and of its pages if the rows are several. */

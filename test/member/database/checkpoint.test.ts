@@ -291,7 +291,7 @@ describe("a stop", () => {
 });
 
 describe("a checkpoint", () => {
-  test("that finds no room is told and tried again; the member serves meanwhile", async () => {
+  test("that finds no room is told and tried again; deletes are served meanwhile", async () => {
     const clock = new SimulatedClock();
     const disk = new SimulatedDisk({ seed: 1 });
     const told: string[] = [];
@@ -305,7 +305,8 @@ describe("a checkpoint", () => {
     await expect(clock.run(server.member.defragment())).rejects.toThrow(/no space left|ENOSPC/);
     expect([...disk.contents().keys()]).toEqual(names);
     expect(told.some((line) => line.startsWith("warn: put off rewriting the database"))).toBe(true);
-    await put(server, "key", "still served");
+    await expect(put(server, "key", "refused")).rejects.toThrow("disk is nearly full");
+    await server.call(KV.method.deleteRange, { key: utf8("key") });
     disk.capacity = Infinity;
     await clock.run(server.member.defragment());
     const before = contents(server);
@@ -513,17 +514,18 @@ function recorder(lines: string[]): Logger {
 }
 
 describe("the database file alone", () => {
-  const member = { ...NEVER, refreshesDatabase: true };
+  const member = NEVER;
   const indexIn = async (disk: SimulatedDisk) => (await readMeta(await BoltDatabase.open(await disk.open(DB)))).index;
 
   test("has everything of a quiet member within seconds, and is then left alone", async () => {
     const log = new RecordingLog();
     const server = await filled({ member: { ...member, log } });
     await server.clock.advance(3000);
-    const operationCount = server.disk.operationCount;
+    const operations = () => server.disk.trace.filter((line) => !line.includes("member/times"));
+    const before = operations();
     const snapshotCount = log.with("saved snapshot").length;
     await server.clock.advance(20_000);
-    expect(server.disk.operationCount).toBe(operationCount);
+    expect(operations()).toEqual(before);
     await put(server, "key0", "again");
     await server.clock.advance(1500);
     expect(log.with("saved snapshot")).toHaveLength(snapshotCount);

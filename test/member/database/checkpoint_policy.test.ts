@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { freshSize, isCheckpointDue, isRewriteDue } from "../../../src/member/database/checkpoint/policy.ts";
+import { isFull, isRewriteDue } from "../../../src/member/database/checkpoint/policy.ts";
+import { isCheckpointDue } from "../../../src/member/database/checkpoint/schedule.ts";
 
 const MIB = 1 << 20;
 
@@ -34,32 +35,34 @@ describe("a checkpoint is due", () => {
 });
 
 describe("a file", () => {
-  test("would keep its share of unused space when it is written anew", () => {
-    const file = { size: 120 * MIB, liveSize: 110 * MIB, storedSize: 100 * MIB };
-    expect(freshSize(file, 100 * MIB)).toBe(110 * MIB);
-    expect(freshSize(file, 50 * MIB)).toBe(55 * MIB);
-    expect(freshSize(file, 200 * MIB)).toBe(210 * MIB);
+  /** In MiB. */
+  const sizes = (size: number, fresh: number, { pending = 0, quota = Infinity, capacity = Infinity } = {}) => ({
+    size: size * MIB,
+    pendingSize: pending * MIB,
+    freshSize: fresh * MIB,
+    usedSize: fresh * MIB,
+    quotaSize: quota * MIB,
+    capacity: capacity * MIB,
+    reserveSize: 10 * MIB,
   });
 
-  test("is written anew when more than half of it is dead, and not before", () => {
-    const file = { size: 100 * MIB, liveSize: 100 * MIB, storedSize: 100 * MIB };
-    expect(isRewriteDue(file, 100 * MIB)).toBe(false);
-    expect(isRewriteDue(file, 50 * MIB)).toBe(false);
-    expect(isRewriteDue(file, 49 * MIB)).toBe(true);
-  });
+  test.each([
+    ["is kept while half of it is live", sizes(100, 50), false],
+    ["is rewritten when more than half of it is dead", sizes(100, 49), true],
+    ["is kept if it is small", sizes(1, 0.01), false],
+    ["is not rewritten for growing", sizes(80, 96, { pending: 16, quota: 100, capacity: 150 }), false],
+    ["is kept below 90% of the quota", sizes(85, 70, { pending: 4, quota: 100 }), false],
+    ["is rewritten before it exceeds that", sizes(85, 70, { pending: 6, quota: 100 }), true],
+    ["may exceed the quota if the data nearly fills it", sizes(107, 90, { quota: 100 }), false],
+    ["but only by a fifth of the data", sizes(109, 90, { quota: 100 }), true],
+    ["is kept below half of the capacity", sizes(114, 100, { capacity: 230 }), false],
+    ["is rewritten above that", sizes(116, 100, { capacity: 230 }), true],
+    ["is rewritten for any gain if it is the last chance", sizes(101, 100, { pending: 2, capacity: 204 }), true],
+  ])("%s", (_name, file, isDue) => expect(isRewriteDue(file)).toBe(isDue));
 
-  test("is not written anew for growing, whatever its pages waste", () => {
-    for (const waste of [1, 1.3, 1.95]) {
-      let storedSize = 10 * MIB;
-      for (let round = 0; round < 50; round++) {
-        const size = storedSize * waste;
-        expect(isRewriteDue({ size, liveSize: size, storedSize }, storedSize + 16 * MIB)).toBe(false);
-        storedSize += 16 * MIB;
-      }
-    }
-  });
-
-  test("that is small is left alone", () => {
-    expect(isRewriteDue({ size: MIB, liveSize: 8192, storedSize: 0 }, 0)).toBe(false);
-  });
+  test.each([
+    ["takes puts while the reserve is free", sizes(130, 100, { pending: 9, capacity: 150 }), false],
+    ["takes none beyond it", sizes(130, 100, { pending: 11, capacity: 150 }), true],
+    ["takes them if a rewrite frees the reserve again", sizes(11, 10, { pending: 3, capacity: 23 }), false],
+  ])("%s", (_name, file, expected) => expect(isFull(file)).toBe(expected));
 });

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { REWRITE_RETRY_MS } from "../../../src/member/database/checkpoint/writer.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
 import { READ_AHEAD_WINDOWS } from "../../../src/state/mvcc/revision_cursor.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -178,17 +177,17 @@ test(
   120_000,
 );
 
-test("a rewrite that is due but has no space is put off, and made when there is space", async () => {
+test("a rewrite that is due but has no space is reported, and made as soon as there is space", async () => {
   const story = await Story.begin(8, 250_000);
   const { server, clock, log } = story;
   for (let i = 0; i < 16; i++) await story.put(`key${i % 8}`, 250_000);
   for (let i = 0; i < 8; i++) await story.put(`small${i}`, 10);
   server.disk.capacity = 1e9;
-  server.disk.capacity += 2_500_000 - server.disk.room;
+  server.disk.capacity += 1_500_000 - server.disk.room;
   await server.call(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision), physical: true });
   const savedCount = log.with("saved snapshot to disk").length;
   for (let i = 0; i < 12; i++) await story.put(`small${i}`, 10);
-  expect([log.with("put off rewriting").length, log.with("cannot write").length, story.rewriteCount]).toEqual([
+  expect([log.with("disk space is low for").length, log.with("cannot write").length, story.rewriteCount]).toEqual([
     1,
     0,
     0,
@@ -196,7 +195,7 @@ test("a rewrite that is due but has no space is put off, and made when there is 
   expect(log.with("saved snapshot to disk").length).toBeGreaterThan(savedCount + 1);
   expect(server.disk.contents().has(NEW_FILE)).toBe(false);
   server.disk.capacity = Infinity;
-  await clock.advance(REWRITE_RETRY_MS);
+  await clock.advance(1000);
   for (let i = 0; i < 8; i++) await story.put(`small${i}`, 10);
   await clock.advance(500);
   expect([story.rewriteCount, server.fatal]).toEqual([1, []]);

@@ -10,7 +10,7 @@ interface World {
   readonly disk: SimulatedDisk;
 }
 
-async function startTimes(world: World, path: string | undefined = "times"): Promise<RevisionTimes> {
+async function startTimes(world: World, path = "times"): Promise<RevisionTimes> {
   const { clock, disk } = world;
   const revision = () => world.revision;
   const times = new RevisionTimes({ clock, disk, log: silentLogger, path, revision, countMax: 1000 });
@@ -47,7 +47,7 @@ test("each change has the second in which it was made, after a restart too", asy
 
 test("notes are bounded, and reach back to the beginning more and more roughly", async () => {
   const here = world();
-  const times = await startTimes(here, undefined);
+  const times = await startTimes(here);
   const beganMs = here.clock.wallMs();
   for (let i = 0; i < 3000; i++) {
     here.revision++;

@@ -1,5 +1,5 @@
 /**
- * A data directory on a file system that fills up.
+ * A WAL on a file system that fills up.
  *
  * The log's segments are preallocated, 64 MB each: the file system has room for one and a bit. So the second cannot be
  * allocated, the first grows beyond its size, and then a write finds no room.
@@ -23,7 +23,7 @@ const WRITERS = 4;
 export const diskFull: Case = {
   name: "disk_full",
   about:
-    "no space left: the write is not acknowledged, the process stops and says why, and starts again when there is room",
+    "no space for the WAL: the write is not acknowledged, the process stops and says why, and starts again when there is room",
   async run(context) {
     requireNamespaces();
     await refusesToStartWithoutRoom(context);
@@ -40,7 +40,7 @@ async function refusesToStartWithoutRoom(context: Context): Promise<void> {
 
 async function stopsAndStartsAgain(context: Context): Promise<string> {
   const disk = await SmallDisk.mount(context, "small", SMALL_SIZE);
-  const server = context.server({ wrapper: disk.wrapper, dataDirectory: `${disk.path}/data` });
+  const server = context.server({ wrapper: disk.wrapper, flags: [`--wal-dir=${disk.path}/wal`] });
   await server.start();
   const acknowledged = new Map<string, string>();
   const refused = await fill(server, acknowledged);

@@ -414,7 +414,6 @@ export class Machine {
       snapshotCatchUpEntries: CATCH_UP_ENTRIES,
       snapshotCount: SNAPSHOT_COUNT,
       checkpointLogSize: CHECKPOINT_LOG_SIZE,
-      refreshesDatabase: true,
       slabSize: SLAB_SIZE,
       valueCacheSize: world.setup.valueCacheSize,
       backlogSizeMax: BACKLOG_SIZE_MAX,

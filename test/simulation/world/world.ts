@@ -5,7 +5,7 @@
  */
 
 import type { AuthStore } from "../../../src/state/auth/mod.ts";
-import { CHECKPOINT_INTERVAL_MS } from "../../../src/member/database/checkpoint/limits.ts";
+import { CHECKPOINT_INTERVAL_MS } from "../../../src/member/database/checkpoint/schedule.ts";
 import type { Logger } from "../../../src/io/log.ts";
 import type { InitialMember, Member } from "../../../src/member/mod.ts";
 import type { ClusterMember } from "../../../src/cluster/membership/mod.ts";

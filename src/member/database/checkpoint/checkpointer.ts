@@ -1,119 +1,105 @@
 /**
  * Checkpoints: the state at one applied index, written to the database in the background, so that a restart replays little
- * and the log can be released. The order, and the crash that each step is for:
+ * and the WAL can be released. The order, and the crash that each step is for:
  *
  *   1. the state is captured between two entries; the store is pinned at its lowest, so that no row vanishes
- *   2. the database is durable: it may be ahead of the log's snapshots, never behind one
- *   3. the snapshot file is durable, and with its name that of the database: after a mere kill, a database that was
- *      written anew may have been found under a name that is not durable yet
- *   4. the log holds a commit index that covers the snapshot, and behind it the snapshot's record, both durable: only a
+ *   2. the database is durable: it may be ahead of the WAL's snapshots, never behind one
+ *   3. the snapshot file is durable, and with its name that of the database: after a mere kill, a rewritten database may
+ *      have been found under a name that is not durable yet
+ *   4. the WAL holds a commit index that covers the snapshot, and behind it the snapshot's record, both durable: only a
  *      record that is committed counts
  *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
- * A refresh ends after step 2. It only keeps the file current (refresh_policy), and releases nothing.
+ * A refresh ends after step 2, and releases nothing.
  *
- * One is made at a time. A failure of the disk is told and tried again later, while the member goes on serving; what
- * is on the disk until then is enough for a restart. (A failure of the log ends the member, as always.)
+ * `consider` starts every checkpoint, one at a time. The exception is a long rewrite: it pauses while later checkpoints
+ * pass it by appending to the old file, and keeps them out from the end of each round until it has caught up or has
+ * replaced that file (file.ts).
  *
- * A long rewrite is interrupted for the checkpoints that become due meanwhile (see file.ts). One for which the disk
- * has no space is put off, and the checkpoint appends instead.
+ * A failure of the disk is logged and retried while the member serves; what is on the disk is enough for a restart.
  */
 
 import { assert } from "../../../base/assert.ts";
+import { Backoff } from "../../../base/backoff.ts";
 import { formatDuration } from "../../../base/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
-import type { DataDirectory } from "../../../storage/data_directory.ts";
 import { WriteGivenUp } from "../../../storage/database.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
-import {
-  backlogSizeMax,
-  databaseSizes,
-  type MemberOptions,
-  type Replica,
-  sizeFields,
-  StateBroken,
-  StateReplaced,
-  type Statistics,
-} from "../../core/mod.ts";
+import { databaseSizes, sizeFields, StateBroken, StateReplaced, type Statistics } from "../../core/mod.ts";
 import { captureState } from "../buckets.ts";
-import { type Capture, CheckpointFile, LEASE_SIZE } from "./file.ts";
-import { isCheckpointDue } from "./policy.ts";
-import type { BackPressure } from "./back_pressure.ts";
-import type { CheckpointState } from "./state.ts";
-import { CheckpointWriter, RewritePutOff, type Saved } from "./writer.ts";
 import type { PositionedSnapshot } from "../database_snapshot.ts";
-import { CHECKPOINT_LOG_SIZE } from "./limits.ts";
 import { OpenedSnapshot } from "../opened_snapshot.ts";
-import { RefreshPolicy } from "./refresh_policy.ts";
-import type { Eviction } from "../eviction.ts";
-import { Throttle } from "./throttle.ts";
 import { encodeV2Store } from "../v2_store.ts";
+import type { Capture } from "./file.ts";
+import { type Priority, Throttle } from "./pace.ts";
+import { exceedsQuota, fitsBesideRewrite } from "./policy.ts";
+import { Schedule } from "./schedule.ts";
+import { addedSizeOf, type CheckpointState } from "./state.ts";
+import { CheckpointWriter, type CheckpointWriterParts, RewritePutOff, type Saved } from "./writer.ts";
 
-/** Wait after a checkpoint that failed; it doubles with each further failure, up to the second figure. */
-const CHECKPOINT_RETRY_MS = 1000;
-const CHECKPOINT_RETRY_MS_MAX = 60_000;
+/** The first pause after a failure, and the time between two measurements of the disk. */
+const PAUSE_MS = 1000;
+/** The longest pause after a failure, the longest wait for a replaced file's space, and a rewrite's time until it is urgent. */
+const PATIENCE_MS = 60_000;
+/** A rewrite runs this long between two checkpoints, or as long as the last one took. A short one is not passed. */
+const REWRITE_STRETCH_MS = 250;
+/** The last of this many rounds of catching up is not passed, so that a rewrite ends under any load. */
+const CATCH_UP_ROUNDS_MAX = 4;
 
-export interface CheckpointerParts {
-  readonly options: MemberOptions;
+export interface CheckpointerParts extends CheckpointWriterParts {
   readonly memberId: bigint;
-  readonly replica: Replica;
   readonly confState: () => ConfState;
   readonly wal: Wal;
   readonly retention: SegmentRetention;
-  readonly directory: DataDirectory;
-  readonly state: CheckpointState;
   readonly statistics: Statistics;
-  readonly eviction: Eviction;
-  readonly backPressure: BackPressure;
-  /** Writes the file that says where a snapshot stands; durable once it resolves. */
+  /** Writes the file that records the position of a snapshot; durable once it resolves. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** Pins were released, so jobs that waited for them may go on. */
+  /** Pins were released, so jobs that waited for them may continue. */
   readonly onReleased: () => void;
-  /** Has the log record a snapshot between two appends; durable once it resolves. */
+  /** Has the WAL record a snapshot between two appends; durable once it resolves. */
   readonly recordSnapshot: (snapshot: WalSnapshot) => Promise<void>;
 }
 
 /** Why a checkpoint is made: it is due, the file lags, a snapshot was requested, or the file is to be rewritten. */
 type Cause = "due" | "refresh" | "snapshot" | "defragmentation";
 
+/** A caller that waits for a checkpoint. All that arrive while one runs share the next. */
+interface Request {
+  readonly cause: Cause;
+  /** The file must have this entry. */
+  readonly index: number;
+  /** Checkpoints that had begun before it. */
+  readonly startCount: number;
+  /** Called in a turn in which the file is not being written. */
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
 export class Checkpointer {
   readonly #parts: CheckpointerParts;
-  readonly #file: CheckpointFile;
   readonly #writer: CheckpointWriter;
+  readonly #schedule: Schedule;
+  readonly #backoff = new Backoff(PAUSE_MS, PATIENCE_MS);
+  #requests: Request[] = [];
+  /** The running checkpoint, and the one that passes it. Neither rejects. */
   #running: Promise<void> | undefined;
-  #isStopped = false;
-  // Since when, and from where in the log, growth is counted.
-  #sinceMs: number;
-  #sinceLogSize = 0;
-  /** How long the last one took. */
-  #tookMs = 0;
-  readonly #refresh: RefreshPolicy;
-  /** A client waits for a compaction that waits for the next one. */
-  #isHurried = false;
+  #passing: Promise<void> | undefined;
+  /** From when a checkpoint may pass the running one; Infinity: none may. */
+  #passAtMs = Infinity;
   #retryAtMs = 0;
-  #failureCount = 0;
-  /** Callers of `openSnapshot` that wait. Each opens the state of the file if that is new enough for it. */
-  readonly #snapshotWaits = new Set<() => void>();
-  /** Checkpoints begun so far, and the number of the last one that wrote the whole file anew. */
+  #measureAtMs = 0;
+  /** Checkpoints begun so far, other than those that passed, and the number of the last one that succeeded. */
   #startCount = 0;
-  #rewriteNumber = 0;
+  #doneNumber = 0;
+  /** The last rewrite: its number, its state's index, and when it ended. */
+  #rewritten = { number: 0, index: 0, atMs: 0 };
 
   constructor(parts: CheckpointerParts) {
     this.#parts = parts;
-    const { database } = parts.directory;
-    this.#file = new CheckpointFile({ ...parts, database });
-    this.#writer = new CheckpointWriter({
-      ...parts,
-      database,
-      file: this.#file,
-      take: () => this.#take(),
-      checkGoesOn: () => this.#checkGoesOn(),
-      isAwaited: () => this.#isHurried,
-      checkpointIfDue: (nowMs) => this.#interrupt(nowMs),
-    });
-    this.#sinceMs = parts.options.clock.monotonicMs();
-    this.#refresh = new RefreshPolicy(this.#sinceMs, (parts.options.checkpointLogSize ?? CHECKPOINT_LOG_SIZE) / 2);
+    this.#writer = new CheckpointWriter(parts);
+    this.#schedule = new Schedule(parts);
+    parts.tasks.onStop(() => this.#reject(() => true, parts.tasks.signal.reason));
   }
 
   /** Bytes of the database file. */
@@ -121,137 +107,9 @@ export class Checkpointer {
     return this.#parts.directory.database.size;
   }
 
-  /** Bytes by which the file would be smaller if it were written anew, about. */
+  /** Bytes that a rewrite would free, about. */
   get reclaimableSize(): number {
-    return Math.max(0, this.fileSize - this.#file.freshSize);
-  }
-
-  /** Begins a checkpoint if one is due. Call it often. `nowMs` is on the monotonic clock. */
-  consider(nowMs: number): void {
-    if (this.#isBusy || this.#isStopped || this.#parts.replica.isBroken) return;
-    if (nowMs < this.#retryAtMs) {
-      // A compaction may be what makes room on the disk. But it forces a rewrite, for which a large file has no space then.
-      if (this.#file.isCompactionHeld && !this.#file.isLarge) this.#letCompact();
-      return;
-    }
-    const cause = this.#dueCause(nowMs, this.#file.isCompactionHeld);
-    // Its failure is told, and it is tried again.
-    if (cause !== undefined) this.#start(cause).catch(() => {});
-  }
-
-  #dueCause(nowMs: number, isCompactionHeld: boolean): Cause | undefined {
-    const { options, replica, wal } = this.#parts;
-    const { index, recordedIndex } = this.#file.state;
-    const growth = {
-      entryCount: replica.appliedIndex - recordedIndex,
-      logSize: wal.writtenSize - this.#sinceLogSize,
-      ageMs: nowMs - this.#sinceMs,
-      isCompactionHeld,
-    };
-    const wholeSize = replica.keyspace.lessor.leaseCount * LEASE_SIZE;
-    const isDue = isCheckpointDue(growth, {
-      snapshotCount: options.snapshotCount,
-      logSize: options.checkpointLogSize ?? CHECKPOINT_LOG_SIZE,
-      wholeSize,
-      tookMs: this.#isHurried ? 0 : this.#tookMs,
-    });
-    if (isDue || (growth.entryCount > 0 && this.#hasManyValues)) return "due";
-    const { appliedIndex } = replica;
-    if (options.refreshesDatabase !== true || appliedIndex <= index) return undefined;
-    const lag = { appliedIndex, logSize: wal.writtenSize, wholeSize, checksumsSize: this.#file.checksumsSize };
-    return this.#refresh.isDue(nowMs, lag) ? "refresh" : undefined;
-  }
-
-  /** Puts that keep a large value fill memory without filling the WAL. */
-  get #hasManyValues(): boolean {
-    const { options, replica } = this.#parts;
-    return options.keepsOldValues !== true && replica.keyspace.store.unplacedSize > backlogSizeMax(options) / 2;
-  }
-
-  /** A client waits until a compaction has been carried out: nothing is put off for the sake of the disk. */
-  hurry(): void {
-    this.#isHurried = true;
-    this.consider(this.#parts.options.clock.monotonicMs());
-  }
-
-  /** See MemberDatabase. */
-  async openSnapshot(): Promise<PositionedSnapshot> {
-    const { replica, directory: { database } } = this.#parts;
-    const index = replica.appliedIndex;
-    const isNeeded = (): boolean => this.#file.state.index < index || database.state === undefined;
-    let offered: PositionedSnapshot | undefined;
-    const offer = Promise.withResolvers<void>();
-    const wait = (): void => {
-      if (isNeeded()) return;
-      this.#snapshotWaits.delete(wait);
-      offered = this.#open();
-      offer.resolve();
-    };
-    this.#snapshotWaits.add(wait);
-    try {
-      // If a rewrite makes the offer, `#make` ends without a checkpoint when that rewrite does.
-      await Promise.race([offer.promise, this.#make("snapshot", () => offered === undefined && isNeeded())]);
-    } finally {
-      this.#snapshotWaits.delete(wait);
-    }
-    return offered ?? this.#open();
-  }
-
-  #open(): PositionedSnapshot {
-    const { options: { clock }, replica, directory, statistics } = this.#parts;
-    const startMs = clock.monotonicMs();
-    return new OpenedSnapshot(directory.database.openView(), this.#file.state, new Throttle(clock, replica), () => {
-      statistics.databaseReadSeconds.observe((clock.monotonicMs() - startMs) / 1000);
-    });
-  }
-
-  /** See MemberDatabase. */
-  async defragment(): Promise<void> {
-    const { options: { log, clock }, directory: { database: { path } }, replica } = this.#parts;
-    const startMs = clock.monotonicMs();
-    const before = databaseSizes(this.fileSize, replica.keyspace.quota);
-    log.info("defragmenting", { path, ...sizeFields(before) });
-    // All who ask while one checkpoint runs share the next one: a client may ask thousands of times in a second.
-    await this.writeAnew();
-    const after = databaseSizes(this.fileSize, replica.keyspace.quota);
-    log.info("finished defragmenting directory", {
-      path,
-      "current-db-size-bytes-diff": after.total - before.total,
-      "current-db-size-in-use-bytes-diff": after.inUse - before.inUse,
-      ...sizeFields(after),
-      "took": formatDuration(clock.monotonicMs() - startMs),
-    });
-  }
-
-  /** Removes released segments and old snapshot files beyond what is to be kept. */
-  async purge(): Promise<void> {
-    const { options, directory, wal, retention } = this.#parts;
-    try {
-      await directory.snapshots.purge(options.snapshotsMax, this.#file.state.recordedIndex);
-      await purgeSegments(options.disk, {
-        directory: directory.walPath,
-        countMax: options.walsMax,
-        firstNeeded: wal.firstSequence,
-        retention,
-        log: options.log,
-      });
-    } catch (error) {
-      options.log.warn("cannot purge old files; they are tried again later", { "error": (error as Error).message });
-    }
-  }
-
-  /** A snapshot is being installed, and so the checkpoint at hand is given up. Resolves when nothing is written any more. */
-  async giveWay(): Promise<void> {
-    await this.#running?.catch(() => {});
-  }
-
-  /** The database holds this state now. */
-  takeState(state: CheckpointState): void {
-    this.#file.takeState(state);
-    this.#sinceMs = this.#parts.options.clock.monotonicMs();
-    this.#sinceLogSize = this.#parts.wal.writtenSize;
-    this.#retryAtMs = this.#failureCount = 0;
-    this.#refresh.onWritten(this.#sinceMs, this.#sinceLogSize);
+    return Math.max(0, this.fileSize - this.#parts.file.freshSize);
   }
 
   /** A state is being read out of the store. */
@@ -259,50 +117,112 @@ export class Checkpointer {
     return this.#running !== undefined;
   }
 
+  /** Begins a checkpoint if one is due or requested. Call it often. `nowMs` is on the monotonic clock. */
+  consider(nowMs: number): void {
+    const { tasks, replica } = this.#parts;
+    if (replica.isBroken) return this.#reject(() => true, new StateBroken());
+    if (tasks.isStopped || replica.phase === "installing" || this.#passing !== undefined) return;
+    if (this.#running === undefined) this.#considerStarting(nowMs);
+    else if (nowMs >= this.#passAtMs && this.#mayPass) this.#considerPassing(nowMs);
+  }
+
+  /** A client waits until a compaction has been executed: nothing is put off for the sake of the disk. */
+  hurry(): void {
+    this.#schedule.isHurried = true;
+    this.consider(this.#nowMs);
+  }
+
+  /** See MemberDatabase. */
+  openSnapshot(): Promise<PositionedSnapshot> {
+    const { options: { clock }, replica, directory: { database }, file, statistics } = this.#parts;
+    return this.#request("snapshot", replica.appliedIndex, () => {
+      const startMs = this.#nowMs;
+      return new OpenedSnapshot(database.openView(), file.state, new Throttle(clock, replica), () => {
+        statistics.databaseReadSeconds.observe((this.#nowMs - startMs) / 1000);
+      });
+    });
+  }
+
+  /** Rewrites the database from the present state; durable once it resolves. Rejects as `openSnapshot`. */
+  writeAnew(): Promise<void> {
+    return this.#request("defragmentation", 0, () => {});
+  }
+
+  /** See MemberDatabase. */
+  async defragment(): Promise<void> {
+    const { options: { log }, directory: { database: { path } }, replica } = this.#parts;
+    const startMs = this.#nowMs;
+    const before = databaseSizes(this.fileSize, replica.keyspace.quota);
+    log.info("defragmenting", { path, ...sizeFields(before) });
+    await this.writeAnew();
+    const after = databaseSizes(this.fileSize, replica.keyspace.quota);
+    log.info("finished defragmenting directory", {
+      path,
+      "current-db-size-bytes-diff": after.total - before.total,
+      "current-db-size-in-use-bytes-diff": after.inUse - before.inUse,
+      ...sizeFields(after),
+      "took": formatDuration(this.#nowMs - startMs),
+    });
+  }
+
+  /** Removes old snapshot files, and released segments beyond `countMax`. */
+  async purge(countMax: number = this.#parts.options.walsMax): Promise<void> {
+    const { options: { disk, log, snapshotsMax }, directory, wal, retention, file } = this.#parts;
+    try {
+      await directory.snapshots.purge(snapshotsMax, file.state.recordedIndex);
+      const firstNeeded = wal.firstSequence;
+      await purgeSegments(disk, { directory: directory.walPath, countMax, firstNeeded, retention, log });
+    } catch (error) {
+      log.warn("cannot purge old files; they are tried again later", { "error": (error as Error).message });
+    }
+  }
+
+  /** A snapshot is being installed, and so the running checkpoint is given up. Resolves when nothing is written. */
+  async giveWay(): Promise<void> {
+    await this.#running;
+  }
+
+  /** The database holds this state now. */
+  takeState(state: CheckpointState): void {
+    const { file, wal } = this.#parts;
+    file.takeState(state);
+    this.#schedule.onWritten(this.#nowMs, wal.writtenSize);
+    this.#schedule.onRecorded(this.#nowMs, wal.writtenSize);
+    this.#backoff.reset();
+    this.#retryAtMs = 0;
+  }
+
   /**
    * Another state has taken the place of the one in the store, after the same entry. Call it in the same turn, while no
-   * checkpoint runs: the next one writes the whole database anew.
+   * checkpoint runs: the next one is a rewrite.
    */
   onStateReplaced(): void {
-    assert(this.#running === undefined, "nobody reads the state that is replaced");
-    this.#file.stopRetaining();
+    assert(this.#running === undefined, "no checkpoint reads the state that is replaced");
+    this.#parts.file.stopRetaining();
   }
 
-  /** Writes the whole database anew, from the state as it is now; durable once it resolves. Rejects as `openSnapshot`. */
-  async writeAnew(): Promise<void> {
-    const startCount = this.#startCount;
-    await this.#make("defragmentation", () => this.#rewriteNumber <= startCount);
-  }
-
-  /** Gives up the checkpoint that is being written, if any; resolves when nothing is being written any more. */
+  /** Call it once the member's tasks have stopped. Resolves when nothing is being written. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
     // An entry that is half applied when the member fails stays so.
-    this.#parts.replica.dropCaptures(stopped());
-    await this.#running?.catch(() => {});
-  }
-
-  #letCompact(): void {
-    this.#file.stopRetaining();
-    this.#parts.onReleased();
+    this.#parts.replica.dropCaptures(this.#parts.tasks.signal.reason);
+    await this.#running;
   }
 
   /**
-   * Writes the database when the member has stopped: whoever opens the file then finds all that was applied. To be called
-   * after `stop`, when no entry is half applied and none will be. Gives up at `endMs`: the next start has the log.
+   * Writes the database when the member has stopped, so that the file has all that was applied. Call it after `stop`, when
+   * no entry is half applied and none will be. Gives up at `endMs`: the next start has the WAL.
    */
   async saveLast(endMs: number): Promise<void> {
-    const { options, replica } = this.#parts;
-    const { clock, log } = options;
-    const startMs = clock.monotonicMs();
-    if (replica.appliedIndex === this.#file.state.index) return;
+    const { options: { log }, replica, file } = this.#parts;
+    const startMs = this.#nowMs;
+    if (replica.appliedIndex === file.state.index) return;
     const capture = this.#take();
     try {
       const written = await this.#writer.writeLast(capture, endMs);
       log.info("saved the database at shutdown", {
-        "applied-index": this.#file.state.index,
+        "applied-index": file.state.index,
         "written-bytes": written.size,
-        "took": formatDuration(clock.monotonicMs() - startMs),
+        "took": formatDuration(this.#nowMs - startMs),
       });
     } catch (error) {
       const message = "cannot save the database at shutdown; no data is lost, the next start replays the WAL";
@@ -312,117 +232,175 @@ export class Checkpointer {
     }
   }
 
-  get #isBusy(): boolean {
-    return this.#running !== undefined || this.#parts.replica.phase === "installing";
+  get #nowMs(): number {
+    return this.#parts.options.clock.monotonicMs();
   }
 
-  /** Resolves when what makes it busy is over. Others wait too: whoever goes on looks again, and then does not wait. */
-  async #rest(): Promise<void> {
-    if (this.#running !== undefined) await this.#running.catch(() => {});
-    else await this.#parts.replica.whenInstalled;
-  }
-
-  /** Makes a checkpoint that somebody waits for. If a snapshot from the leader comes in between, it is made of that state. */
-  async #make(cause: Cause, isNeeded: () => boolean): Promise<void> {
-    for (;;) {
-      while (this.#isBusy) await this.#rest();
-      this.#checkGoesOn();
-      if (!isNeeded()) return;
-      try {
-        return await this.#start(cause);
-      } catch (error) {
-        const isPutOff = error instanceof RewritePutOff;
-        if (isPutOff && cause === "defragmentation") throw error.cause;
-        if (!isPutOff && !(error instanceof StateReplaced)) throw error;
-      }
+  #considerStarting(nowMs: number): void {
+    const { file, space, replica, onReleased } = this.#parts;
+    this.#resolveRequests();
+    let cause = this.#requests.at(0)?.cause;
+    const isMeasuring = nowMs >= this.#measureAtMs;
+    if (isMeasuring) {
+      this.#measureAtMs = nowMs + PAUSE_MS;
+      void space.measure();
     }
+    if (cause === undefined && nowMs < this.#retryAtMs) {
+      // The compaction may be what frees space. But it forces a rewrite, for which a large file may have none.
+      if (!file.isCompactionHeld || file.isLarge) return;
+      file.stopRetaining();
+      return onReleased();
+    }
+    cause ??= this.#schedule.dueCause(nowMs, file.isCompactionHeld);
+    // A compaction or a fuller disk can make a rewrite due although the file lacks nothing.
+    const mayShrink = isMeasuring && replica.appliedIndex > this.#rewritten.index;
+    if (mayShrink && this.#writer.wantsRewrite({ ...space.sizes, pendingSize: 0 })) cause ??= "due";
+    if (cause === undefined) return;
+    const mayWait = cause !== "snapshot" && nowMs < this.#rewritten.atMs + PATIENCE_MS && !this.#schedule.hasManyValues;
+    if (mayWait && this.#writer.awaitsSpace(cause === "defragmentation")) return;
+    this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
   }
 
-  #checkGoesOn(): void {
-    if (this.#isStopped) throw stopped();
-    if (this.#parts.replica.isBroken) throw new StateBroken();
-  }
-
-  #start(cause: Cause): Promise<void> {
-    assert(this.#running === undefined, "one checkpoint at a time");
-    const running = this.#checkpoint(cause).finally(() => {
-      this.#running = undefined;
-      this.consider(this.#parts.options.clock.monotonicMs());
+  #considerPassing(nowMs: number): void {
+    this.#resolveRequests();
+    const isRequested = this.#requests.some(({ index }) => index > this.#parts.file.state.index);
+    if (!isRequested && nowMs < this.#retryAtMs) return;
+    // The rewrite holds back compactions, so no checkpoint would help them.
+    const cause = isRequested ? "snapshot" : this.#schedule.dueCause(nowMs, false);
+    if (cause === undefined) return;
+    this.#passing = this.#guard(cause, this.#save(cause, (capture) => this.#writer.append(capture)), () => {
+      this.#passing = undefined;
+      this.#passAtMs = Math.max(this.#passAtMs, this.#nowMs + Math.max(REWRITE_STRETCH_MS, this.#nowMs - nowMs));
+      if (this.#mayPass && this.#parts.replica.phase !== "installing") this.#resolveRequests();
     });
-    this.#running = running;
-    return running;
   }
 
-  async #checkpoint(cause: Cause): Promise<void> {
-    const number = ++this.#startCount;
+  /** The quota yields when memory is short: the alternative is to refuse writes. */
+  get #mayPass(): boolean {
+    const { file, space: { sizes } } = this.#parts;
+    return file.canAppend && fitsBesideRewrite(sizes) && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
+  }
+
+  #request<Result>(cause: Cause, index: number, finish: () => Result): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#parts.tasks.throwIfStopped();
+      this.#requests.push({ cause, index, startCount: this.#startCount, resolve: () => resolve(finish()), reject });
+      this.consider(this.#nowMs);
+    });
+  }
+
+  #resolveRequests(): void {
+    if (this.#requests.length === 0) return;
+    const { file, directory: { database }, replica: { keyspace: { quota } } } = this.#parts;
+    this.#requests = this.#requests.filter(({ cause, index, startCount, resolve }) => {
+      // A snapshot above the quota would raise NOSPACE on etcd, so the next checkpoint gets the chance to shrink the file.
+      const isDone = cause === "defragmentation" ? this.#rewritten.number > startCount : database.state !== undefined &&
+        file.state.index >= index && (database.size < quota.limit || this.#doneNumber > startCount);
+      if (isDone) resolve();
+      return !isDone;
+    });
+  }
+
+  #reject(isAffected: (request: Request) => boolean, error: unknown): void {
+    for (const { reject } of this.#requests.filter(isAffected)) reject(error);
+    this.#requests = this.#requests.filter((request) => !isAffected(request));
+  }
+
+  /** Handles the end of a checkpoint. Requests outlast one that a snapshot from the leader has interrupted. */
+  async #guard(cause: Cause, checkpoint: Promise<unknown>, onEnd: () => void): Promise<void> {
+    const served = new Set(this.#requests.filter((request) => request.cause === cause));
     try {
-      const write = cause === "defragmentation"
-        ? (capture: Capture) => this.#writer.rewrite(capture)
-        : await this.#writer.choose();
-      await this.#save(cause, async (capture) => {
-        const saved = await write(capture);
-        if (saved.isRewrite) this.#rewriteNumber = number;
-        return saved;
-      });
+      await checkpoint;
+      this.#backoff.reset();
+      this.#retryAtMs = 0;
     } catch (error) {
-      if (!(error instanceof WriteGivenUp)) this.#tellFailure(error as Error);
-      throw error;
+      const isPutOff = error instanceof RewritePutOff;
+      if (isPutOff ? cause === "defragmentation" : !(error instanceof StateReplaced)) {
+        this.#reject((request) => served.has(request), isPutOff ? error.cause : error);
+      }
+      if (!(error instanceof WriteGivenUp)) this.#logFailure(error as Error);
     }
+    onEnd();
+    this.consider(this.#nowMs);
+  }
+
+  async #checkpoint(cause: Cause, number: number): Promise<void> {
+    this.#schedule.isHurried = false;
+    const isRewrite = await this.#writer.prepare(cause === "defragmentation");
+    // A compaction may have passed over rows that the file lacks while the capture waited.
+    const write = (capture: Capture): Promise<Saved> =>
+      isRewrite || !this.#parts.file.canAppend ? this.#rewrite(capture) : this.#writer.append(capture);
+    const saved = await this.#save(cause, write);
+    this.#doneNumber = number;
+    if (saved.isRewrite) this.#rewritten = { number, index: saved.capture.state.index, atMs: this.#nowMs };
+  }
+
+  #rewrite(first: Capture): Promise<Saved> {
+    const { replica } = this.#parts;
+    const startMs = this.#nowMs;
+    let round = 0;
+    this.#passAtMs = startMs + REWRITE_STRETCH_MS;
+    return this.#writer.rewrite(first, {
+      priority: (): Priority => {
+        if (this.#passAtMs === Infinity || !this.#mayPass) return "blocking";
+        const isAwaited = this.#schedule.isHurried || this.#nowMs - startMs >= PATIENCE_MS;
+        return round > 1 || (isAwaited && replica.keyspace.store.isCompacting) ? "urgent" : "background";
+      },
+      passing: () => this.#passing,
+      stopPassing: async () => {
+        this.#passAtMs = Infinity;
+        await this.#passing;
+      },
+      catchUp: async () => {
+        const capture = await replica.capture(() => this.#take());
+        // The first one's pin is lower.
+        capture.pin.release();
+        if (++round < CATCH_UP_ROUNDS_MAX) this.#passAtMs = this.#nowMs + REWRITE_STRETCH_MS;
+        return capture;
+      },
+    });
   }
 
   /** The steps of one checkpoint, with `write` as the second. */
-  async #save(cause: Cause, write: (capture: Capture) => Promise<Saved>): Promise<void> {
-    const { log, clock } = this.#parts.options;
-    const startMs = clock.monotonicMs();
+  async #save(cause: Cause, write: (capture: Capture) => Promise<Saved>): Promise<Saved> {
+    const { options: { log }, file, saveSnapshot, recordSnapshot, onReleased } = this.#parts;
+    const startMs = this.#nowMs;
     const first = await this.#capture(cause);
-    const { capture, size, isRewrite } = await write(first).finally(() => this.#release(first));
-    const nowMs = clock.monotonicMs();
-    this.#refresh.onWritten(nowMs, capture.logSize, cause === "refresh" && !isRewrite ? nowMs - startMs : undefined);
+    const saved = await write(first).finally(() => {
+      first.pin.release();
+      onReleased();
+    });
+    const { capture: { state: { index, term, confState }, v2Store, logSize }, size, isRewrite } = saved;
+    const refreshMs = cause === "refresh" && !isRewrite ? this.#nowMs - startMs : undefined;
+    this.#schedule.onWritten(this.#nowMs, logSize, refreshMs);
     if (cause === "refresh") {
-      this.#failureCount = this.#retryAtMs = 0;
       log.debug("refreshed the database file", { "written-bytes": size });
-      return;
+      return saved;
     }
-    await this.#record(capture);
-    this.#tookMs = clock.monotonicMs() - startMs;
-    this.#sinceMs = startMs;
-    this.#sinceLogSize = capture.logSize;
-    this.#failureCount = this.#retryAtMs = 0;
+    await saveSnapshot({ index, term, confState, data: v2Store });
+    await recordSnapshot({ index, term, confState });
+    file.onRecorded(index);
+    this.#schedule.onRecorded(startMs, logSize, this.#nowMs - startMs);
     log.info("saved snapshot to disk", {
-      "snapshot-index": capture.state.index,
+      "snapshot-index": index,
       "written-bytes": size,
       "rewritten": isRewrite,
-      "took": formatDuration(this.#tookMs),
+      "took": formatDuration(this.#nowMs - startMs),
     });
     await this.purge();
-  }
-
-  /** Appends a checkpoint to the old file in the middle of a rewrite, if one is due or awaited. */
-  #interrupt(nowMs: number): Promise<void> | undefined {
-    // The rewrite holds back compactions, so no checkpoint would help them.
-    const cause = this.#snapshotWaits.size > 0 ? "snapshot" : this.#dueCause(nowMs, false);
-    if (cause === undefined) return undefined;
-    const isHurried = this.#isHurried;
-    return this.#save(cause, (capture) => this.#writer.append(capture)).then(() => {
-      this.#isHurried ||= isHurried;
-      for (const wait of this.#snapshotWaits) wait();
-    });
-  }
-
-  #release({ pin }: Capture): void {
-    pin.release();
-    this.#parts.onReleased();
+    return saved;
   }
 
   #capture(cause: Cause): Promise<Capture> {
-    const { options, memberId, replica } = this.#parts;
+    const { options, tasks, memberId, replica, file } = this.#parts;
+    tasks.throwIfStopped();
     return replica.capture(() => {
       const capture = this.#take();
       if (cause === "refresh") return capture;
       options.log.info("triggering snapshot", {
         "local-member-id": idText(memberId),
         "local-member-applied-index": capture.state.index,
-        "local-member-snapshot-index": this.#file.state.recordedIndex,
+        "local-member-snapshot-index": file.state.recordedIndex,
         "local-member-snapshot-count": options.snapshotCount,
         "snapshot-forced": cause !== "due",
       });
@@ -433,32 +411,22 @@ export class Checkpointer {
   /** The state as it is between two entries. */
   #take(): Capture {
     const { replica: { keyspace, membership, applied }, confState, wal } = this.#parts;
-    this.#isHurried = false;
     const state = captureState({ keyspace, membership, confState: confState(), ...applied });
     const pin = keyspace.store.pin(Math.max(state.compactRevision, 1));
-    return { state, v2Store: encodeV2Store(membership), pin, logSize: wal.writtenSize };
+    const addedSize = addedSizeOf(keyspace.store);
+    return { state, v2Store: encodeV2Store(membership), pin, logSize: wal.writtenSize, addedSize };
   }
 
-  async #record({ state, v2Store }: Capture): Promise<void> {
-    const { saveSnapshot, recordSnapshot } = this.#parts;
-    const { index, term, confState } = state;
-    await saveSnapshot({ index, term, confState, data: v2Store });
-    await recordSnapshot({ index, term, confState });
-    this.#file.onRecorded(index);
+  #logFailure(error: Error): void {
+    const waitMs = this.#backoff.next();
+    this.#retryAtMs = this.#nowMs + waitMs;
+    this.#parts.options.log.error(
+      "cannot write a checkpoint; no data is lost, but the WAL grows and a restart takes longer",
+      {
+        "error": error.message,
+        "advice": "free space on the disk of the data directory, or check the disk",
+        "retry-in": formatDuration(waitMs),
+      },
+    );
   }
-
-  #tellFailure(error: Error): void {
-    const { log, clock } = this.#parts.options;
-    const waitMs = Math.min(CHECKPOINT_RETRY_MS * 2 ** this.#failureCount++, CHECKPOINT_RETRY_MS_MAX);
-    this.#retryAtMs = clock.monotonicMs() + waitMs;
-    log.error("cannot write a checkpoint; no data is lost, but the WAL grows and a restart takes longer", {
-      "error": error.message,
-      "advice": "free space on the disk of the data directory, or check the disk",
-      "retry-in": formatDuration(waitMs),
-    });
-  }
-}
-
-function stopped(): WriteGivenUp {
-  return new WriteGivenUp("the member is being stopped");
 }

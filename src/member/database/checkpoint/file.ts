@@ -13,11 +13,9 @@ import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
 import type { Pin, Places } from "../../../state/mvcc/mod.ts";
 import { areaSizeOf, type BoltDatabase } from "../../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../../storage/database.ts";
-import { usableSpace } from "../../../storage/free_space.ts";
 import type { MemberOptions, Replica } from "../../core/mod.ts";
 import { type CapturedState, KeyBucket, otherBuckets } from "../buckets.ts";
-import { type FileSizes, freshSize, isRewriteDue } from "./policy.ts";
-import type { CheckpointState } from "./state.ts";
+import { addedSizeOf, type CheckpointState } from "./state.ts";
 import { LeaseRows } from "../lease_rows.ts";
 import type { Eviction } from "../eviction.ts";
 
@@ -25,12 +23,10 @@ import type { Eviction } from "../eviction.ts";
 export const LARGE_FILE_SIZE = 64 * 1024 * 1024;
 /** Bytes of a lease in the database, about. */
 export const LEASE_SIZE = 48;
-/** Our pages take at most this many times the bytes of their rows. */
-const PAGE_OVERHEAD_MAX = 1.5;
-/** A file that is this many times as large as needed is rewritten early if the new one ... */
-const EARLY_GROWTH = 1.5;
-/** ... still fits on the disk, but not this many times. Later there would be no space for it. */
-const EARLY_SPACE = 1.25;
+/** Our pages take at most this many times the bytes of their rows (bolt/tree.ts). */
+const PAGE_OVERHEAD_MAX = 1.17;
+/** Bytes that the small buckets are taken to have, at most. */
+const SMALL_BUCKETS_SIZE = 64 * 1024;
 
 export interface Capture {
   readonly state: CapturedState;
@@ -39,6 +35,7 @@ export interface Capture {
   readonly pin: Pin;
   /** Bytes written to the log when it was taken. */
   readonly logSize: number;
+  readonly addedSize: number;
 }
 
 /** A database file that holds a captured state. */
@@ -64,6 +61,8 @@ export class CheckpointFile {
   #state: CheckpointState;
   /** Keeps in the store what the file lacks; undefined: some of it is gone, and the file has to be rewritten. */
   #retained: Pin | undefined;
+  /** This process has rewritten the file. Another one may count free pages as live. */
+  #isPacked = false;
 
   constructor(parts: CheckpointFileParts) {
     this.#parts = parts;
@@ -93,14 +92,23 @@ export class CheckpointFile {
     return this.#parts.database.isSealable && this.#retained?.isValid === true;
   }
 
-  /** Bytes of the file if it were rewritten, about. */
-  get freshSize(): number {
-    return freshSize(this.#sizes(), this.#parts.replica.keyspace.store.storedSize);
+  /** Bytes that an append would add, about. */
+  get pendingSize(): number {
+    const { store } = this.#parts.replica.keyspace;
+    const rowsSize = Math.min(store.storedSize, addedSizeOf(store) - this.#state.addedSize);
+    return Math.max(0, rowsSize) + this.#leasesSize + this.checksumsSize;
   }
 
-  /** Whether so much of the file is dead that it is better rewritten than appended to. */
-  get isRewriteDue(): boolean {
-    return isRewriteDue(this.#sizes(), this.#parts.replica.keyspace.store.storedSize);
+  /** Bytes of the file if it were rewritten, about. Pages are never quite full; by how much shows in the file itself. */
+  get freshSize(): number {
+    const { database: { size, state }, replica: { keyspace: { quota: { retainedSize } } } } = this.#parts;
+    const { storedSize } = this.#state;
+    // The two meta pages are no part of any tree.
+    const liveSize = state?.livePages === undefined ? size : (state.livePages + 2) * state.pageSize;
+    const liveSizeMax = PAGE_OVERHEAD_MAX * (storedSize + this.#leasesSize) + SMALL_BUCKETS_SIZE;
+    const overhead = Math.max(0, (this.#isPacked ? liveSize : Math.min(liveSize, liveSizeMax)) - storedSize);
+    const scaled = retainedSize < storedSize ? overhead * retainedSize / storedSize : overhead;
+    return retainedSize + Math.max(scaled, this.#leasesSize);
   }
 
   /** A compaction waits for the file to have what it is going to remove. */
@@ -109,17 +117,9 @@ export class CheckpointFile {
     return this.#retained !== undefined && store.isCompacting && store.compactRevision > this.#state.revision;
   }
 
-  /** Whether a rewrite is worthwhile now, and would soon not fit on the disk. */
-  async isLastChance(): Promise<boolean> {
-    const { options: { disk }, database } = this.#parts;
-    const size = this.freshSize;
-    if (database.size < EARLY_GROWTH * size) return false;
-    const usableSize = await usableSpace(disk, database.path);
-    return usableSize >= size && usableSize < EARLY_SPACE * size;
-  }
-
-  /** The file holds this state now. */
+  /** Another file, which holds this state, has taken its place. */
   takeState(state: CheckpointState): void {
+    this.#isPacked = false;
     this.#state = state;
     this.#retain();
   }
@@ -153,9 +153,9 @@ export class CheckpointFile {
   }
 
   /**
-   * Writes a new file with the state of `first`. `pace.turn` may append to the old file; then `catchUp` is called for a newer
-   * capture, whose pin the caller releases. `onRound` sees each state of the new file before it has the database's name,
-   * and may call `pace.turn`. Returns the capture that the new file holds.
+   * Writes a new file with the state of `first`. If the old file is appended to meanwhile, `catchUp` is called for a
+   * newer capture, whose pin the caller releases. `onRound` sees each state of the new file before it has the database's
+   * name; once it resolves, nothing may be appended until `catchUp`. Returns the capture that the new file holds.
    */
   async rewrite(
     first: Capture,
@@ -192,6 +192,7 @@ export class CheckpointFile {
     try {
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
       this.#onWritten(capture, finished, storedSize);
+      this.#isPacked = true;
       eviction.onWritten(parts[0].places, true, finished);
       return { ...written, capture };
     } finally {
@@ -199,20 +200,11 @@ export class CheckpointFile {
     }
   }
 
-  #onWritten({ state, v2Store }: Capture, finishedCompactRevision: number, storedSize: number): void {
+  #onWritten({ state, v2Store, addedSize }: Capture, finishedCompactRevision: number, storedSize: number): void {
     const { index, term, confState, revision, storageVersion } = state;
-    const { recordedIndex } = this.#state;
-    this.takeState({
-      index,
-      term,
-      confState,
-      v2Store,
-      revision,
-      storageVersion,
-      finishedCompactRevision,
-      storedSize,
-      recordedIndex,
-    });
+    const written = { v2Store, addedSize, finishedCompactRevision, storedSize };
+    this.#state = { ...this.#state, index, term, confState, revision, storageVersion, ...written };
+    this.#retain();
   }
 
   /** Makes the store keep all revisions that the newest state in the file lacks. */
@@ -222,15 +214,8 @@ export class CheckpointFile {
     previous?.release();
   }
 
-  #sizes(): FileSizes {
-    const { database: { size, state }, replica: { keyspace: { lessor } } } = this.#parts;
-    const { storedSize } = this.#state;
-    const livePages = state?.livePages;
-    // The two meta pages are no part of any tree.
-    const liveSize = livePages === undefined ? size : (livePages + 2) * state!.pageSize;
-    // A sealed file counts its free pages as live.
-    const liveSizeMax = PAGE_OVERHEAD_MAX * (storedSize + lessor.leaseCount * LEASE_SIZE) + LARGE_FILE_SIZE;
-    return { size, liveSize: Math.min(liveSize, liveSizeMax), storedSize };
+  get #leasesSize(): number {
+    return this.#parts.replica.keyspace.lessor.leaseCount * LEASE_SIZE;
   }
 }
 

@@ -1,72 +1,73 @@
 /**
- * When a checkpoint is due, and whether it appends or rewrites. Together the rules bound what is written, whatever the
- * size of the data: the log once, each revision once more by appending, and a rewrite of what lives only after as much
- * has died, so at most once again; the small buckets, written whole each time, only after the log has grown by as much.
+ * How large the database file may grow. Appending leaves compacted rows in it, and only a rewrite frees them. It is due at
+ * the first of three limits:
+ *
+ *   twice the new file    so that a rewrite copies no more than has died since the last one
+ *   90% of the quota      because etcd counts the file. Above QUOTA_COMPATIBLE_RATIO this limit grows with the data.
+ *   half the capacity     so that the new file always fits beside the old one
+ *
+ * The nearer the data is to the last two, the more often it is copied: up to 16 times for what has died.
  */
 
-import { CHECKPOINT_INTERVAL_MS, CHECKPOINT_LOG_SIZE_MAX } from "./limits.ts";
+import { DISK_SIZE_FACTOR, QUOTA_COMPATIBLE_RATIO } from "../../../base/thresholds.ts";
 
-/**
- * One is made at once for a compaction that waits for it, but not before this many times as long as the last one took, or
- * the time above.
- */
-const CHECKPOINT_PAUSE = 10;
-/** The database is written anew when it is this many times as large as it would be then ... */
-const CHECKPOINT_FILE_GROWTH_MAX = 2;
-/** ... and some bytes larger: small files are not worth the trouble. */
-const CHECKPOINT_DEAD_SIZE_MIN = 1 << 20;
+/** The rest of the quota takes the checkpoints that pass the rewrite. */
+const QUOTA_SHARE = 0.9;
+/** A rewrite has to free this share of what it writes, unless it is the last one that fits. */
+const DEAD_SHARE_MIN = 1 / 16;
+/** Dead bytes that are not worth a rewrite. Near the quota or the capacity, DEAD_SHARE_MIN of them are. */
+const DEAD_SIZE_MIN = 1 << 20;
+/** Estimated sizes may be too low by this factor. */
+export const MARGIN = 1.05;
 
-/** Changes since the last checkpoint. */
-export interface Growth {
-  /** Entries applied. */
-  readonly entryCount: number;
-  /** Bytes written to the log. */
-  readonly logSize: number;
-  readonly ageMs: number;
-  /** A compaction waits for the database to have what it is going to remove. */
-  readonly isCompactionHeld: boolean;
-}
-
-export interface DueOptions {
-  readonly snapshotCount: number;
-  /** Bytes of log that are worth a checkpoint. */
-  readonly logSize: number;
-  /** Bytes of the buckets that each checkpoint writes whole. */
-  readonly wholeSize: number;
-  /** How long the last checkpoint took. */
-  readonly tookMs: number;
-}
-
-export function isCheckpointDue(growth: Growth, options: DueOptions): boolean {
-  const { entryCount, logSize, ageMs, isCompactionHeld } = growth;
-  if (entryCount === 0) return false;
-  // However often somebody compacts, the disk has most of its time for other things.
-  if (isCompactionHeld && ageMs >= Math.min(CHECKPOINT_PAUSE * options.tookMs, CHECKPOINT_INTERVAL_MS)) return true;
-  if (logSize >= Math.max(CHECKPOINT_LOG_SIZE_MAX, options.wholeSize)) return true;
-  if (entryCount < options.snapshotCount) return false;
-  return logSize >= Math.max(options.logSize, options.wholeSize) || ageMs >= CHECKPOINT_INTERVAL_MS;
-}
-
-/** Known and estimated sizes of a database file. */
+/** Bytes. */
 export interface FileSizes {
-  /** Bytes of the file. */
   readonly size: number;
-  /** Bytes of it in pages that hold its state; the whole file where that is not known. */
-  readonly liveSize: number;
-  /** Bytes of the revisions in it, as `Store.storedSize` counts them, those removed since among them. */
-  readonly storedSize: number;
+  /** What an append would add, about. */
+  readonly pendingSize: number;
+  /** The file after a rewrite, about. */
+  readonly freshSize: number;
+  /** What counts against the quota. */
+  readonly usedSize: number;
+  readonly quotaSize: number;
+  /** What database files can take on their disk: its free space, the present files, and the index file. */
+  readonly capacity: number;
+  /** See storage/free_space.ts. */
+  readonly reserveSize: number;
 }
 
-/** Bytes that a file written anew would take, about, when the store holds `storedSize` bytes of revisions. */
-export function freshSize(file: FileSizes, storedSize: number): number {
-  // Pages are never quite full; by how much shows in the file itself.
-  const overhead = Math.max(0, file.liveSize - file.storedSize);
-  return storedSize + (file.storedSize === 0 ? overhead : overhead * Math.min(1, storedSize / file.storedSize));
+export function isRewriteDue(sizes: FileSizes): boolean {
+  const { size, pendingSize, freshSize, usedSize, quotaSize, capacity } = sizes;
+  const grownSize = size + pendingSize;
+  const deadSize = grownSize - freshSize;
+  if (deadSize > freshSize + DEAD_SIZE_MIN) return true;
+  if (deadSize < DEAD_SHARE_MIN * DEAD_SIZE_MIN) return false;
+  if (grownSize + MARGIN * freshSize > capacity) return true;
+  const allowedSize = Math.max(quotaSize, usedSize / QUOTA_COMPATIBLE_RATIO);
+  return deadSize >= DEAD_SHARE_MIN * freshSize && isNearLimit({ ...sizes, quotaSize: allowedSize });
 }
 
-/** Whether a file is to be written anew rather than appended to. */
-export function isRewriteDue(file: FileSizes, storedSize: number): boolean {
-  const fresh = freshSize(file, storedSize);
-  const appended = Math.max(0, storedSize - file.storedSize);
-  return file.size + appended > CHECKPOINT_FILE_GROWTH_MAX * fresh + CHECKPOINT_DEAD_SIZE_MIN;
+export function isNearLimit({ size, pendingSize, quotaSize, capacity }: FileSizes): boolean {
+  return size + pendingSize > Math.min(QUOTA_SHARE * quotaSize, capacity / 2);
+}
+
+/** Whether an append would take the file beyond the quota, although the data allows it to stay below. */
+export function exceedsQuota({ size, pendingSize, usedSize, quotaSize }: FileSizes): boolean {
+  return usedSize < QUOTA_COMPATIBLE_RATIO * quotaSize && MARGIN * (size + pendingSize) > quotaSize;
+}
+
+/** Whether an append leaves the space that a running rewrite needs. */
+export function fitsBesideRewrite({ size, pendingSize, freshSize, capacity }: FileSizes): boolean {
+  return size + MARGIN * (pendingSize + freshSize) <= capacity;
+}
+
+/** The capacity with which this much data can be updated indefinitely. */
+export function neededCapacity({ size, freshSize, usedSize, reserveSize }: FileSizes): number {
+  return Math.max(DISK_SIZE_FACTOR * usedSize, size + Math.max(freshSize, reserveSize));
+}
+
+/** Whether the next checkpoint would take from the reserve, and rewrites cannot be relied on to give it back. */
+export function isFull({ size, pendingSize, freshSize, usedSize, capacity, reserveSize }: FileSizes): boolean {
+  return size + pendingSize + reserveSize > capacity &&
+    capacity < Math.max(DISK_SIZE_FACTOR * usedSize, size + freshSize);
 }

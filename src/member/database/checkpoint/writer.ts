@@ -1,18 +1,22 @@
 /** Chooses how a checkpoint gets into the database file: appended, appended after sealing, or by a rewrite. */
 
-import { Scheduler } from "../../../transport/admission/mod.ts";
 import { formatDuration } from "../../../base/duration.ts";
+import type { TaskGroup } from "../../../io/tasks.ts";
 import type { DataDirectory } from "../../../storage/data_directory.ts";
-import { type Database, WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
+import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
-import { type MemberOptions, ProgressLog, type Replica, StateReplaced } from "../../core/mod.ts";
-import type { BackPressure } from "./back_pressure.ts";
-import type { Capture, CheckpointFile } from "./file.ts";
+import { Scheduler } from "../../../transport/admission/mod.ts";
+import { type MemberOptions, ProgressLog, type Replica, StateBroken, StateReplaced } from "../../core/mod.ts";
 import { IndexWriter } from "../index_writer.ts";
-import { type RewriteLinks, RewritePace } from "./rewrite_pace.ts";
+import type { DatabaseSpace } from "./space.ts";
+import type { Capture, CheckpointFile } from "./file.ts";
+import type { Priority } from "./pace.ts";
+import { exceedsQuota, type FileSizes, isNearLimit, isRewriteDue } from "./policy.ts";
+import type { WritePressure } from "./pressure.ts";
 
-/** A rewrite that found no space is not tried again for this long, unless a client requests it. */
-export const REWRITE_RETRY_MS = 60_000;
+/** A rewrite that found no space is tried again after this long, or as soon as it lacks this share of its size less. */
+const REWRITE_RETRY_MS = 60_000;
+const REWRITE_RETRY_SHARE = 1 / 32;
 
 /** What was written, and the capture that the file holds then. */
 export type Saved = Written & { readonly capture: Capture };
@@ -20,112 +24,159 @@ export type Saved = Written & { readonly capture: Capture };
 /** The disk has no space for a rewrite; the next checkpoint appends. Its cause is the DiskError. */
 export class RewritePutOff extends WriteGivenUp {}
 
-export interface CheckpointWriterParts extends Omit<RewriteLinks, "canAppend"> {
+/** How a rewrite shares the old file with the checkpoints that pass it. */
+export interface RewriteLinks {
+  priority(): Priority;
+  /** The checkpoint that is being appended, if any. It never rejects. */
+  passing(): Promise<void> | undefined;
+  /** Resolves when no checkpoint is being appended. None begins until `catchUp`. */
+  stopPassing(): Promise<void>;
+  /** Captures the state for the next round. */
+  catchUp(): Promise<Capture>;
+}
+
+export interface CheckpointWriterParts {
   readonly options: MemberOptions;
+  readonly tasks: TaskGroup;
   readonly replica: Replica;
   readonly directory: DataDirectory;
-  readonly database: Database;
   readonly file: CheckpointFile;
-  readonly backPressure: BackPressure;
-  /** Captures the state; call it between two entries. */
-  readonly take: () => Capture;
-  /** Throws if the member is being stopped. */
-  readonly checkGoesOn: () => void;
+  readonly space: DatabaseSpace;
+  readonly pressure: WritePressure;
 }
 
 export class CheckpointWriter {
   readonly #parts: CheckpointWriterParts;
   readonly #index: IndexWriter;
-  #rewriteAtMs = 0;
+  #putOff = { untilMs: 0, spareSize: 0 };
 
   constructor(parts: CheckpointWriterParts) {
     this.#parts = parts;
     this.#index = new IndexWriter(parts.options, parts.directory);
   }
 
-  /** Does what comes before the capture, and returns what writes it. That rejects with RewritePutOff, too. */
-  async choose(): Promise<(capture: Capture) => Promise<Saved>> {
-    const { options: { clock }, file } = this.#parts;
-    const mayRewrite = clock.monotonicMs() >= this.#rewriteAtMs;
-    if (file.canSeal && (file.isLarge || !mayRewrite)) await this.#seal(this.#pace(undefined));
-    const isLastChance = mayRewrite && file.isLarge && await file.isLastChance();
-    return (capture) => {
-      const isRewrite = !file.canAppend || isLastChance || (mayRewrite && file.isRewriteDue);
-      return isRewrite ? this.rewrite(capture) : this.append(capture);
-    };
+  /** Whether a rewrite is due and may fit. Only its plan tells exactly. */
+  wantsRewrite(sizes: FileSizes = this.#parts.space.sizes): boolean {
+    const { clock } = this.#parts.options;
+    const { untilMs, spareSize } = this.#putOff;
+    const mayFit = spareSizeOf(sizes) > (clock.monotonicMs() < untilMs ? spareSize : 0);
+    return mayFit && isRewriteDue(sizes);
   }
 
-  async append(capture: Capture): Promise<Saved> {
+  /** Whether the next write lacks space that a replaced file is about to free. */
+  awaitsSpace(mustRewrite: boolean): boolean {
+    const { directory: { database: { replacedSize } }, space } = this.#parts;
+    if (replacedSize === 0) return false;
+    const { size, pendingSize, freshSize, capacity } = space.sizes;
+    return size + replacedSize + (mustRewrite || this.wantsRewrite() ? freshSize : pendingSize) > capacity;
+  }
+
+  /** Does what comes before the capture. True: the checkpoint is a rewrite. */
+  async prepare(mustRewrite: boolean): Promise<boolean> {
+    const { replica, file, space } = this.#parts;
+    const pace = this.#pace(undefined);
+    await space.measure();
+    // What a running compaction frees is worth waiting for only near a limit.
+    while (isNearLimit(space.sizes) && !replica.keyspace.quota.measure()) {
+      await pace.turn();
+      pace.check();
+    }
+    const isPutOff = this.#parts.options.clock.monotonicMs() < this.#putOff.untilMs;
+    if (!mustRewrite && file.canSeal && (file.isLarge || isPutOff)) await this.#seal(pace);
+    const isRewrite = mustRewrite || !file.canAppend || this.wantsRewrite();
+    await space.makeSpace(isRewrite ? file.freshSize : file.pendingSize);
+    return isRewrite;
+  }
+
+  append(capture: Capture): Promise<Saved> {
+    const { file, pressure } = this.#parts;
     const pace = this.#pace(capture);
-    const { file, backPressure } = this.#parts;
-    backPressure.onBegin(capture.logSize);
-    const written = await file.append(capture, {
-      ...pace,
-      onProgress: (size) => backPressure.onProgress(size),
-      isGentle: () => backPressure.isRelaxed,
-    }).finally(() => backPressure.onEnd());
-    await this.#updateIndex(capture, pace);
-    return { ...written, capture };
+    return pressure.copy(pace, () => "blocking", async (copy) => {
+      copy.begin(capture.logSize);
+      const written = await file.append(capture, copy);
+      // With small values the index is a third of the work, so writes still wait.
+      await this.#updateIndex(capture, {
+        ...pace,
+        turn: () => (copy.onProgress(written.size, written.size), pace.turn()),
+      });
+      return { ...written, capture };
+    });
   }
 
-  async rewrite(first: Capture): Promise<Saved> {
-    const saved = await this.#rewrite(first).catch(async (error) => {
+  /** Rejects with RewritePutOff, too. */
+  async rewrite(first: Capture, links: RewriteLinks): Promise<Saved> {
+    const saved = await this.#rewrite(first, links).catch(async (error) => {
+      await links.stopPassing();
       await this.#index.discardPrepared();
-      throw error;
+      throw isDiskFull(error) ? this.#putRewriteOff(error) : error;
     });
+    this.#putOff.untilMs = 0;
     await this.#index.adoptPrepared();
     await this.#updateIndex(saved.capture, this.#pace(first));
     return saved;
   }
 
-  async #rewrite(first: Capture): Promise<Saved> {
-    const { options, replica, file, take } = this.#parts;
-    const links = { ...this.#parts, canAppend: () => file.canAppend };
-    const pace = new RewritePace(options, replica, this.#pace(first), links);
-    try {
-      return await file.rewrite(first, pace, async () => {
-        pace.onCatchUp();
-        const capture = await replica.capture(take);
-        // The first one's pin is lower.
-        capture.pin.release();
-        return capture;
-      }, (written) => this.#index.prepare(replica.keyspace.store, written, pace));
-    } catch (error) {
-      if (!isDiskFull(error) || !(file.canAppend || file.canSeal)) throw error;
-      this.#rewriteAtMs = options.clock.monotonicMs() + REWRITE_RETRY_MS;
-      options.log.warn("put off rewriting the database, because disk space is low; checkpoints append to it instead", {
-        "error": error.message,
-        "advice": "free space on the disk of the data directory; a rewrite needs as much as the retained data takes",
-        "retry-in": formatDuration(REWRITE_RETRY_MS),
-      });
-      throw new RewritePutOff("the rewrite was put off", { cause: error });
-    }
-  }
-
-  /** Writes the state of a member that has stopped, in the fastest way. Gives up at `endMs`. */
+  /** Writes the state of a member that has stopped, in the fastest way that etcd can use. Gives up at `endMs`. */
   async writeLast(capture: Capture, endMs: number): Promise<Written> {
-    const { options: { clock }, file } = this.#parts;
+    const { options: { clock }, file, space } = this.#parts;
     const check = (): void => {
       if (clock.monotonicMs() >= endMs) throw new WriteGivenUp("it takes too long");
     };
     const pace = { turn: () => this.#turn(), check };
     if (file.canSeal && file.isLarge) await this.#seal(pace);
-    const written = file.canAppend
+    const written = file.canAppend && !(exceedsQuota(space.sizes) && this.wantsRewrite())
       ? await file.append(capture, pace)
       : await file.rewrite(capture, pace, async () => capture);
     await this.#updateIndex(capture, pace);
     return written;
   }
 
+  #rewrite(first: Capture, links: RewriteLinks): Promise<Saved> {
+    const { options, replica, file, pressure } = this.#parts;
+    const message = "still rewriting the database";
+    let progress = new ProgressLog(options, message);
+    let round = 0;
+    const pace: WritePace = {
+      ...this.#pace(first),
+      turn: () => links.passing() ?? this.#turn(),
+      onProgress: (size, totalSize) => progress.update(size, totalSize),
+    };
+    return pressure.copy(pace, links.priority, (copy) => {
+      copy.begin(first.logSize);
+      return file.rewrite(first, copy, async () => {
+        const capture = await links.catchUp();
+        progress = new ProgressLog(options, message, { "catch-up": ++round });
+        copy.begin(capture.logSize);
+        return capture;
+      }, async (written) => {
+        await this.#index.prepare(replica.keyspace.store, written, copy);
+        await links.stopPassing();
+      });
+    });
+  }
+
+  #putRewriteOff(error: Error): Error {
+    const { options: { clock, log }, file, space: { sizes } } = this.#parts;
+    if (!file.canAppend && !file.canSeal) return error;
+    const spareSize = Math.max(0, spareSizeOf(sizes)) + REWRITE_RETRY_SHARE * sizes.freshSize;
+    this.#putOff = { untilMs: clock.monotonicMs() + REWRITE_RETRY_MS, spareSize };
+    log.warn("put off rewriting the database, because disk space is low; checkpoints append to it instead", {
+      "error": error.message,
+      "advice": "free space on the disk of the data directory; a rewrite needs as much as the retained data takes",
+      "retry-in": formatDuration(REWRITE_RETRY_MS),
+    });
+    return new RewritePutOff("the rewrite was put off", { cause: error });
+  }
+
   #updateIndex({ state }: Capture, pace: WritePace): Promise<void> {
-    const { replica: { keyspace: { store } }, database, file } = this.#parts;
+    const { replica: { keyspace: { store } }, directory: { database }, file } = this.#parts;
     const { storedSize, finishedCompactRevision } = file.state;
     const written = { database: database.state!, state, places: store.places, storedSize, finishedCompactRevision };
     return this.#index.update(store, written, pace);
   }
 
   async #seal(pace: WritePace): Promise<void> {
-    const { options, database } = this.#parts;
+    const { options, directory: { database } } = this.#parts;
     const startMs = options.clock.monotonicMs();
     const progress = new ProgressLog(options, "still computing checksums of the database");
     await database.seal({ ...pace, onProgress: (size, totalSize) => progress.update(size, totalSize) });
@@ -140,15 +191,22 @@ export class CheckpointWriter {
   }
 
   #pace(capture: Capture | undefined): WritePace {
+    const { tasks, replica } = this.#parts;
     return {
       turn: () => this.#turn(),
       check: () => {
-        this.#parts.checkGoesOn();
-        if (this.#parts.replica.phase === "installing") throw new StateReplaced();
+        tasks.throwIfStopped();
+        if (replica.isBroken) throw new StateBroken();
+        if (replica.phase === "installing") throw new StateReplaced();
         if (capture?.pin.isValid === false) {
           throw new WriteGivenUp("a compaction has passed over the revisions being written");
         }
       },
     };
   }
+}
+
+/** What a rewrite would leave free if its pages were full. */
+function spareSizeOf({ size, usedSize, capacity }: FileSizes): number {
+  return capacity - size - usedSize;
 }

@@ -1,0 +1,132 @@
+/**
+ * When a checkpoint is due. With policy.ts these rules limit write amplification at any size of the data: the WAL once,
+ * each revision once by appending, and the small buckets only after the WAL has grown by as much.
+ *
+ * A refresh updates the file although no checkpoint is due. Operators copy `member/snap/db` without the WAL and expect it
+ * to be as current as etcd's. And a restart applies only the entries that the file lacks.
+ */
+
+import { backlogSizeMax, type MemberOptions, type Replica } from "../../core/mod.ts";
+import { type CheckpointFile, LEASE_SIZE } from "./file.ts";
+
+/** A checkpoint is due after `--snapshot-count` entries if the WAL has grown by this size or this time has passed. */
+const LOG_SIZE = 16 << 20;
+export const CHECKPOINT_INTERVAL_MS = 30_000;
+/** At twice that size it is due in any case. That limits a restart's replay, and the values that cannot leave memory. */
+const LOG_SIZE_MAX = 2 * LOG_SIZE;
+/** A checkpoint for a waiting compaction pauses this many times as long as the last one took; a refresh, twice that. */
+const PAUSE_FACTOR = 10;
+/** A refresh is due after this long without writes, or when the file has lagged for the second time. */
+const QUIET_MS = 1000;
+const LAG_MS = 10_000;
+/** Bytes per millisecond that refreshes may spend on the buckets that are written whole each time. */
+const WHOLE_RATE = 64;
+/** A refresh that is due to the WAL's growth writes this many times more new bytes than repeated ones. */
+const GROWTH_FACTOR = 32;
+
+/** Changes since the last checkpoint. */
+export interface Growth {
+  readonly entryCount: number;
+  /** Bytes written to the WAL. */
+  readonly logSize: number;
+  readonly ageMs: number;
+  /** A compaction waits for the database to have what it is going to remove. */
+  readonly isCompactionHeld: boolean;
+}
+
+export interface DueOptions {
+  readonly snapshotCount: number;
+  /** Bytes of WAL that are worth a checkpoint. */
+  readonly logSize: number;
+  /** Bytes of the buckets that each checkpoint writes whole. */
+  readonly wholeSize: number;
+  /** How long the last checkpoint took. */
+  readonly tookMs: number;
+}
+
+export function isCheckpointDue(
+  { entryCount, logSize, ageMs, isCompactionHeld }: Growth,
+  options: DueOptions,
+): boolean {
+  if (entryCount === 0) return false;
+  if (isCompactionHeld && ageMs >= Math.min(PAUSE_FACTOR * options.tookMs, CHECKPOINT_INTERVAL_MS)) return true;
+  if (logSize >= Math.max(LOG_SIZE_MAX, options.wholeSize)) return true;
+  if (entryCount < options.snapshotCount) return false;
+  return logSize >= Math.max(options.logSize, options.wholeSize) || ageMs >= CHECKPOINT_INTERVAL_MS;
+}
+
+export interface ScheduleParts {
+  readonly options: MemberOptions;
+  readonly replica: Replica;
+  readonly wal: { readonly writtenSize: number };
+  readonly file: CheckpointFile;
+}
+
+/** When the file was written, the size of the WAL at its state, and how long that took. */
+interface LastWrite {
+  readonly atMs: number;
+  readonly logSize: number;
+  readonly tookMs: number;
+}
+
+/** All times are monotonic milliseconds. */
+export class Schedule {
+  /** A client waits for a compaction, so no checkpoint pauses. */
+  isHurried = false;
+  readonly #parts: ScheduleParts;
+  #checkpoint: LastWrite;
+  /** The last write of any kind, with the duration of the last refresh. */
+  #write: LastWrite;
+  /** The applied index at the last call, and when it was first seen. */
+  #seenIndex = 0;
+  #seenMs = 0;
+  /** When an entry that the file lacks was first seen. */
+  #behindSinceMs: number | undefined;
+
+  constructor(parts: ScheduleParts) {
+    this.#parts = parts;
+    this.#checkpoint = this.#write = { atMs: parts.options.clock.monotonicMs(), logSize: 0, tookMs: 0 };
+  }
+
+  /** Puts that keep a large value fill memory without filling the WAL. */
+  get hasManyValues(): boolean {
+    const { options, replica } = this.#parts;
+    return options.keepsOldValues !== true && replica.keyspace.store.unplacedSize > backlogSizeMax(options) / 2;
+  }
+
+  /** Call it often. */
+  dueCause(nowMs: number, isCompactionHeld: boolean): "due" | "refresh" | undefined {
+    const { options: { snapshotCount, checkpointLogSize = LOG_SIZE }, replica, wal, file } = this.#parts;
+    const last = this.#checkpoint;
+    const entryCount = replica.appliedIndex - file.state.recordedIndex;
+    const growth = { entryCount, logSize: wal.writtenSize - last.logSize, ageMs: nowMs - last.atMs, isCompactionHeld };
+    const wholeSize = replica.keyspace.lessor.leaseCount * LEASE_SIZE;
+    const limits = { snapshotCount, logSize: checkpointLogSize, wholeSize, tookMs: this.isHurried ? 0 : last.tookMs };
+    if (isCheckpointDue(growth, limits) || (entryCount > 0 && this.hasManyValues)) return "due";
+    return replica.appliedIndex > file.state.index && this.#isRefreshDue(nowMs, limits) ? "refresh" : undefined;
+  }
+
+  /** The file has the state at which the WAL had `logSize` bytes. `tookMs` is given for a refresh that appended. */
+  onWritten(nowMs: number, logSize: number, tookMs: number = this.#write.tookMs): void {
+    this.#write = { atMs: nowMs, logSize, tookMs };
+    this.#behindSinceMs = undefined;
+  }
+
+  /** The WAL has the record of a checkpoint that began at `atMs`. */
+  onRecorded(atMs: number, logSize: number, tookMs: number = this.#checkpoint.tookMs): void {
+    this.#checkpoint = { atMs, logSize, tookMs };
+  }
+
+  #isRefreshDue(nowMs: number, { logSize, wholeSize }: DueOptions): boolean {
+    const { replica: { appliedIndex }, wal, file } = this.#parts;
+    const last = this.#write;
+    const growthMax = Math.max(logSize / 2, GROWTH_FACTOR * (wholeSize + file.checksumsSize));
+    if (wal.writtenSize - last.logSize >= growthMax) return true;
+    if (appliedIndex !== this.#seenIndex) this.#seenMs = nowMs;
+    this.#seenIndex = appliedIndex;
+    this.#behindSinceMs ??= nowMs;
+    const costMs = Math.max(2 * PAUSE_FACTOR * last.tookMs, wholeSize / WHOLE_RATE);
+    if (nowMs - last.atMs < Math.max(2 * QUIET_MS, Math.min(costMs, CHECKPOINT_INTERVAL_MS))) return false;
+    return nowMs - this.#seenMs >= QUIET_MS || nowMs - this.#behindSinceMs >= LAG_MS;
+  }
+}

@@ -1,0 +1,142 @@
+/** The database file beside its quota and its disk, under data that is updated and compacted. */
+import { describe, expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import type { MemberOptions } from "../../../src/member/mod.ts";
+import { Cluster } from "../../harness/cluster.ts";
+import { TestMember } from "../../harness/member.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { SimulatedDisk } from "../../harness/simulated_disk.ts";
+import { put, untilEqual } from "../cluster_support.ts";
+
+const DB = "data/member/snap/db";
+const DISK_FULL = "this member's disk is nearly full";
+const SEGMENT_SIZE = 100_000;
+
+/** A member whose keys have one size. */
+class Load {
+  readonly log = new RecordingLog();
+  server!: TestMember;
+  #count = 0;
+
+  constructor(readonly keyCount: number, readonly valueSize: number) {}
+
+  async start(options: Partial<MemberOptions>, disk = new SimulatedDisk({ seed: 1 })): Promise<this> {
+    const member = { log: this.log, walSegmentSize: SEGMENT_SIZE, walsMax: 5, checkpointLogSize: 50_000, ...options };
+    this.server = await TestMember.start({ disk, member: { snapshotCount: 1, ...member } });
+    return this;
+  }
+
+  async write(count: number): Promise<void> {
+    const success = Array.from({ length: count }, () => {
+      const value = { key: utf8(`key${this.#count++ % this.keyCount}`), value: new Uint8Array(this.valueSize) };
+      return { request: { case: "requestPut" as const, value } };
+    });
+    await this.server.call(KV.method.txn, { success });
+  }
+
+  /** Writes a twentieth of the keys, and compacts. */
+  async round(): Promise<void> {
+    await this.write(this.keyCount / 20);
+    await this.compact();
+  }
+
+  async compact(): Promise<void> {
+    const revision = BigInt(this.server.member.keyspace.store.revision);
+    await this.server.call(KV.method.compact, { revision, physical: true });
+  }
+
+  /** Lets the database's files take so many bytes, beside the WAL as it is. */
+  limitDisk(capacity: number): void {
+    const { disk } = this.server;
+    disk.capacity = 1e9;
+    disk.capacity += capacity - disk.room - this.fileSize;
+  }
+
+  get fileSize(): number {
+    return this.server.disk.contents().get(DB)!.length;
+  }
+}
+
+describe("the file stays below the quota", () => {
+  const QUOTA = 2_000_000;
+
+  test.each([[140, 10_000], [460, 3040]])("with %i values of %i bytes", async (keyCount, valueSize) => {
+    const load = await new Load(keyCount, valueSize).start({ quotaBackendBytes: QUOTA });
+    for (let round = 0; round < 40; round++) {
+      await load.round();
+      expect(load.fileSize).toBeLessThan(QUOTA);
+    }
+    expect(load.server.member.keyspace.quota.usedRatio).toBeWithin(0.68, 0.72);
+    await load.server.stop();
+  });
+
+  test("in the first snapshot, and without a write, after a start with a larger file", async () => {
+    const load = await new Load(140, 10_000).start({});
+    while (load.fileSize < 1.1 * QUOTA) await load.round();
+    await load.server.stop();
+    const { disk } = load.server;
+    await load.start({ quotaBackendBytes: QUOTA }, disk.kill({ seed: 1 }));
+    const snapshot = await load.server.clock.run(load.server.member.openSnapshot());
+    expect([snapshot.size < QUOTA, load.fileSize < QUOTA]).toEqual([true, true]);
+    await snapshot.close();
+    await load.server.stop();
+  });
+});
+
+describe("a disk", () => {
+  test("of 2.3 times the data beside the WAL never fills", async () => {
+    const load = await new Load(140, 10_000).start({ indexedSizeMin: 1 });
+    for (let round = 0; round < 20; round++) await load.round();
+    // The data peaks before each compaction, and the WAL before each purge.
+    load.limitDisk(2.3 * 1.05 * load.server.member.keyspace.quota.used + SEGMENT_SIZE);
+    for (let round = 0; round < 40; round++) {
+      await load.round();
+      await load.server.clock.advance(200);
+      expect(load.server.member.diskUse.isLow).toBe(false);
+    }
+    expect(load.log.lines.filter(({ message }) => /cannot write a checkpoint|put off/.test(message))).toEqual([]);
+    await load.server.stop();
+  });
+
+  test("that is too small is reported, refuses puts before a checkpoint fails, and is freed by a compaction", async () => {
+    const load = await new Load(140, 10_000).start({ walsMax: 1 });
+    for (let round = 0; round < 20; round++) await load.round();
+    const { server, log } = load;
+    load.limitDisk(1.7 * load.fileSize);
+    await server.clock.advance(1100);
+    expect(server.member.diskUse).toMatchObject({ isLow: true, isFull: false });
+    expect(log.with("disk space is low for the database")).toHaveLength(1);
+    const filling = async () => {
+      for (let round = 0; round < 40; round++) await load.round();
+    };
+    await expect(filling()).rejects.toThrow(DISK_FULL);
+    const success = [{
+      request: { case: "requestDeleteRange" as const, value: { key: utf8("key1"), rangeEnd: utf8("kez") } },
+    }];
+    await server.call(KV.method.txn, { success });
+    await load.compact();
+    await server.clock.advance(2100);
+    expect(load.fileSize).toBeLessThan(100_000);
+    expect(server.member.diskUse.isLow).toBe(false);
+    await load.round();
+    expect(log.with("cannot write a checkpoint")).toEqual([]);
+    await server.stop();
+  });
+
+  test("that is full makes the leader transfer its leadership, and the cluster keeps writing", async () => {
+    const cluster = await Cluster.start(3);
+    const leader = await cluster.untilLeader();
+    const [follower] = cluster.others(leader);
+    await put(cluster, leader, "large", "v".repeat(200_000));
+    await cluster.clock.advance(4000);
+    leader.disk.capacity = 1e9;
+    leader.disk.capacity += 20_000 - leader.disk.room;
+    await cluster.clock.advance(1100);
+    expect([await put(cluster, leader, "key", "1"), await put(cluster, follower, "key", "2")])
+      .toEqual(["disk_full", "done"]);
+    expect(leader.running.isLeader).toBe(false);
+    await untilEqual(cluster);
+    await cluster.stopAll();
+  });
+});
