@@ -179,6 +179,22 @@ groups:
           summary: "{{ $labels.instance }} is predicted to exceed its quota within four hours"
           description: "The prediction extrapolates the last four hours. Find the writer with keelson_quota_prefix_bytes and grpc_server_started_total."
 
+      - alert: KeelsonDiskSpaceLow
+        expr: keelson_disk_capacity_bytes < keelson_disk_needed_bytes
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has too little disk space to keep rewriting its database"
+          description: "The file will grow until puts are rejected. Enlarge the volume, or delete keys and compact."
+
+      - alert: KeelsonDiskFull
+        expr: keelson_disk_full == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} rejects puts, because its disk is nearly full"
+          description: "Enlarge the volume, or delete keys and compact until the retained data fits in the free space."
+
       - alert: KeelsonMemoryFilling
         expr: keelson_unevictable_bytes / keelson_unevictable_limit_bytes > 0.75
         for: 10m

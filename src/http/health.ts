@@ -17,6 +17,8 @@ export interface ServerStatus {
   linearizableRead(): Promise<void>;
   /** Milliseconds for which the disk has not finished a write to the log; 0: it works. */
   diskStalledMs(): number;
+  /** It refuses puts for lack of disk space. */
+  isDiskFull(): boolean;
   /** Its data differs from that of the majority, so that it serves nobody. */
   isInQuarantine(): boolean;
   /** What an operator would do next about this failed check, if that is known. */
@@ -106,6 +108,10 @@ async function healthProblem(query: URLSearchParams, status: ServerStatus, log: 
   if (!isSerializable && status.isInQuarantine()) {
     log.warn("serving /health false; this member is in quarantine");
     return `QUARANTINE: ${QUARANTINED}`;
+  }
+  if (!isSerializable && !excluded.includes("NOSPACE") && status.isDiskFull()) {
+    log.warn("serving /health false; the disk is nearly full");
+    return "DISK FULL";
   }
   if (!isSerializable && !status.hasLeader()) {
     log.warn("serving /health false; no leader");

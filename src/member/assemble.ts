@@ -140,6 +140,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   const figures: Figures = new Figures({
     ...core,
     isDamaged: () => integrity.hasKnownDamage(),
+    diskError: () => database.space.error,
     host: options.processFigures ?? (() => NO_PROCESS_FIGURES),
     sources: () => ({
       usage: facade.usage,

@@ -13,7 +13,7 @@ import type { Keyspace } from "../state/keyspace/mod.ts";
 import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
 import { bootstrap } from "./startup/mod.ts";
-import { type DiskUse, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
+import { type DatabaseSpace, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
 import {
   type DatabaseSizes,
   measuredDisk,
@@ -314,8 +314,9 @@ export class Member implements MemberDatabase {
     return this.#parts.database.checkpointer.reclaimableSize;
   }
 
-  get diskUse(): DiskUse {
-    return this.#parts.database.space.use;
+  /** The space that the database has on its disk. */
+  get diskSpace(): Pick<DatabaseSpace, "use" | "error"> {
+    return this.#parts.database.space;
   }
 
   /**

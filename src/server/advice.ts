@@ -2,7 +2,7 @@
 
 import { formatSize } from "../base/size.ts";
 import type { Member } from "../member/mod.ts";
-import { type ClusterMember, idText, lostQuorumText, quorumOf } from "../cluster/membership/mod.ts";
+import { type ClusterMember, DISK_SPACE_REMEDY, idText, lostQuorumText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import type { Config } from "../config/mod.ts";
 
@@ -55,6 +55,8 @@ export class HealthAdvice {
     else if (member.space.warningRatio > 0) {
       remarks.push(`space: more than ${member.space.warningRatio * 100} % of the quota is used; ${this.#largest()}`);
     }
+    const { error } = member.diskSpace;
+    if (error !== "") remarks.push(`${error.replace("keelson", "space")}; ${DISK_SPACE_REMEDY}`);
     if (commitIndex - appliedIndex > ENTRIES_BEHIND_MIN) {
       remarks.push(`entries: ${commitIndex - appliedIndex} are committed and not applied yet; reads from here wait`);
     }

@@ -97,6 +97,7 @@ function serverStatus({ config, member, peers, certificates }: OperationsParts):
     hasLeader: () => member.raftStatus.leader !== 0n,
     isLearner: () => member.isLearner,
     diskStalledMs: () => member.diskStalledMs,
+    isDiskFull: () => member.diskSpace.use.isFull,
     isInQuarantine: () => member.isInQuarantine,
     serializableRead: () => Promise.resolve(),
     linearizableRead: () =>

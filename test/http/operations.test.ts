@@ -11,6 +11,7 @@ let hasLeader = true;
 let isLearner = false;
 let diskStalledMs = 0;
 let isInQuarantine = false;
+let isDiskFull = false;
 let readProblem: Error | undefined;
 let quorumProblem: Error | undefined;
 const figures = new OperationsFigures();
@@ -20,6 +21,7 @@ const status: ServerStatus = {
   hasLeader: () => hasLeader,
   isLearner: () => isLearner,
   diskStalledMs: () => diskStalledMs,
+  isDiskFull: () => isDiskFull,
   isInQuarantine: () => isInQuarantine,
   serializableRead: () => readProblem === undefined ? Promise.resolve() : Promise.reject(readProblem),
   linearizableRead: () => quorumProblem === undefined ? Promise.resolve() : Promise.reject(quorumProblem),
@@ -37,7 +39,7 @@ beforeEach(() => {
   hasLeader = true;
   isLearner = false;
   diskStalledMs = 0;
-  isInQuarantine = false;
+  isInQuarantine = isDiskFull = false;
   readProblem = undefined;
   quorumProblem = undefined;
 });
@@ -109,6 +111,14 @@ test("a member in quarantine is not ready, and alive: whoever started it again w
   expect((await get("/readyz?exclude=quarantine"))[0]).toBe(200);
   // The probe of kubeadm up to 1.30.
   expect((await get("/health?exclude=NOSPACE&serializable=true"))[0]).toBe(200);
+});
+
+test("a member with a full disk is unhealthy as with NOSPACE: it stays ready for deletes, and is not restarted", async () => {
+  isDiskFull = true;
+  expect((await get("/health"))[0]).toBe(503);
+  for (const path of ["/readyz", "/livez", "/health?exclude=NOSPACE", "/health?serializable=true"]) {
+    expect((await get(path))[0]).toBe(200);
+  }
 });
 
 test("each check has a path of its own, and an unknown one is not found", async () => {

@@ -64,6 +64,7 @@ export async function startDoors(
       hasLeader: () => true,
       isLearner: () => false,
       diskStalledMs: () => 0,
+      isDiskFull: () => false,
       isInQuarantine: () => false,
       serializableRead: () => Promise.resolve(),
       linearizableRead: () => Promise.resolve(),

@@ -102,6 +102,8 @@ function status(member: Member, call: UnaryCall): void {
     writer.bytesField(8, utf8(`memberID:${memberId} alarm:${name}`));
   }
   if (member.hasKnownDamage) writer.bytesField(8, utf8(DAMAGED_STATUS_TEXT));
+  const diskError = member.diskSpace.error;
+  if (diskError !== "") writer.bytesField(8, utf8(diskError));
   writer.integerField(9, inUse);
   writer.boolField(10, member.isLearner);
   writer.bytesField(11, utf8(member.storageVersion));

@@ -20,7 +20,7 @@ import {
 import { readAutopilots, withAutopilots } from "./autopilot.ts";
 import { damageFindings, dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
 import { measure } from "./measure.ts";
-import { memoryFindings, rewriteFindings } from "./sizing.ts";
+import { etcdQuotaFindings, memoryFindings, rewriteFindings } from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 
@@ -75,6 +75,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     ...summary,
     ...findingsOf(whole),
     ...members.flatMap(({ member }, index) => memoryFindings(member.name, pages[index])),
+    ...members.flatMap(({ member }, index) => etcdQuotaFindings(member.name, pages[index])),
   ];
 }
 

@@ -3,7 +3,7 @@
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "../../base/size.ts";
-import { MEMORY_WARNING_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
+import { MEMORY_WARNING_RATIO, QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import type { Finding } from "../overview/mod.ts";
 
 /** The runtime, the Raft log in memory, values that no checkpoint has written, and the garbage collector's slack. */
@@ -22,8 +22,7 @@ interface MemoryUse {
 
 /** From a member's page of Prometheus metrics. None for etcd, and for a Keelson without a value cache. */
 export function memoryFindings(about: string, page: string): Finding[] {
-  const valueOf = (name: string) =>
-    Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1].replace("Inf", "Infinity"));
+  const valueOf = (name: string) => metricOf(page, name);
   const use: MemoryUse = {
     limit: valueOf("keelson_memory_limit_bytes"),
     unevictable: valueOf("keelson_unevictable_bytes"),
@@ -63,6 +62,25 @@ function cacheFindings(about: string, { cacheMax, limit }: MemoryUse): Finding[]
 function neededMemory({ unevictable, cacheMax, data }: MemoryUse, scale: number): number {
   const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);
   return BASE_SIZE + 2 * (unevictable * scale + cached);
+}
+
+function metricOf(page: string, name: string): number {
+  return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1].replace("Inf", "Infinity"));
+}
+
+/** etcd's quota counts the file, which may exceed ours once the data takes three quarters of it. None for etcd. */
+export function etcdQuotaFindings(about: string, page: string): Finding[] {
+  const quota = metricOf(page, "etcd_server_quota_backend_bytes");
+  const size = metricOf(page, "etcd_mvcc_db_total_size_in_bytes");
+  const needed = Math.max(metricOf(page, "keelson_quota_used_bytes") / QUOTA_COMPATIBLE_RATIO, size + 1);
+  if (!(quota > 0 && needed > quota)) return [];
+  const text =
+    `has a database file of ${formatSize(size)}, which may exceed its quota of ${formatSize(quota)}; etcd would ` +
+    "raise NOSPACE on it";
+  const remedy = `before etcd joins or takes over, give it --quota-backend-bytes=${
+    Math.ceil(needed / 1e6) * 1e6
+  } or more`;
+  return [{ severity: "warning", about, text, remedy }];
 }
 
 /** None unless `directory` is a member's data directory that can be read. */

@@ -3,6 +3,7 @@
 import {
   type ClusterHealth,
   DAMAGED_STATUS_TEXT,
+  DISK_LOW_TEXT,
   type Finding,
   findingsOf as findingsOfCluster,
   type Summary,
@@ -45,6 +46,7 @@ function healthOf({ members, alarms, strays }: Survey): ClusterHealth {
         dataSize: Number(answer.status.dbSizeInUse),
         quotaSize: Number(answer.status.dbSizeQuota),
         isDamaged: answer.status.errors.includes(DAMAGED_STATUS_TEXT),
+        diskError: answer.status.errors.find((text) => text.startsWith(DISK_LOW_TEXT)),
         tookMs: answer.tookMs,
       },
     })),

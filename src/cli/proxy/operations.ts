@@ -30,6 +30,7 @@ export const PROXY_STATUS: ServerStatus = {
   hasLeader: () => true,
   isLearner: () => false,
   diskStalledMs: () => 0,
+  isDiskFull: () => false,
   isInQuarantine: () => false,
   advice: () => undefined,
   remarks: () => [],

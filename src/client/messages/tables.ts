@@ -624,6 +624,7 @@ export const MemberState = schema("MemberState", () => ({
   peer_latencies: repeated(message(24, () => PeerLatency)),
   autopilot: message(25, () => Autopilot),
   is_damaged: bool(26),
+  disk_error: string(27),
 }));
 export type MemberState = Of<typeof MemberState>;
 

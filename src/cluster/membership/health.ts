@@ -35,6 +35,8 @@ export interface MemberHealth {
     readonly quotaSize: number;
     /** Its data is known to be damaged, or to differ from that of the others. */
     readonly isDamaged?: boolean;
+    /** Begins with DISK_LOW_TEXT or DISK_FULL_TEXT; empty if there is enough space. */
+    readonly diskError?: string;
     /** How long the response took. */
     readonly tookMs: number;
   } | undefined;
@@ -90,6 +92,10 @@ const CLOCK_OFFSET_MS_MAX = 2000;
 
 /** Among the errors in the Status response of a member with known damage. */
 export const DAMAGED_STATUS_TEXT = "keelson: this member's data is damaged";
+/** The same for a disk that is too small for the data, and for one that has run out. The sizes follow. */
+export const DISK_LOW_TEXT = "keelson: disk space is low";
+export const DISK_FULL_TEXT = `${DISK_LOW_TEXT}, and puts are refused`;
+export const DISK_SPACE_REMEDY = "enlarge the volume of the data directory, or delete keys and compact";
 
 /** Marks a reason of the autopilot that is about two histories, or two disks with one identity. */
 export const CONFLICT_PREFIX = "conflict: ";
@@ -161,6 +167,8 @@ function countMembers({ members, alarms }: ClusterHealth): Omit<Summary, "hasCon
   if (damaged.length > 0) {
     return { isServing: true, text: `Unhealthy: damaged data on ${damaged.join(", ")}, ${counts}` };
   }
+  const full = members.filter(({ answer }) => answer?.diskError?.startsWith(DISK_FULL_TEXT)).map(nameOf);
+  if (full.length > 0) return { isServing: true, text: `Unhealthy: full disk on ${full.join(", ")}, ${counts}` };
   if (voters.length === 1) return { isServing: true, text: "Healthy: single member, no fault tolerance" };
   const left = followCount - quorumOf(voters.length);
   const tolerance = left <= 0 ? "no fault tolerance" : `tolerates ${left} failure${left === 1 ? "" : "s"}`;
@@ -249,6 +257,15 @@ function memberFindings(member: MemberHealth, summary: Summary, newest: number, 
   if (answer.isDamaged === true) {
     const remedy = "check its disk; its log names the damage, and says whether it repairs itself";
     findings.push({ severity: "problem", about, text: "has damaged data", remedy });
+  }
+  if (answer.diskError) {
+    const severity = answer.diskError.startsWith(DISK_FULL_TEXT) ? "problem" : "warning";
+    findings.push({
+      severity,
+      about,
+      text: answer.diskError.replace("keelson:", "reports that"),
+      remedy: DISK_SPACE_REMEDY,
+    });
   }
   if (behind > ENTRIES_BEHIND_MAX) warn(`is ${behind} entries behind`, "its disk or network may be too slow");
   if (tookMs > ANSWER_MS_MAX) {

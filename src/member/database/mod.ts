@@ -12,7 +12,7 @@ export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storag
 export type { CheckpointState } from "./checkpoint/state.ts";
 export { Checkpointer } from "./checkpoint/checkpointer.ts";
 export type { WritePressure } from "./checkpoint/pressure.ts";
-export type { DiskUse } from "./checkpoint/space.ts";
+export type { DatabaseSpace } from "./checkpoint/space.ts";
 export { damagedValueText, LOST_VALUE_ADVICE, shownKey } from "./damaged_value.ts";
 export type { DatabaseSnapshot, MemberDatabase, PositionedSnapshot } from "./database_snapshot.ts";
 export { createDatabase, loadDatabase, type LoadedDatabase } from "./database_start.ts";

@@ -13,6 +13,7 @@ import { Series } from "./series.ts";
 export interface FiguresParts {
   /** See Member.hasKnownDamage. */
   readonly isDamaged: () => boolean;
+  readonly diskError: () => string;
   readonly tasks: TaskGroup;
   readonly raft: Raft;
   readonly memberId: bigint;
@@ -64,6 +65,7 @@ export class Figures {
       isUp: true,
       isLearner,
       isDamaged: this.#parts.isDamaged(),
+      diskError: this.#parts.diskError(),
       clientUrls: [...member?.clientUrls ?? []],
       version: ETCD_VERSION,
       isKeelson: true,

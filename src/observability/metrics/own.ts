@@ -8,6 +8,7 @@ import { counter, gauge, histogram, type Metric } from "../prometheus/mod.ts";
 
 export function ownMetrics(member: Member, budget: Budget): Metric[] {
   const { statistics, space, facade: { usage } } = member;
+  const disk = member.diskSpace.use;
   return [
     gauge("keelson_build_info", "Always 1. The labels give the versions of Keelson and its runtime.", [{
       labels: { runtime: runtimeName(), version: KEELSON_VERSION },
@@ -52,6 +53,17 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
       "Bytes used by the largest key prefixes at the last quota warning.",
       space.largestPrefixes.map(({ prefix, size }) => ({ labels: { prefix }, value: size })),
     ),
+    gauge(
+      "keelson_disk_capacity_bytes",
+      "Space that the database can take on its disk: the free space and its own files.",
+      disk.capacity,
+    ),
+    gauge(
+      "keelson_disk_needed_bytes",
+      "Capacity with which the database can always be rewritten.",
+      disk.neededCapacity,
+    ),
+    gauge("keelson_disk_full", "1 while puts are refused for lack of disk space.", disk.isFull ? 1 : 0),
     gauge(
       "keelson_disk_stalled_seconds",
       "Time for which the current WAL write has been stalled; 0 if it is not.",

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { memoryFindings, rewriteFinding } from "../../../src/cli/health/sizing.ts";
+import { etcdQuotaFindings, memoryFindings, rewriteFinding } from "../../../src/cli/health/sizing.ts";
 
 function page(limit: string, cache: string, data: string): string {
   return `keelson_memory_limit_bytes ${limit}\nkeelson_unevictable_bytes 1e+08\nkeelson_value_cache_limit_bytes ${cache}\n` +
@@ -38,4 +38,18 @@ test("it reports a member that refuses puts for lack of memory, or soon will", (
 
 test("it warns if a rewrite may not fit on the disk", () => {
   expect([3e9, 1e9].map((free) => rewriteFinding("disk", 2e9, free).severity)).toEqual(["fine", "warning"]);
+});
+
+test("it names the quota that etcd would need once the data takes more than three quarters", () => {
+  const remedies = (used: number, size: number) =>
+    etcdQuotaFindings(
+      "m1",
+      `etcd_server_quota_backend_bytes 1e+08\nkeelson_quota_used_bytes ${used}\netcd_mvcc_db_total_size_in_bytes ${size}\n`,
+    ).map(({ remedy }) => /=(\d+)/.exec(remedy!)![1]);
+  expect([remedies(70e6, 90e6), remedies(90e6, 105e6), remedies(60e6, 130e6)]).toEqual([[], ["120000000"], [
+    "131000000",
+  ]]);
+  expect(etcdQuotaFindings("m1", "etcd_server_quota_backend_bytes 1\netcd_mvcc_db_total_size_in_bytes 2\n")).toEqual(
+    [],
+  );
 });

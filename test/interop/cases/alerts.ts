@@ -164,6 +164,11 @@ const SITUATIONS: readonly Situation[] = [
     firing: ["KeelsonMemoryFilling warning"],
     mixin: [],
   },
+  {
+    values: { keelson_disk_capacity_bytes: [200, 300, 300], keelson_disk_needed_bytes: [230, 230, 230] },
+    firing: ["KeelsonDiskSpaceLow"],
+  },
+  { values: { keelson_disk_full: [1, 0, 0] }, firing: ["KeelsonDiskFull"] },
   { values: { keelson_namespaces_ignored: [1, 0, 0] }, firing: ["KeelsonNamespaceIgnored warning"], mixin: [] },
 ];
 

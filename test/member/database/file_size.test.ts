@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
 import { Cluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -93,7 +94,7 @@ describe("a disk", () => {
     for (let round = 0; round < 40; round++) {
       await load.round();
       await load.server.clock.advance(200);
-      expect(load.server.member.diskUse.isLow).toBe(false);
+      expect(load.server.member.diskSpace.use.isLow).toBe(false);
     }
     expect(load.log.lines.filter(({ message }) => /cannot write a checkpoint|put off/.test(message))).toEqual([]);
     await load.server.stop();
@@ -105,12 +106,15 @@ describe("a disk", () => {
     const { server, log } = load;
     load.limitDisk(1.7 * load.fileSize);
     await server.clock.advance(1100);
-    expect(server.member.diskUse).toMatchObject({ isLow: true, isFull: false });
+    expect(server.member.diskSpace.use).toMatchObject({ isLow: true, isFull: false });
     expect(log.with("disk space is low for the database")).toHaveLength(1);
     const filling = async () => {
       for (let round = 0; round < 40; round++) await load.round();
     };
     await expect(filling()).rejects.toThrow(DISK_FULL);
+    expect((await server.call(Maintenance.method.status, {})).errors).toEqual([
+      expect.stringMatching(/^keelson: disk space is low, and puts are refused: the database has .* and needs /),
+    ]);
     const success = [{
       request: { case: "requestDeleteRange" as const, value: { key: utf8("key1"), rangeEnd: utf8("kez") } },
     }];
@@ -118,7 +122,7 @@ describe("a disk", () => {
     await load.compact();
     await server.clock.advance(2100);
     expect(load.fileSize).toBeLessThan(100_000);
-    expect(server.member.diskUse.isLow).toBe(false);
+    expect(server.member.diskSpace.use.isLow).toBe(false);
     await load.round();
     expect(log.with("cannot write a checkpoint")).toEqual([]);
     await server.stop();

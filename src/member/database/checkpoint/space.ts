@@ -4,6 +4,7 @@
  */
 
 import { formatSize } from "../../../base/size.ts";
+import { DISK_FULL_TEXT, DISK_LOW_TEXT, DISK_SPACE_REMEDY } from "../../../cluster/membership/mod.ts";
 import type { DataDirectory } from "../../../storage/data_directory.ts";
 import { freeSpace } from "../../../storage/free_space.ts";
 import type { MemberOptions, Replica } from "../../core/mod.ts";
@@ -48,9 +49,16 @@ export class DatabaseSpace {
 
   get use(): DiskUse {
     const { sizes } = this;
-    const needed = neededCapacity(sizes);
+    const needed = Math.ceil(neededCapacity(sizes));
     const isLow = sizes.capacity < needed && (this.#wasLow || this.#parts.replica.keyspace.quota.measure());
     return { capacity: sizes.capacity, neededCapacity: needed, isLow, isFull: isLow && isFull(sizes) };
+  }
+
+  /** For the Status response; empty if there is enough space. */
+  get error(): string {
+    const { capacity, neededCapacity, isLow, isFull } = this.use;
+    const sizes = `the database has ${formatSize(capacity)} and needs ${formatSize(neededCapacity)}`;
+    return isLow ? `${isFull ? DISK_FULL_TEXT : DISK_LOW_TEXT}: ${sizes}` : "";
   }
 
   /** As in `use`, and cheap enough for every request. */
@@ -100,7 +108,7 @@ export class DatabaseSpace {
     log.warn("disk space is low for the database; puts are refused when it runs out", {
       "available": formatSize(capacity),
       "needed": formatSize(neededCapacity),
-      "advice": "enlarge the volume of the data directory, or delete keys and compact",
+      "advice": DISK_SPACE_REMEDY,
     });
   }
 }
