@@ -8,6 +8,7 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Clock } from "../../io/clock.ts";
+import { writeAtomically } from "../../io/atomic_file.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
@@ -72,16 +73,7 @@ export class DiskState {
     const { disk, config: { dataDir } } = this.#parts;
     await disk.makeDirectory(dataDir);
     await syncParent(disk, cleanPath(dataDir));
-    const temporary = `${this.#path}.tmp`;
-    await disk.remove(temporary);
-    const file = await disk.open(temporary, { write: true, create: true });
-    try {
-      await file.writeDurable(utf8(`${JSON.stringify(record)}\n`), 0);
-    } finally {
-      await file.close();
-    }
-    await disk.rename(temporary, this.#path);
-    await disk.syncDirectory(dataDir);
+    await writeAtomically(disk, this.#path, `${this.#path}.tmp`, utf8(`${JSON.stringify(record)}\n`));
     this.#record = record;
   }
 
