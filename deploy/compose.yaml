@@ -8,7 +8,7 @@ name: keelson
 
 x-member: &member
   image: ${KEELSON_IMAGE:-keelson:0.1.0}
-  command: ["--cluster-peers=keelson1,keelson2,keelson3", "--data-dir=/data/keelson"]
+  command: ["--cluster-peers=keelson1,keelson2,keelson3", "--data-dir=/data/keelson", "--quota-auto-compaction"]
   environment:
     # A variable, so that the health check and `docker compose exec` use it too.
     KEELSON_SECRET_FILE: /run/secrets/keelson

@@ -4,6 +4,9 @@
 name: default
 data-dir: /var/lib/keelson
 
+# Compact the oldest history before it fills the quota.
+quota-auto-compaction: true
+
 # The server accepts only local clients until you add a network address here.
 listen-client-urls: http://127.0.0.1:2379
 advertise-client-urls: http://127.0.0.1:2379

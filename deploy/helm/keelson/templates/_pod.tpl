@@ -51,6 +51,7 @@ spec:
         - {{ printf "--tls-san=%s" (concat $names .Values.extraNames | join ",") | quote }}
         {{- end }}
         - --listen-metrics-urls=http://0.0.0.0:2381
+        - --quota-auto-compaction
         {{- with .Values.backup.url }}
         - {{ printf "--backup-to=%s" . | quote }}
         {{- end }}
