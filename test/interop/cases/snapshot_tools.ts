@@ -1,6 +1,8 @@
 import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { fromBinary } from "@bufbuild/protobuf";
+import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { delay, execute, executeOrThrow, type Execution, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
@@ -179,7 +181,11 @@ async function compareRestores(context: Context, file: string): Promise<void> {
     await executeOrThrow(programPath("etcdutl"), [...args, "--data-dir", directories.theirs]);
     await oursOrThrow(context, [...args, "--data-dir", directories.ours]);
     const what = `${basename(file)} ${more.join(" ")}`;
-    expectEqual(`${what}: the databases differ`, await contents(directories.theirs), await contents(directories.ours));
+    expectEqual(
+      `${what}: the databases differ`,
+      await contents(directories.theirs, await compactRevisionOf(file)),
+      await contents(directories.ours),
+    );
     expectEqual(`${what}: the logs differ`, await dumpLog(directories.theirs), await dumpLog(directories.ours));
     // Each of the two starts on what each of the two has restored.
     let expected: string | undefined;
@@ -199,13 +205,38 @@ async function compareRestores(context: Context, file: string): Promise<void> {
   }
 }
 
-/** Hash over all buckets, revision and number of keys: not the size, as ours has no dead pages. */
-async function contents(directory: string): Promise<string> {
+/**
+ * All rows, the revision and the number of keys: not the size, as ours has no dead pages. Our tools execute a scheduled
+ * compaction, which etcdutl leaves to the server, so its files are given the `compactRevision` of their source.
+ */
+async function contents(directory: string, compactRevision = ""): Promise<string> {
   const database = join(directory, "member", "snap", "db");
   await executeOrThrow(programPath("bbolt"), ["check", database]);
   const { stdout } = await executeOrThrow(programPath("etcdutl"), ["snapshot", "status", "-w", "json", database]);
-  const { hash, revision, totalKey, version } = JSON.parse(stdout) as Record<string, unknown>;
-  return JSON.stringify({ hash, revision, totalKey, version });
+  const { revision, totalKey, version } = JSON.parse(stdout) as Record<string, unknown>;
+  const dump = (await executeOrThrow(programPath("dbdump"), [database])).stdout.split("\n");
+  const rows = compacted(dump, compactRevision).filter((line) => !line.startsWith(hex("finishedCompactRev")));
+  return [JSON.stringify({ revision, totalKey, version }), ...rows].join("\n");
+}
+
+function hex(text: string): string {
+  return Buffer.from(text).toString("hex");
+}
+
+/** The lines of dbdump without the rows that `compactRevision` removes. */
+function compacted(dump: string[], compactRevision: string): string[] {
+  const start = dump.indexOf("key") + 1;
+  const old = dump.slice(start, dump.indexOf("lease")).filter((line) => line.slice(0, 16) <= compactRevision);
+  const keyOf = (line: string) => fromBinary(KeyValueSchema, Buffer.from(line.split(" ")[1]!, "hex")).key.join();
+  const newest = new Set(new Map(old.map((line) => [keyOf(line), line])).values());
+  const isOldTombstone = (line: string) => line.indexOf(" ") === 36 && !line.startsWith(compactRevision);
+  return dump.toSpliced(start, old.length, ...old.filter((line) => newest.has(line) && !isOldTombstone(line)));
+}
+
+/** In hexadecimal, as in the keys of rows; empty if none is scheduled. */
+async function compactRevisionOf(database: string): Promise<string> {
+  const { stdout } = await executeOrThrow(programPath("dbdump"), [database]);
+  return new RegExp(`^${hex("scheduledCompactRev")} (.{16})`, "m").exec(stdout)?.[1] ?? "";
 }
 
 async function dumpLog(directory: string): Promise<string> {
@@ -308,6 +339,7 @@ async function compareMaintenance(context: Context, dataDirectory: string): Prom
     theirs: copyOf(context, dataDirectory, "maintenance-etcd"),
     ours: copyOf(context, dataDirectory, "maintenance-subject"),
   };
+  const compactRevision = await compactRevisionOf(join(dataDirectory, "member", "snap", "db"));
   const commands = [
     ["defrag", "--data-dir", name],
     ["migrate", "--data-dir", name, "--target-version", "3.6"],
@@ -323,7 +355,7 @@ async function compareMaintenance(context: Context, dataDirectory: string): Prom
     await compare(context, args, directories);
     expectEqual(
       `${name} after ${args.join(" ")}: the databases differ`,
-      await contents(join(directories.theirs, name)),
+      await contents(join(directories.theirs, name), compactRevision),
       await contents(join(directories.ours, name)),
     );
   }
