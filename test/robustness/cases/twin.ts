@@ -1,0 +1,98 @@
+/**
+ * etcd and Keelson get the same flags, memory limit, disk and workload, one after the other. Keelson must serve every step
+ * that etcd serves, with the same results, and leave a directory on which etcd still accepts writes.
+ */
+import { join } from "node:path";
+import { DISK_SIZE_FACTOR } from "../../../src/base/thresholds.ts";
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { MEMORY_CGROUP, MemoryCgroup } from "../../bench/memory_cgroup.ts";
+import { goProgram, programPath } from "../../interop/tools.ts";
+import { bytes, Client } from "../client.ts";
+import { type Case, check, type Context, megabytes } from "../context.ts";
+import { type Server, within } from "../server.ts";
+import { requireNamespaces, SmallDisk } from "../small_disk.ts";
+import { choosePlan, type Plan, Workload } from "../twin_workload.ts";
+
+/** The small disk is in memory and is charged to the cgroup, so its size is added. */
+const MEMORY_LIMIT = 384 * 2 ** 20;
+const STEP_MS_MAX = 300_000;
+
+export const twin: Case = {
+  name: "twin",
+  about: "whatever etcd serves near its quota, disk and memory limit, Keelson serves",
+  nightly: "takes minutes, and needs a memory cgroup",
+  needs: [MEMORY_CGROUP, goProgram("server")],
+  async run(context) {
+    requireNamespaces();
+    const results: string[] = [];
+    for (let round = 0; round < (context.settings.rounds ?? 3); round++) results.push(await compare(context, round));
+    return results.join("; ");
+  },
+};
+
+async function compare(context: Context, round: number): Promise<string> {
+  const { random } = context;
+  const plan = choosePlan(random);
+  const diskSize = Math.ceil(DISK_SIZE_FACTOR * plan.peakSize);
+  const cgroup = new MemoryCgroup(MEMORY_LIMIT + diskSize, `keelson-twin-${round}`);
+  context.onEnd(() => cgroup[Symbol.dispose]());
+  const disk = await SmallDisk.mount(context, `disk-${round}`, diskSize);
+  const serverOf = (name: string, data: string, command?: string[]): Server =>
+    context.server({
+      name: `${name}-${round}`,
+      command,
+      wrapper: [...disk.wrapper, ...cgroup.entering],
+      dataDirectory: join(disk.path, data),
+      flags: [...flagsOf(plan), `--wal-dir=${join(context.directory, `wal-${data}-${round}`)}`],
+    });
+
+  const etcd = serverOf("etcd", "etcd", [programPath("server")]);
+  const theirs = new Workload(plan, etcd);
+  // Every step twice, in a random order. The comparison ends at the first one that etcd does not serve, so the
+  // defragmentation is last: its copy often does not fit.
+  const names = Object.keys(theirs.steps).flatMap((name) => [name, name]).map((name) => ({
+    name,
+    rank: name.includes("defrag") ? 1 : random.next(),
+  }))
+    .sort((a, b) => a.rank - b.rank).map(({ name }) => name);
+  const expected: string[] = [];
+  const end = await (async () => {
+    await theirs.start();
+    for (const name of names) expected.push(await within(STEP_MS_MAX, theirs.run(name)));
+  })().then(() => "", (error: Error) => `, then etcd failed: ${error.message}`);
+  theirs.close();
+  await etcd.stop("SIGKILL");
+  await disk.run(["rm", "-r", etcd.dataDirectory]);
+  const what = `${plan.keyCount} values of ${plan.valueSize} bytes in ${megabytes(plan.quotaSize)}`;
+  check(expected.length > 0, `${what}: nothing to compare${end}`);
+
+  const subject = serverOf("subject", "subject");
+  const ours = new Workload(plan, subject);
+  context.onEnd(() => ours.close());
+  await ours.start();
+  for (const [position, seen] of expected.entries()) {
+    const step = `${what}, step ${position} (${names[position]})`;
+    const actual = await within(STEP_MS_MAX, ours.run(names[position]!)).catch((error: Error) => error.message);
+    check(actual === seen, `${step}: etcd: ${seen}; Keelson: ${actual}`);
+    const size = (await subject.metrics())["etcd_mvcc_db_total_size_in_bytes"]!;
+    check(size < plan.quotaSize, `${step}: the file has ${megabytes(size)}`);
+  }
+  ours.close();
+  await subject.stop("SIGTERM");
+
+  const successor = serverOf("successor", "subject", [programPath("server")]);
+  await successor.start();
+  const client = await Client.open(successor.port);
+  await client.call(KV.method.put, { key: bytes("taken over") }).finally(() => client.close());
+  await successor.stop("SIGKILL");
+  await disk.run(["rm", "-r", successor.dataDirectory]);
+  return `${what}: ${expected.length} steps${end}`;
+}
+
+function flagsOf({ quotaSize, requestSizeMax, txnOperationsMax }: Plan): string[] {
+  return [
+    `--quota-backend-bytes=${quotaSize}`,
+    `--max-request-bytes=${requestSizeMax}`,
+    `--max-txn-ops=${txnOperationsMax}`,
+  ];
+}
