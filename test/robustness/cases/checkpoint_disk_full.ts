@@ -1,7 +1,6 @@
 /**
- * A file system that fills up beside a member that runs: checkpoints, rewrites and snapshots find no room, while the log
- * has its segment allocated. Clients are served, who asked for a file hears why there is none, and when there is room
- * again everything goes on by itself.
+ * A file system that another program fills up, while the WAL has its segment allocated. The member says so and refuses puts,
+ * serves everything else, and continues by itself once there is space, or once enough is deleted and compacted.
  */
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
@@ -16,51 +15,13 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 const DISK_SIZE = 170 << 20;
 const KEYS = 1000;
 const VALUE_SIZE = 8000;
-/** Where the room that is left is too little for what a checkpoint has to write. */
+/** Less than the reserve, and than a rewrite needs. */
 const ROOM_LEFT = 1 << 20;
 const ANSWER_MS_MAX = 20_000;
 
-const BACKLOG_SIZE = 256 << 20;
-const LARGE_VALUE = new Uint8Array(1 << 20);
-const VALUES_ON_DISK = 8;
-
-export const checkpointBacklog: Case = {
-  name: "checkpoint_backlog",
-  about: "while checkpoints find no space, puts are rejected at the memory limit; with space they succeed again",
-  nightly: "writes 260 MiB, and waits for a checkpoint's retry",
-  async run(context) {
-    requireNamespaces();
-    const disk = await SmallDisk.mount(context, "disk", VALUES_ON_DISK * LARGE_VALUE.length);
-    const server = context.server({
-      wrapper: disk.wrapper,
-      dataDirectory: join(disk.path, "data"),
-      flags: ["--value-cache-bytes=8MiB", `--wal-dir=${join(context.directory, "wal")}`],
-    });
-    await server.start();
-    const client = await Client.open(server.port);
-    context.onEnd(() => client.close());
-    const put = (index: number) => client.call(KV.method.put, { key: bytes(`/${index}`), value: LARGE_VALUE });
-    let count = 0;
-    while (count < BACKLOG_SIZE / LARGE_VALUE.length) await put(count++);
-    // An early checkpoint may have fitted, and the first put at the limit is only delayed.
-    const message = await refusal(async () => {
-      for (const end = count + VALUES_ON_DISK + 1; count <= end; count++) await put(count);
-    });
-    check(message.includes("too many requests"), `a put beyond the limit ended so: ${message}`);
-    await client.call(KV.method.deleteRange, { key: bytes("/0") });
-    await until(() => server.logLines().some((line) => line.includes("accepts no puts")), "the log names the limit");
-
-    await disk.resize(4 * BACKLOG_SIZE);
-    await until(() => put(count).then(() => true, () => false), "a put succeeds");
-    const all = { key: bytes("/"), rangeEnd: prefixEnd("/"), countOnly: true };
-    check((await client.call(KV.method.range, all)).count === BigInt(count), "a key is missing");
-    return "";
-  },
-};
-
 export const checkpointDiskFull: Case = {
   name: "checkpoint_full",
-  about: "no space left for checkpoints, rewrites and snapshots: said so, served on, nothing lost, goes on with room",
+  about: "no space left for the database: puts are refused, nothing is lost, and free space or deletes bring it back",
   async run(context) {
     requireNamespaces();
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
@@ -77,21 +38,13 @@ export const checkpointDiskFull: Case = {
     await overwrite(client, ledger, 0, KEYS);
 
     await fillUp(disk);
-    const refused: string[] = [];
-    for (let round = 0; round < 3; round++) {
-      // Both have to write what came since the last checkpoint, and there is no room for it.
-      refused.push(await refusal(() => client.call(Maintenance.method.defragment, {})));
-      refused.push(await refusal(() => snapshot(client)));
-      await overwrite(client, ledger, round * 100, (round + 1) * 100);
-      const { header } = await client.call(KV.method.range, { key: bytes("any") });
-      await within(ANSWER_MS_MAX, client.call(KV.method.compact, { revision: header!.revision, physical: true }));
-    }
-    const silent = refused.find((message) => !/no space left on device/.test(message));
-    check(silent === undefined, `the answer does not say why: ${silent}`);
-    check(
-      server.logLines().some((line) => line.includes("cannot write a checkpoint") && line.includes("free space")),
-      "the log does not say that checkpoints fail",
-    );
+    const refused = await refusal(() => client.call(Maintenance.method.defragment, {}));
+    check(/no space left on device/.test(refused), `the response does not say why: ${refused}`);
+    await untilFull(client, true);
+    const put = await refusal(() => client.call(KV.method.put, { key: bytes("refused") }));
+    check(put.includes("disk is nearly full"), `a put ended so: ${put}`);
+    check((await fetch(`http://${server.host}:${server.port}/health`)).status === 503, "/health says nothing");
+    await deleteAndCompact(client, ledger, "key-9");
     await verify(client, ledger);
     const leftovers = await disk.run(["find", join(server.dataDirectory, "member", "snap"), "-name", "tmp*"]);
     check(leftovers === "", `a temporary file takes the room that there is: ${leftovers}`);
@@ -112,14 +65,23 @@ export const checkpointDiskFull: Case = {
       `the hash at ${before.hashRevision} was ${before.hash} and is ${after.hash}`,
     );
 
-    // The disk fills up and is cleared while the member runs.
+    // The disk fills up and is cleared while the member runs. No rewrite may be due, or it would free space meanwhile.
+    await client.call(Maintenance.method.defragment, {});
     await overwrite(client, ledger, 0, KEYS / 2);
     await fillUp(disk);
     await refusal(() => client.call(Maintenance.method.defragment, {}));
     await disk.makeRoom();
     await within(ANSWER_MS_MAX, client.call(Maintenance.method.defragment, {}));
     await within(ANSWER_MS_MAX, snapshot(client));
-    await overwrite(client, ledger, 0, KEYS / 2);
+    await untilFull(client, false);
+
+    // It fills up again, and this time the member frees the space.
+    await overwrite(client, ledger, 0, KEYS);
+    await fillUp(disk);
+    await untilFull(client, true);
+    await deleteAndCompact(client, ledger, "key-");
+    await untilFull(client, false);
+    await overwrite(client, ledger, 0, KEYS / 10);
     await verify(client, ledger);
     const last = await client.call(Maintenance.method.hashKV, {});
     client.close();
@@ -130,7 +92,7 @@ export const checkpointDiskFull: Case = {
     const again = await client.call(Maintenance.method.hashKV, { revision: last.hashRevision });
     check(again.hash === last.hash, `the hash at ${last.hashRevision} was ${last.hash} and is ${again.hash}`);
     client.close();
-    return `${refused.length} rewrites and snapshots refused on a full disk, served meanwhile; said "${refused[0]}"`;
+    return `a rewrite on the full disk said "${refused}"`;
   },
 };
 
@@ -146,6 +108,19 @@ async function overwrite(client: Client, ledger: Map<string, string>, from: numb
       ledger.set(key, stamp);
     }));
   }
+}
+
+function untilFull(client: Client, isFull: boolean): Promise<void> {
+  return until(async () => {
+    const { errors } = await client.call(Maintenance.method.status, {});
+    return errors.some((error) => error.includes("puts are refused")) === isFull;
+  }, `Status says that the disk is ${isFull ? "" : "not "}full`);
+}
+
+async function deleteAndCompact(client: Client, ledger: Map<string, string>, prefix: string): Promise<void> {
+  const { header } = await client.call(KV.method.deleteRange, { key: bytes(prefix), rangeEnd: prefixEnd(prefix) });
+  for (const key of ledger.keys()) if (key.startsWith(prefix)) ledger.delete(key);
+  await within(ANSWER_MS_MAX, client.call(KV.method.compact, { revision: header!.revision, physical: true }));
 }
 
 async function verify(client: Client, ledger: ReadonlyMap<string, string>): Promise<void> {
