@@ -262,7 +262,7 @@ export class Database {
     return held;
   }
 
-  /** Gives up the lock, once nobody reads a view any more. */
+  /** Gives up the lock, once no view is read. */
   async close(): Promise<void> {
     for (const held of this.#held) await held.release();
     await this.#file.release();

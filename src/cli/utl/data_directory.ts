@@ -17,7 +17,7 @@ export function walPath(dataDirectory: string): string {
   return join(dataDirectory, "member", "wal");
 }
 
-/** A name that nobody else has chosen. */
+/** A name that no other process has chosen. */
 export function randomSuffix(): string {
   return randomBytes(6).toString("hex");
 }

@@ -8,7 +8,7 @@ export interface MemberDatabase {
    * it. Rejects with an Error that says what failed: the member keeps serving, and a later call may succeed.
    */
   openSnapshot(): Promise<DatabaseSnapshot>;
-  /** Writes the whole database file anew, without what is dead in it. Reads and writes go on meanwhile. Rejects as above. */
+  /** Rewrites the database file without what is dead in it. Reads and writes continue meanwhile. Rejects as above. */
   defragment(): Promise<void>;
   /** At this moment. */
   readonly databaseSizes: DatabaseSizes;

@@ -32,7 +32,7 @@ export interface DatabaseTarget {
 
 export interface LoadedDatabase {
   readonly checkpoint: CheckpointState;
-  /** A compaction that was scheduled and is still to be carried out. */
+  /** A compaction that was scheduled and is still to be executed. */
   readonly compaction: CompactionJob | undefined;
 }
 
@@ -167,7 +167,7 @@ function checkVersion(path: string, { storageVersion }: DatabaseMeta): void {
   );
 }
 
-/** Runs what reads or writes a database; what is wrong with it, or with the disk, is told with the way out. */
+/** Runs what reads or writes a database; what is wrong with it, or with the disk, is reported with its remedy. */
 async function read<T>(path: string, action: () => Promise<T>): Promise<T> {
   try {
     return await action();

@@ -5,7 +5,8 @@
  * It knows nothing of peers or leadership.
  *
  * `checkpoint/` writes the file of a running member, and `offline/` loads a state without a member. Read buckets.ts
- * first, then restore.ts and checkpoint/checkpointer.ts.
+ * first, then restore.ts and checkpoint/checkpointer.ts. In `checkpoint/`, schedule.ts decides when to write, policy.ts
+ * whether to append or rewrite (from the sizes in space.ts), and pressure.ts whether clients' writes wait or are refused.
  */
 
 export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storageVersionOf } from "./buckets.ts";

@@ -16,13 +16,13 @@ export interface Pace {
 
 /**
  * The deletions of one compaction. A step ends after about a millisecond of work, whatever the sizes of keys and values, and
- * a pause follows in which requests have the processor to themselves.
+ * a pause follows in which requests have the CPU to themselves.
  */
 export class PacedCompaction implements Job {
   readonly #job: CompactionJob;
   readonly #pace: Pace;
   #resumeMs = 0;
-  /** When to look again at the answers that it waits for. */
+  /** When to look again at the responses that it waits for. */
   #nextLookMs = 0;
   #callbacks: (() => void)[] | undefined = [];
 

@@ -21,7 +21,7 @@ export interface CompactionsParts {
   readonly onAwaited: () => void;
 }
 
-/** Carries out, in the background, the deletions of compactions that the log has scheduled. */
+/** Executes, in the background, the deletions of compactions that the log has scheduled. */
 export class Compactions {
   readonly #parts: CompactionsParts;
   readonly #running = new Map<CompactionJob, PacedCompaction>();
@@ -52,7 +52,7 @@ export class Compactions {
     runJob(paced);
   }
 
-  /** Calls back when the deletions of a compaction have been carried out. */
+  /** Calls back when the deletions of a compaction have been executed. */
   whenDone(job: CompactionJob, callback: () => void): void {
     const paced = this.#running.get(job);
     if (paced === undefined) return callback();

@@ -33,7 +33,7 @@ export class SpaceAlarm {
   }
 
   /**
-   * Raises the alarm and calls `done` when that is decided: whoever is refused for lack of space learns it after the alarm
+   * Raises the alarm and calls `done` when that is decided: a client that is refused for lack of space learns it after the alarm
    * is raised, as from etcd. Requests that come meanwhile share one proposal, and need none once it is raised.
    */
   raise(done: () => void): void {
@@ -47,7 +47,7 @@ export class SpaceAlarm {
     });
   }
 
-  /** An entry was carried out although the quota had no room for it. `done`: its client may hear of it. */
+  /** An entry was executed although the quota had no space for it. `done`: its client may hear of it. */
   onExceeded(done: () => void): void {
     const { keyspace, log } = this.#parts;
     const { alarms, quota } = keyspace;
@@ -70,7 +70,7 @@ export class SpaceAlarm {
   #propose(action: AlarmAction, done: () => void): void {
     const { memberId, propose } = this.#parts;
     const request = create(AlarmRequestSchema, { action, memberID: memberId, alarm: AlarmTypeProto.NOSPACE });
-    // One that fails leaves the alarm as it was: the next request that finds no room tries again.
+    // One that fails leaves the alarm as it was: the next request that finds no space tries again.
     propose(RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), done);
   }
 }

@@ -15,7 +15,7 @@ export interface SpaceMonitorParts {
   readonly log: Logger;
   readonly keyspace: Keyspace;
   readonly alarm: SpaceAlarm;
-  /** Whether the alarm is cleared once there is room again. */
+  /** Whether the alarm is cleared once there is space again. */
   readonly quotaAlarmAutoDisarm: boolean;
   readonly runJob: (job: Job) => void;
 }
@@ -38,7 +38,7 @@ export class SpaceMonitor {
   #warnings = 0;
   #largestPrefixes: readonly PrefixSize[] = [];
   #isSurveying = false;
-  /** Since when there has been room while the alarm is raised. */
+  /** Since when there has been space while the alarm is raised. */
   #roomSinceMs: number | undefined;
   #isClearing = false;
 

@@ -17,9 +17,9 @@ export interface KeyspaceOptions {
   readonly leaseCheckpointIntervalMs?: number;
   /** Seeds the hash tables, so that clients cannot choose keys that collide. Members may differ in it. */
   readonly hashSeed: number;
-  /** As `--quota-backend-bytes`: 0, the default, for 2 GiB, negative for no bound. Members may differ in it. */
+  /** As `--quota-backend-bytes`: 0, the default, for 2 GiB, negative for no limit. Members may differ in it. */
   readonly quotaBackendBytes?: number;
-  /** How long a simple token lives that nobody uses. Default: etcd's 300 s. Members may differ in it. */
+  /** How long a simple token lives that is not used. Default: etcd's 300 s. Members may differ in it. */
   readonly tokenTtlMs?: number;
   /** Bytes of one slab of the store. Default: SLAB_SIZE. */
   readonly slabSize?: number;
@@ -48,7 +48,7 @@ export class Keyspace {
   }
 
   /**
-   * Takes over the state of another keyspace, which must not be used afterwards. Watchers go on after the last revision
+   * Takes over the state of another keyspace, which must not be used afterwards. Watchers continue after the last revision
    * they had, unless the new history is compacted beyond it. Reads that have begun finish on the old state.
    */
   replaceBy({ store, lessor, alarms, auth, quota }: Keyspace): void {

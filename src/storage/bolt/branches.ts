@@ -47,7 +47,7 @@ export class Branch {
 
 /** Where finished branches go. */
 export interface BranchWriter {
-  /** Writes it and returns its page id; 0 if there is no room for it now. */
+  /** Writes it and returns its page id; 0 if there is no space for it now. */
   writeBranch(branch: Branch): number;
 }
 
@@ -86,7 +86,7 @@ export class Branches {
     }
   }
 
-  /** Writes the full branches. False if the output has no room; then it is to be called again. */
+  /** Writes the full branches. False if the output has no space; then it is to be called again. */
   settle(): boolean {
     for (let carry = this.#carry; carry !== undefined; carry = this.#carry) {
       const { level, page, keySize, key } = carry;
@@ -108,7 +108,7 @@ export class Branches {
   }
 
   /**
-   * Writes the unfinished branches, from the bottom up. False if the output has no room; then it is to be called again.
+   * Writes the unfinished branches, from the bottom up. False if the output has no space; then it is to be called again.
    */
   finish(): boolean {
     while (this.settle()) {

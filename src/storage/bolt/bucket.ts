@@ -228,7 +228,7 @@ export class Walk {
     this.#keySize = keySize;
   }
 
-  /** As `RowVisitor` is told it, of the present element. */
+  /** As `RowVisitor` receives it, of the present element. */
   get valuePosition(): number {
     const { page, start, valueStart } = this.node;
     return page === 0 ? 0 : page * this.#pageSize + valueStart - start;

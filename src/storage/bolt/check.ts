@@ -21,7 +21,7 @@ export async function check(source: PageSource, meta: Meta): Promise<string[]> {
   return checker.problems;
 }
 
-/** Keys of a subtree lie in [least, below); undefined is no bound. */
+/** Keys of a subtree lie in [least, below); undefined is no limit. */
 interface Bounds {
   readonly least: Uint8Array | undefined;
   readonly below: Uint8Array | undefined;
@@ -85,7 +85,7 @@ class Checker {
     if (!this.#isFull) this.problems.push(problem);
   }
 
-  /** Runs a part of the check. Damage that prevents the part from going on is reported as one more problem. */
+  /** Runs a part of the check. Damage that prevents the part from continuing is reported as one more problem. */
   async #guard(part: () => Promise<void>): Promise<void> {
     try {
       await part();
@@ -102,7 +102,7 @@ class Checker {
     this.#reach(node, []);
     let start = node.start + PAGE_HEADER_SIZE;
     let count = node.count;
-    // Lists that a 16-bit count has no room for begin with their count.
+    // Lists that a 16-bit count has no space for begin with their count.
     if (count === 0xffff && start + 8 <= node.end) {
       count = readUint64(node.view, start);
       start += 8;

@@ -4,12 +4,12 @@
  *
  * Invariants
  * 1. Whatever bytes a file holds, reading it ends, with rows or with a BoltError; it never reads beyond the file's pages.
- * 2. A page below the high-water mark of a written state never changes. So readers of a state go on through their open
+ * 2. A page below the high-water mark of a written state never changes. So readers of a state continue through their open
  *    file while newer states are appended.
  * 3. A power loss at any operation leaves the old state or the new one.
  * 4. Bytes read from a file that only this module wrote have been compared with their checksum.
  *
- * Absent: changes in place, deletion of single rows, reuse of dead pages (the whole file is written anew instead), locks.
+ * Absent: changes in place, deletion of single rows, reuse of dead pages (the whole file is rewritten instead), locks.
  *
  * Read: format (the file), checksums (what we add to it); to read it: node, pages, bucket, database, snapshot, check,
  * fingerprint; to write it: rows, stored_rows, branches, tree, output, spine, writer, seal.

@@ -9,7 +9,7 @@ import type { ChecksumBuilder } from "./checksums.ts";
 import { viewOf } from "./format.ts";
 
 /**
- * Bytes of a file being written that are gathered for one write; two such buffers take turns. One has room for the largest
+ * Bytes of a file being written that are gathered for one write; two such buffers take turns. One has space for the largest
  * page that is written in one piece: a branch with two keys of 32 KiB.
  */
 const BOLT_WRITE_SIZE = 1 << 20;
@@ -35,7 +35,7 @@ export class Output {
     this.#checksums = checksums;
   }
 
-  /** Bytes that the buffer has room for. */
+  /** Bytes that the buffer has space for. */
   get room(): number {
     return BOLT_WRITE_SIZE - this.offset;
   }
@@ -60,7 +60,7 @@ export class Output {
   /** Starts to write what has been gathered; resolves when there is an empty buffer. */
   async flush(): Promise<void> {
     const { bytes, offset } = this;
-    // Otherwise the writer would flush forever: a page that finds no room in an empty buffer never will.
+    // Otherwise the writer would flush forever: a page that finds no space in an empty buffer never will.
     assert(offset > 0, "an empty buffer has room for the next page");
     this.#checksums.add(bytes, 0, offset);
     const before = this.#writing;

@@ -142,7 +142,7 @@ export class PageReader {
     this.#current = run;
     const next = block + run.count;
     if (isInOrder && next * this.#blockSize < this.#source.size) {
-      // An error becomes the promise's value. Nobody may ever wait for this read, and then it must not be an unhandled
+      // An error becomes the promise's value. This read may never be awaited, and then it must not be an unhandled
       // rejection.
       const read = this.#read(next, this.#runSize).catch((error: Error) => error);
       this.#ahead = { block: next, run: read };

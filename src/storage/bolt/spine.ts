@@ -17,7 +17,7 @@ export interface Spine {
   readonly levels: readonly Level[];
   /** Key of the last row that stays where it is. */
   readonly lastKey: Uint8Array;
-  /** Pages of the nodes that are written anew. */
+  /** Pages of the nodes that are rewritten. */
   readonly pages: number;
 }
 

@@ -67,7 +67,7 @@ export interface TreeOptions {
   open(): RowCursor;
   /** See BucketSource. */
   prepare?(size: number): Promise<void> | undefined;
-  /** The right edge of the tree that it continues, made anew for each pass. */
+  /** The right edge of the tree that it continues, created again for each pass. */
   levels(): Branch[];
   /** Of the rows that are there already; empty if there are none. */
   readonly lastKey: Uint8Array;
@@ -175,7 +175,7 @@ export class Tree implements BranchWriter {
     return this.#options.prepare?.(BOLT_STEP_SIZE + SHARED_LEAF_SIZE_MAX);
   }
 
-  /** A step of the second pass: DONE at the end, FULL if the output has no room. */
+  /** A step of the second pass: DONE at the end, FULL if the output has no space. */
   write(output: Output): number {
     if (this.#output === undefined) this.#rewind(output);
     if (this.isInline) {
@@ -204,7 +204,7 @@ export class Tree implements BranchWriter {
     this.#branches = new Branches(this.#pageSize, this, this.#options.levels());
   }
 
-  /** Writes the next leaf, or begins it if it is large. Returns its size, 0 if there is no room. */
+  /** Writes the next leaf, or begins it if it is large. Returns its size, 0 if there is no space. */
   #writeLeaf(output: Output): number {
     const count = this.#leaves.counts[this.#nextLeaf];
     // The largest leaf, and the beginning of a large one.
@@ -273,7 +273,7 @@ export class Tree implements BranchWriter {
     return start + keySize - offset;
   }
 
-  /** Copies the next piece of the present row's value. Returns its size, 0 if there is no room. */
+  /** Copies the next piece of the present row's value. Returns its size, 0 if there is no space. */
   #continueLarge(output: Output): number {
     const { keySize, valueSize } = this.#cursor;
     if (output.room === 0) return 0;

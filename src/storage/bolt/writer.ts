@@ -306,7 +306,7 @@ async function growingPart(database: BoltDatabase, growing: BucketSource, livePa
   };
 }
 
-/** Pages of all but one bucket, and of the bucket of buckets. They are written anew, so reading them costs no more. */
+/** Pages of all but one bucket, and of the bucket of buckets. They are rewritten, so reading them costs no more. */
 async function pagesOfOthers(database: BoltDatabase, name: Uint8Array): Promise<number> {
   let pages = await pagesOf(database.root);
   for (const other of await database.bucketNames()) {

@@ -4,7 +4,7 @@
  *
  * - What cannot be read at the end of the newest segment may be the next record on its way, so reading stops there.
  * - Reading begins in any segment. The positions before its first entry are then unknown (`Run.previous`).
- * - Where the member has received a snapshot, its log goes on behind it: another run begins.
+ * - Where the member has received a snapshot, its log continues behind it: another run begins.
  *
  * An entry is committed once a hard state behind it says so. The last entry's own hard state comes only with the next
  * append, so `confirm` takes what the member says of itself.
@@ -33,7 +33,7 @@ interface Stretch {
   entries: Entry[];
 }
 
-/** The segment to be read next was purged. Whoever reads has to begin anew, and has missed entries. */
+/** The segment to be read next was purged. The reader has to start again, and has missed entries. */
 export class LogGoneError extends Error {
   constructor(directory: string, sequence: number) {
     super(`segment ${sequence} of the WAL in ${directory} was purged before it was read`);
@@ -190,7 +190,7 @@ export class LogFollower {
   #entry(entry: Entry, offset: number): void {
     const { index, term } = entry;
     if (this.#received !== undefined) {
-      // An entry before its end: the member died before the snapshot took the place of its log, which goes on.
+      // An entry before its end: the member died before the snapshot took the place of its log, which continues.
       if (index === this.#received.index + 1) this.#jump(this.#received);
       else this.#received = undefined;
     }
@@ -232,7 +232,7 @@ export class LogFollower {
     this.#received = { index, term };
   }
 
-  /** The log goes on behind a snapshot: what was not committed before it is no part of the log any more. */
+  /** The log continues behind a snapshot: what was not committed before it is no part of the log any more. */
   #jump(position: WalPosition): void {
     const { entries } = this.#stretches[this.#stretches.length - 1];
     if (entries.length > 0) entries.length = Math.max(0, Math.min(this.#commit - entries[0].index + 1, entries.length));

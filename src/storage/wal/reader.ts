@@ -184,7 +184,7 @@ export class LogReader {
     if (this.lastIndex > this.#from.index) this.#restart(offset, `entry ${index} again`);
   }
 
-  /** The log goes on behind the start position. */
+  /** The log continues behind the start position. */
   #restart(offset: number, found: string): void {
     if (this.#committed > this.#from.index) {
       throw damage(this.#path, offset, `${found}, although entry ${this.#committed} is committed`);

@@ -1,6 +1,6 @@
 /**
  * Cuts a segment into records and compares each one's checksum. It does not judge what it cannot read: to a member that
- * starts this is a torn tail or damage, to whoever follows a log that is being written it may be the next record.
+ * starts this is a torn tail or damage, to a reader that follows a log that is being written it may be the next record.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -26,7 +26,7 @@ export class RecordScanner {
   readonly #visit: RecordVisitor;
   #size = 0;
   #stop: number = Stop.MORE;
-  /** With MORE: bytes of the record that goes on behind the block. */
+  /** With MORE: bytes of the record that continues behind the block. */
   #needed = 0;
 
   constructor(visit: RecordVisitor) {

@@ -54,7 +54,7 @@ const ZERO_AHEAD_APPEND_SIZE_MAX = 32 << 10;
 
 /** A sync that takes longer is worth a warning (etcd's threshold). */
 const SLOW_SYNC_MS = 1000;
-/** After the next segment could not be allocated, the current one goes on by this fraction before it is tried again. */
+/** After the next segment could not be allocated, the current one grows by this fraction before it is tried again. */
 const CUT_RETRY_FRACTION = 16;
 const COPY_BLOCK_SIZE = 1 << 20;
 /** The first segment while it is written into an existing directory. */
@@ -444,7 +444,7 @@ export class Wal {
     }
   }
 
-  /** The preallocated segment, or undefined if there is no room for one: then the present one grows beyond its size. */
+  /** The preallocated segment, or undefined if there is no space for one: then the present one grows beyond its size. */
   async #takeNext(end: number): Promise<File | undefined> {
     let next = await this.#next;
     if (next instanceof DiskError) {
