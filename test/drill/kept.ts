@@ -9,7 +9,33 @@ export interface Kept {
   readonly about: string;
 }
 
-export const KEPT: readonly Kept[] = [];
+export const KEPT: readonly Kept[] = [
+  {
+    tier: "ci",
+    seed: 8,
+    steps: { 1: "kill", 2: "etcd swap", 3: "kill", 5: "partition", 6: "churn", 10: "rollback" },
+    about: "etcd's flags, with a member of etcd",
+  },
+  {
+    tier: "ci",
+    seed: 118,
+    steps: { 2: "wipe", 5: "rollback", 6: "reverted disk", 12: "power loss", 15: "recover" },
+    about: "self-managing, with a secret and a WAL volume",
+  },
+  {
+    tier: "nightly",
+    seed: 2,
+    steps: { 1: "power loss", 3: "wipe", 4: "kill", 5: "backup restore", 6: "backup restore" },
+    about: "a second restore from the first cluster reused revisions",
+  },
+  { tier: "nightly", seed: 3, steps: { 2: "reverted disk" }, about: "a reverted follower never served again" },
+  {
+    tier: "nightly",
+    seed: 10,
+    steps: { 4: "rollback", 11: "power loss", 12: "resize", 13: "rollback", 14: "greedy tenant" },
+    about: "a rollback stopped at a quota and could not be continued; a new member raised NOSPACE",
+  },
+];
 
 export function planOfKept({ seed, steps }: Kept): Plan {
   return withSteps(planOf(seed), Object.keys(steps).map(Number));

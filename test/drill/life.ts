@@ -43,8 +43,9 @@ export class Life {
   readonly emptied = new Set<Machine>();
   /** A disk has been full since the cluster was last whole. */
   wasDiskFull = false;
-  /** A tenant has filled the quota, so the file may have grown beyond it. */
+  /** A tenant has filled the quota. */
   hasExceededFill = false;
+  #hasBeenShortOfSpace = false;
   readonly #turns = new Map<Resource, Promise<unknown>>();
 
   static async create(context: Context, setup: Setup, story: Story): Promise<Life> {
@@ -60,6 +61,11 @@ export class Life {
     this.story = site.story;
     this.setup = site.setup;
     this.workload = site.workload;
+  }
+
+  /** Then files may be larger than usual for the rest of the life. */
+  get hasBeenShortOfSpace(): boolean {
+    return this.#hasBeenShortOfSpace || this.wasDiskFull || this.hasExceededFill;
   }
 
   /** Runs `action` after all earlier users of these resources. "machines" includes each machine. */
@@ -98,6 +104,7 @@ export class Life {
     const revision = await this.workload.order("verify", {});
     this.marks.push({ clusterId, revision });
     this.story.comment(`all members serve all data, at revision ${revision}`);
+    this.#hasBeenShortOfSpace ||= this.wasDiskFull;
     this.wasDiskFull = false;
     await this.workload.order("expectRefusals", { isOn: false });
   }

@@ -13,7 +13,7 @@
  *   --plan             only print the plans
  *   --prepare          only build the programs that the lives need
  *
- * Time limits grow with the machine's load, by a factor of up to KEELSON_PATIENCE (default 4).
+ * Time limits grow with the machine's load, by a factor of up to KEELSON_PATIENCE (default 10).
  * A seed fixes the setup, the events and their choices, but not the timing, so a failure may need several attempts.
  *
  * Files in reading order: setup, plan, life, founding, site/, workload, events/, invariants/, story, shrink, pairs, kept, soak.
@@ -97,7 +97,9 @@ function subject(): string[] {
 
 /** Provides what the lives need, and runs them in a process of their own. */
 async function begin(): Promise<number> {
-  for (const requirement of [ROOT_USER, ...["unshare", "ip", "mkfs.ext4"].map(onPath)]) requirement.provide();
+  for (const requirement of [ROOT_USER, ...["unshare", "ip", "mkfs.ext4", "losetup"].map(onPath)]) {
+    requirement.provide();
+  }
   for (const program of ["workload", "history", "server"] as const) programPath(program);
   if (flags.soak !== undefined) hastenedClockLibrary();
   if (flags.prepare) return 0;

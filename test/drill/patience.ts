@@ -2,7 +2,7 @@
 import { availableParallelism, loadavg } from "node:os";
 
 /** The most by which a limit grows. A lower one ends a failing life sooner, and may fail a slow one. */
-const SLOWNESS_MAX = Number(process.env["KEELSON_PATIENCE"] ?? 4);
+const SLOWNESS_MAX = Number(process.env["KEELSON_PATIENCE"] ?? 10);
 
 /** `ms` on an idle machine. */
 export function patienceMs(ms: number): number {

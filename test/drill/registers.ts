@@ -5,7 +5,7 @@ import type { Deployment } from "../robustness/pods/deployment.ts";
 import { Sidecar } from "../robustness/pods/sidecar.ts";
 import type { Story } from "./story.ts";
 
-export const REGISTERS_PREFIX = "/registers/";
+const REGISTERS_PREFIX = "/registers/";
 const ENDPOINT_COUNT = 3;
 const FLAGS = ["--clients=4", "--pause=200ms", "--timeout=3s"];
 

@@ -139,8 +139,9 @@ const backupRestore: Event = {
     }),
 };
 
-/** What `backup list` shows, once that includes the present cluster. */
+/** What `backup list` shows, once that includes the cluster's present state. */
 async function untilBackedUp(life: Life, present: string): Promise<{ clusterId: string; from: number; to: number }[]> {
+  const { revision } = await life.workload.order("dump", { tenant: 0, text: "/none/" });
   for (const deadline = new Deadline(BACKUP_MS);; await delay(POLL_MS)) {
     const { text } = await life.operator.run(["backup", "list", `--from=${BACKUP_URL}`], { isQuiet: true });
     const periods = text.split(/^cluster /m).flatMap((section) =>
@@ -150,7 +151,7 @@ async function untilBackedUp(life: Life, present: string): Promise<{ clusterId: 
         to: Number(to),
       }))
     );
-    if (periods.some(({ clusterId }) => clusterId === present)) return periods;
+    if (periods.some(({ clusterId, to }) => clusterId === present && to >= revision)) return periods;
     if (deadline.isOver) life.story.abort(3, "a whole cluster has no backup", text);
   }
 }

@@ -52,7 +52,7 @@ function checkUsage(life: Life, machine: Machine): void {
     story.violate(5, "a member leaks descriptors", `${machine.label} has ${descriptorCount} open`);
   }
   // A guest leaves its own file behind, and sends it as a snapshot.
-  if (life.wasDiskFull || life.hasExceededFill || features.has("etcd member") || features.has("last release")) return;
+  if (life.hasBeenShortOfSpace || features.has("etcd member") || features.has("last release")) return;
   if (fileSize > quotaSize && liveSize + 2 * historySize < FILE_RULE_FILL_MAX * quotaSize) {
     const text = `${machine.label} has a file of ${fileSize} bytes for at most ${liveSize + 2 * historySize}`;
     story.violate(5, "the database file outgrows the quota", `${text}; the quota is ${quotaSize}`);

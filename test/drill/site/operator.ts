@@ -4,6 +4,7 @@ import { DOMAIN, SECRET_FILE } from "../../robustness/pods/deployment.ts";
 import type { Pod } from "../../robustness/pods/pod.ts";
 import { delay } from "../../robustness/server.ts";
 import { Deadline, patienceMs } from "../patience.ts";
+import { LifeEnded } from "../story.ts";
 import { OUTAGE_MS } from "../workload.ts";
 import type { Machine } from "./machine.ts";
 import { mountsOf } from "./programs.ts";
@@ -89,6 +90,7 @@ export class Operator {
     environment: Record<string, string>,
   ): Promise<Outcome> {
     const { story, context } = this.#site, timeoutMs = patienceMs(COMMAND_MS), beganMs = performance.now();
+    if (story.isClosed) throw new LifeEnded();
     const shown = ["keelson", ...args, ...endpoints ? [`--endpoints=${this.#site.endpointsOf(endpoints)}`] : []];
     if (!isQuiet) story.command(where, shown);
     const onStart = (child: ChildProcess) => {

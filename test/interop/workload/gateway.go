@@ -15,6 +15,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -95,10 +96,11 @@ func (w *watcher) followJSON(m *member) {
 		w.failed(m, w.name, "a JSON watch", err)
 		return
 	}
+	var memberID uint64
 	for message := []byte{}; ; {
 		chunk, err := readChunk(reader)
 		if err != nil {
-			go w.failUnlessEnded(m, err)
+			go w.failUnlessEnded(m, memberID, err)
 			return
 		}
 		var envelope struct{ Result, Error json.RawMessage }
@@ -121,18 +123,23 @@ func (w *watcher) followJSON(m *member) {
 			}
 			return
 		}
+		memberID = response.GetHeader().GetMemberId()
 		w.take(m, response.Events)
 	}
 }
 
-func (w *watcher) failUnlessEnded(m *member, err error) {
-	select {
-	case <-m.life.Done():
-	case <-time.After(exitNotice):
-		if !m.IsGuest {
-			w.fail(2, "a JSON watcher is cut off", "%s keeps running, but has ended the watch of %s without a message: %v", m.Name, w.name, err)
-		}
+// failUnlessEnded excuses a member that has exited, stopped serving, or joined again under another ID.
+func (w *watcher) failUnlessEnded(m *member, id uint64, cause error) {
+	if time.Sleep(exitNotice); m.life.Err() != nil || m.IsGuest {
+		return
 	}
+	w.call(m, w.name, "a read", func(ctx context.Context, client *clientv3.Client) error {
+		response, err := client.Get(ctx, w.prefix)
+		if err == nil && response.Header.MemberId == id {
+			w.fail(2, "a JSON watcher is cut off", "%s serves, but has ended the watch of %s without a message: %v", m.Name, w.name, cause)
+		}
+		return err
+	})
 }
 
 func readChunk(reader *bufio.Reader) ([]byte, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -131,6 +132,8 @@ func (h *history) greed(ctx context.Context, user string, size int64) (string, e
 	if err == nil {
 		_, err = h.compactAll(ctx)
 	}
+	// An alarm that it has raised stays until the drill disarms it.
+	h.isGreedy.Store(strings.Contains(outcome, "database space exceeded"))
 	return fmt.Sprintf("wrote %d bytes: %s", written, outcome), err
 }
 

@@ -17,6 +17,7 @@ import (
 const (
 	clientsPerTenant = 2
 	meanPause        = 150 * time.Millisecond
+	yieldFactor      = 4
 	pageSize         = 1 << 20
 	// A tenant's keys below "app/" are few and small, so that a copy of them fits into any quota.
 	appKeyCount = 20
@@ -61,7 +62,10 @@ func (t *tenant) start() {
 		go func() {
 			for {
 				time.Sleep(time.Duration(random.Int63n(int64(2 * meanPause))))
-				time.Sleep(t.step(random))
+				began := time.Now()
+				pause := t.step(random)
+				// On a starved machine the steady load yields, so that the members can still catch up.
+				time.Sleep(max(pause, min(yieldFactor*time.Since(began), callTimeout)))
 			}
 		}()
 	}

@@ -48,7 +48,7 @@ export class Sidecar {
     this.#sockets.add(client);
     client.on("error", () => {}).once("close", () => this.#sockets.delete(client));
     for (; !client.destroyed; await delay(RETRY_MS)) {
-      const member = await this.#open();
+      const member = await this.#open().catch(() => undefined);
       if (member === undefined) continue;
       if (client.destroyed) return void member.destroy();
       client.once("close", () => member.destroy());
@@ -57,6 +57,7 @@ export class Sidecar {
     }
   }
 
+  /** Rejects while the certificate has been replaced, and its key not yet. */
   #open(): Promise<Socket | undefined> {
     const host = this.#deployment.addressOf(this.#index);
     if (host === undefined) return Promise.resolve(undefined);
