@@ -194,7 +194,7 @@ func (t *tenant) doubt(keys ...*key) {
 // read checks consecutive keys.
 func (t *tenant) read(m *member, keys []*key, options ...clientv3.OpOption) error {
 	floor := t.floor()
-	request := clientv3.OpGet(keys[0].name, append(options, clientv3.WithRange(keys[len(keys)-1].name+"\x00"))...)
+	request := clientv3.OpGet(keys[0].name, append(slices.Clip(options), clientv3.WithRange(keys[len(keys)-1].name+"\x00"))...)
 	return t.call(m, t.name, "a read", func(ctx context.Context, client *clientv3.Client) error {
 		result, err := client.Do(ctx, request)
 		if err != nil {
