@@ -131,7 +131,7 @@ test("a raised revision is there, empty, and everything before it counts as comp
 test("the log may be elsewhere", async () => {
   const walPath = join(directory, "log", "wal");
   await restore([`--wal-dir=${walPath}`]);
-  expect(readdirSync(join(target, "member"))).toEqual(["snap"]);
+  expect(readdirSync(join(target, "member")).sort()).toEqual(["history", "snap"]);
   expect(readdirSync(walPath)).toEqual(["0000000000000000-0000000000000000.wal"]);
 });
 
