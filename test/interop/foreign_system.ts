@@ -14,8 +14,8 @@ const CPUS = { amd64: "x86_64", arm64: "aarch64" } as const;
 const ARM64_FORMAT = String.raw`\x7fELF\x02\x01\x01${"\\x00".repeat(9)}\x02\x00\xb7\x00:` +
   String.raw`${"\\xff".repeat(7)}\x00${"\\xff".repeat(8)}\xfe\xff\xff\xff`;
 
-/** On arm64, libstdc++ calls this alias when it is loaded. */
-const GETAUXVAL = ".text\n__getauxval: b getauxval";
+/** Missing functions that are called: by libstdc++ on arm64 when it is loaded, and by Bun if it exists. */
+const CALLED: Readonly<Record<string, string>> = { __getauxval: "b getauxval", __cxa_thread_atexit_impl: "ret" };
 
 /** Arguments: the root, a directory that is shared with it, the handler or nothing, and the command. */
 const ENTER = `
@@ -74,7 +74,9 @@ export class ForeignSystem implements Requirement {
       .filter((name) => !defined.has(name) && !/^(?:__gmon|_ITM)/.test(name));
     writeFileSync(
       join(folder, "missing.s"),
-      missing.map((name) => `.globl ${name}\n${name === "__getauxval" ? GETAUXVAL : `.data\n${name}: .quad 0`}\n`).join(
+      missing.map((name) =>
+        `.globl ${name}\n${name in CALLED ? `.text\n${name}: ${CALLED[name]}` : `.data\n${name}: .quad 0`}\n`
+      ).join(
         "",
       ),
     );

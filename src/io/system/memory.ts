@@ -30,18 +30,21 @@ export async function dropStartupCode(): Promise<void> {
 }
 
 /**
- * Where the program at `path` is mapped as it is in its file, by the text of /proc/self/smaps: the mappings that are read-only and
- * were never written. (The loader changes some pages before it makes them read-only.)
+ * Where the program at `path` is mapped as it is in its file, by the text of /proc/self/smaps: its read-only mappings that
+ * were never written, up to the end of its code. Those after it are data that became read-only after it was changed, and
+ * an emulated /proc, such as QEMU's, does not show the change.
  */
 export function unchangedMappings(mappings: string, path: string): { address: number; size: number }[] {
   const found = [];
+  let countUpToCode = 0;
   for (const mapping of mappings.split(/^(?=[0-9a-f]+-[0-9a-f]+ )/m)) {
-    const [, start, end, file] = /^([0-9a-f]+)-([0-9a-f]+) r-[x-]p \S+ \S+ \S+ +(.*)/.exec(mapping) ?? [];
-    if (file !== path || !/^Anonymous: +0 kB$/m.test(mapping)) continue;
+    const [, start, end, code, file] = /^([0-9a-f]+)-([0-9a-f]+) r-([x-])p \S+ \S+ \S+ +(.*)/.exec(mapping) ?? [];
+    if (file !== path) continue;
     const address = parseInt(start!, 16);
-    found.push({ address, size: parseInt(end!, 16) - address });
+    if (/^Anonymous: +0 kB$/m.test(mapping)) found.push({ address, size: parseInt(end!, 16) - address });
+    if (code === "x") countUpToCode = found.length;
   }
-  return found;
+  return found.slice(0, countUpToCode);
 }
 
 /** Bytes. The runtime reads the resident size from /proc; without that, the peak has to do. */

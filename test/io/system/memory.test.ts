@@ -33,3 +33,9 @@ test("a program runs on when its code was dropped, and has less resident", async
   await dropStartupCode();
   if (process.platform === "linux") expect(memoryUsage.rss()).toBeLessThan(before);
 });
+
+test("data that became read-only is kept, even if /proc does not show that it was changed", () => {
+  const mappings = ["1000-2000 r--p", "2000-3000 r-xp", "3000-4000 rw-p", "4000-5000 r--p"]
+    .map((range) => `${range} 00000000 fe:00 1 /keelson\nAnonymous: 0 kB\n`).join("");
+  expect(unchangedMappings(mappings, "/keelson").map(({ address }) => address)).toEqual([0x1000, 0x2000]);
+});
