@@ -28,7 +28,7 @@ test("a client that has a secret and an http:// endpoint is told to use https://
 });
 
 test("every text that is explained is still there", () => {
-  const sources = ["api", "http", "transport/rpc", "server/proxy", "io"].flatMap((folder) =>
+  const sources = ["api", "member/core", "http", "transport/rpc", "server/proxy", "io"].flatMap((folder) =>
     readdirSync(`src/${folder}`, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".ts"))
       .map((name) => readFileSync(`src/${folder}/${name}`, "utf8"))
   ).join("\n").replace(/\$\{[^}]*\}/g, "#");
