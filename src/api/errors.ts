@@ -61,7 +61,7 @@ export const ApiError = {
     Code.RESOURCE_EXHAUSTED,
     "keelson: keys and history have filled this member's memory; compact the history, delete keys, or raise its memory limit",
   ),
-  /** Ours: clients go on at another member. */
+  /** Ours: clients continue at another member. */
   IN_QUARANTINE: new RpcError(
     Code.UNAVAILABLE,
     "keelson: this member's data differs from that of the majority; it serves again after it is repaired",

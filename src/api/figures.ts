@@ -34,7 +34,7 @@ export class ApiFigures {
   /** A stream was cancelled for this reason. */
   streamCancelled(api: BrokenStreams["api"], { code }: RpcError): void {
     if (USUAL_ENDS.has(code)) return;
-    // There was no room for what the client should get; everything else is about what it sent.
+    // There was no space for what the client should get; everything else is about what it sent.
     const direction = code === Code.RESOURCE_EXHAUSTED ? "send" : "receive";
     const known = this.brokenStreams.find((streams) => streams.api === api && streams.direction === direction);
     if (known === undefined) this.brokenStreams.push({ direction, api, count: 1 });

@@ -11,7 +11,7 @@ import { fail } from "./request.ts";
 const scratch = new WireWriter(4096);
 
 /**
- * Answers with a response header followed by the rest of the response. A revision of 0 is replaced by the store's current
+ * Responds with a response header followed by the rest of the response. A revision of 0 is replaced by the store's current
  * one, as etcd does. `answer` holds what `body` needs, if that is more than bytes, and ends with the response.
  */
 export function replyWithHeader(
@@ -24,7 +24,7 @@ export function replyWithHeader(
   if (!isReady(body)) return replyAfterReads(call, facade, revision, body, answer);
   scratch.reset();
   facade.writeHeader(scratch, revision);
-  // A copy would leave its reservation behind, and the next response could take the same room.
+  // A copy would leave its reservation behind, and the next response could take the same space.
   const mustHold = answer !== undefined && call.budget.isTight === true && sizeOf(body) > UNCOUNTED_SIZE_MAX;
   if (mustHold || !isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], answer);
   for (const part of body) scratch.raw(part as Uint8Array);
@@ -32,7 +32,7 @@ export function replyWithHeader(
   answer?.end();
 }
 
-/** Answers with a range of few records, which are copied only once on their way to the transport. */
+/** Responds with a range of few records, which are copied only once on their way to the transport. */
 export function replyWithSmallRange(call: UnaryCall, facade: StateFacade, found: SmallRange): void {
   scratch.reset();
   facade.writeHeader(scratch, found.headerRevision);
@@ -40,7 +40,7 @@ export function replyWithSmallRange(call: UnaryCall, facade: StateFacade, found:
   call.reply(scratch.view());
 }
 
-/** Answers with a whole message. */
+/** Responds with a whole message. */
 export function replyWithMessage(call: UnaryCall, message: Uint8Array): void {
   if (isSmall([message])) call.reply(message);
   else replyWithParts(call, [message], undefined);

@@ -6,12 +6,12 @@
  * watches, it asks the member's facade.
  *
  * Invariants
- * 1. A request is answered exactly once; what it still holds of the store is released when its call ends early.
+ * 1. A request gets its response exactly once; what it still holds of the store is released when its call ends early.
  * 2. No request can trip an assertion: numbers of clients are clamped where they are compared, and exact where they are
  *    echoed or used as keys.
- * 3. What is not built yet answers UNIMPLEMENTED and says so; nothing is pretended.
+ * 3. What is not built yet returns UNIMPLEMENTED and says so; nothing is pretended.
  *
- * Read: errors, figures, header, request, validation, service, access_checks, metadata_checks, kv, watch, lease, maintenance, cluster,
+ * Read: errors, statistics, header, request, validation, service, access_checks, metadata_checks, kv, watch, lease, maintenance, cluster,
  * auth; local_client, lease_queue, lock,
  * election; health, reflection, descriptors; browser_watch, browser_lease; client_limits, audit/ (read_only), slow_calls; inspect/;
  * services.

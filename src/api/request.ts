@@ -8,7 +8,7 @@ import { Code, RpcError, type StreamCall, type UnaryCall } from "../transport/rp
 const UNARY_TEXT = "grpc: error unmarshalling request: ";
 const STREAM_TEXT = "grpc: failed to unmarshal the received message: ";
 
-/** Decodes the request of a unary call by hand-written code; malformed input is answered as grpc-go answers it. */
+/** Decodes the request of a unary call by hand-written code; malformed input is rejected as grpc-go rejects it. */
 export function decode<T>(decoder: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
   return decodeWith(decoder, bytes, UNARY_TEXT);
 }

@@ -35,7 +35,7 @@ function buildTables(): Int32Array {
  * As Go's `crc32.Update`, so `updateCrc32c(updateCrc32c(0, a), b)` is the checksum of a followed by b.
  */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  // Machine code checks no bounds.
+  // Machine code checks no limits.
   if (accelerator !== undefined && end - start >= accelerator.sizeMin && start >= 0 && end <= bytes.length) {
     if (end <= ACCELERATED_END_MAX) return ~accelerator.update(~crc, bytes, start, end) >>> 0;
   }
@@ -79,7 +79,7 @@ export function updateCrc32cByTables(crc: number, bytes: Uint8Array, start = 0, 
 }
 
 /**
- * Four words per round. Terms that do not depend on the state come first, so that the processor can begin a round
+ * Four words per round. Terms that do not depend on the state come first, so that the CPU can begin a round
  * before the last one is done.
  */
 function updateByWords(state: number, words: Int32Array): number {

@@ -8,7 +8,7 @@ export function exponentialBounds(first: number, factor: number, count: number):
 export class Histogram {
   /** Upper bounds, ascending; an observation counts in the first bucket whose bound is not below it. */
   readonly bounds: readonly number[];
-  /** Observations per bucket; the last bucket takes what is above every bound. */
+  /** Observations per bucket; the last bucket takes what is above every limit. */
   readonly counts: number[];
   sum = 0;
   count = 0;

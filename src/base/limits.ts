@@ -17,9 +17,9 @@ export const SNAPSHOT_BLOCK_SIZE = 256 * 1024;
 export const FILE_READ_SIZE = 1024 * 1024;
 /** Maximum size of the user name in a console login; the server log truncates longer names of other logins. */
 export const LOGIN_NAME_SIZE_MAX = 1024;
-/** Attempts of a call that may be repeated (etcd's figure). */
+/** Attempts of a call that may be repeated (etcd's value). */
 export const CLIENT_ATTEMPTS_MAX = 100;
-/** Milliseconds before the next attempt once every endpoint of a quorum was asked (etcd's figure), give or take a tenth. */
+/** Milliseconds before the next attempt once every endpoint of a quorum was asked (etcd's value), give or take a tenth. */
 export const CLIENT_RETRY_MS = 25;
 /** Milliseconds for which a server that cannot be reached is tried again, unless the caller says otherwise. */
 export const CLIENT_CONNECT_MS = 5000;

@@ -1,5 +1,5 @@
 /**
- * A first-in, first-out queue in one array. It grows by doubling and lets go of a large array once it is empty; a bound
+ * A first-in, first-out queue in one array. It grows by doubling and lets go of a large array once it is empty; a limit
  * on the number of items is the caller's.
  */
 

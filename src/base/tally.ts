@@ -4,7 +4,7 @@
  *
  * Clients come and go, so their sums have no cells of their own. A name is hashed to one cell in each of two rows, and
  * the smaller of the two is its sum (a count-min sketch). That sum is too large only where others count in both cells,
- * and never too small. The seed is secret, so nobody can choose an address that shares another client's cells.
+ * and never too small. The seed is secret, so no client can choose an address that shares another client's cells.
  */
 
 /** Cells in either row of a tally. A client shares both of its cells with others only once thousands hold something. */
@@ -17,7 +17,7 @@ const COUNTERS = 8;
 /** Can be sent to another thread. */
 export interface Tally {
   readonly cells: Int32Array;
-  /** For figures that only grow. */
+  /** For statistics that only grow. */
   readonly counters: BigInt64Array;
   readonly seed: number;
 }

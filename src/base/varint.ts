@@ -242,7 +242,7 @@ export class WireReader {
     return this.bytes.slice(start, start + length);
   }
 
-  /** A reader of a message field; this one goes on behind it. */
+  /** A reader of a message field; this one continues behind it. */
   message(): WireReader {
     const length = this.length();
     const start = this.position;
@@ -359,7 +359,7 @@ export class WireWriter {
     return this.bytes.slice(0, this.position);
   }
 
-  /** Makes room for `size` more bytes at `position`. */
+  /** Makes space for `size` more bytes at `position`. */
   reserve(size: number): void {
     const needed = this.position + size;
     if (needed <= this.bytes.length) return;

@@ -1,5 +1,5 @@
 /**
- * `npm run build` also makes dist/client, the npm package of the client (src/client): ES modules with their types. Whoever
+ * `npm run build` also makes dist/client, the npm package of the client (src/client): ES modules with their types. A program that
  * imports a part of it gets only that part, and nothing of the server. An argument names another folder.
  */
 

@@ -55,7 +55,7 @@ export async function buildExecutable(
     "--compile",
     `--target=${target}`,
     ...CODE_OPTIONS,
-    // Each command loads only its own part: `keelson get` takes half of the processor time.
+    // Each command loads only its own part: `keelson get` takes half of the CPU time.
     "--splitting",
     // Packages would have the path of this checkout compiled in. The executable has no folders to find there.
     '--define=__dirname="/"',

@@ -40,7 +40,7 @@ export async function buildTypes(folder: string, entries: readonly string[], out
       // `using` needs types that most programs do not ask for.
       await writeFile(target, `/// <reference lib="esnext.disposable" />\n${types}`);
     }
-    // Whoever uses them has neither our settings nor the types of Bun.
+    // A project that uses them has neither our settings nor the types of Bun.
     await compile(made, {
       compilerOptions: { strict: true, noEmit: true, module: "nodenext", lib: ["ES2022", "DOM"], types: [] },
       files: entries.map((module) => join(output, `${module}.d.ts`)),

@@ -1,6 +1,6 @@
 /**
  * The Connect protocol over `fetch`, which browsers, Node, Bun and Deno have. One request message for each call; a stream of
- * answers has each message behind a byte of flags and its size, u32, and ends with one of JSON that tells the status.
+ * responses has each message behind a byte of flags and its size, u32, and ends with one of JSON that tells the status.
  */
 
 import { concatBytes, utf8Text } from "../base/bytes.ts";

@@ -67,7 +67,7 @@ export class MessageQueue implements CallListener {
     return message;
   }
 
-  /** To be called when no more answers are wanted, however the call has ended. */
+  /** To be called when no more responses are wanted, however the call has ended. */
   close(): void {
     this.#signal?.removeEventListener("abort", this.#onAbort);
     this.#call.cancel();

@@ -52,7 +52,7 @@ export class WatchRoutes {
       }
       return undefined;
     }
-    // The response to a question about progress is for all.
+    // The response to a request about progress is for all.
     if (id === -1n) {
       for (const watcher of this.#ids.keys()) watcher.onResponse(this, response, 0);
       return undefined;

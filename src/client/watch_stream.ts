@@ -202,7 +202,7 @@ class Round implements CallListener {
     this.#expectLife();
   }
 
-  /** Whether the server has still to answer for some watcher. */
+  /** Whether the server has still to respond for some watcher. */
   get isWaiting(): boolean {
     return this.#routes.isWaiting;
   }

@@ -104,7 +104,7 @@ export class Watches implements WatcherOwner {
     });
   }
 
-  /** A watcher waits for lost servers as long as it takes, but not for those that have never answered it. */
+  /** A watcher waits for lost servers as long as it takes, but not for those that have never responded to it. */
   #endIfHopeless(watcher: Watcher, error: EtcdError): void {
     const { closed } = this.#endpoints;
     if (closed.aborted) watcher.fail(abortError(closed));

@@ -34,7 +34,7 @@ export function readBudget(settings: Settings): BudgetSettings {
   return {
     bytesMax,
     limits: {
-      // Room for the largest value with its copies, and for the longest transaction.
+      // Space for the largest value with its copies, and for the longest transaction.
       resultExcessMax: 4 * requestSizeMax + OPERATION_RESULT_SIZE * settings.number("max-txn-ops"),
       connectionsMax: limitOf("max-connections"),
       callsMax: limitOf("max-calls"),

@@ -1,4 +1,4 @@
-/** Pages that a member serves beside its calls: /metrics says what no call does, and every answer what time it is there. */
+/** Pages that a member serves beside its calls: /metrics says what no call does, and every response what time it is there. */
 
 import { targetOf } from "../client/grpc/mod.ts";
 import type { ClientSettings } from "./settings.ts";
@@ -9,7 +9,7 @@ const MEMBER_PAGE_SIZE_MAX = 16 * 1024 * 1024;
 
 export interface Page {
   readonly text: string;
-  /** The member's clock when it answered, to the second. Undefined: it does not say. */
+  /** The member's clock when it responded, to the second. Undefined: it does not say. */
   readonly dateMs: number | undefined;
 }
 

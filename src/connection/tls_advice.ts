@@ -49,7 +49,7 @@ export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings[
     return "the server closed the connection after the handshake: " +
       "if it requires a client certificate, its log says why this one was rejected";
   }
-  // A TLS server may answer with an alert, which is no HTTP/2.
+  // A TLS server may respond with an alert, which is no HTTP/2.
   const isNonsense = /\bCANCEL\b|PROTOCOL_ERROR/.test(text);
   if (isSecure || !(isCutOff || isNonsense)) return undefined;
   return secret === undefined

@@ -14,7 +14,7 @@ import { ConsoleDoor, type ConsoleOptions } from "./console/mod.ts";
 import { createGateway } from "./gateway/mod.ts";
 import { answerOnce } from "./seen_requests.ts";
 
-/** Path and query of an HTTP request; a longer one is answered 414. */
+/** Path and query of an HTTP request; a longer one is rejected with 414. */
 const HTTP_PATH_SIZE_MAX = 16 * 1024;
 
 /** Facts about a request that a fetch Request cannot hold. */
@@ -47,7 +47,7 @@ export interface HttpAppOptions extends AccessOptions {
   readonly stopSignal: AbortSignal;
 }
 
-/** Answers a request to a path of its own. */
+/** Responds to a request to a path of its own. */
 export type Page = (method: string) => Promise<Response>;
 
 export interface HttpApp {

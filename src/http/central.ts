@@ -32,7 +32,7 @@ export interface Credentials {
 }
 
 export interface Central {
-  /** Answers a request for a page about the member or the process; with 404 if `path` is none of them. */
+  /** Responds to a request for a page about the member or the process; with 404 if `path` is none of them. */
   page(path: string, request: Request, client: CentralClient): Promise<Response>;
   /** Whether a request with this `idempotency-key` has come before. Remembers the key. */
   isRepeated(key: string, client: CentralClient): Promise<boolean>;

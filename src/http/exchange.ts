@@ -12,7 +12,7 @@ import { applicationUrl } from "./request_head.ts";
 /** Bytes of a response that are copied into its stream's queue at once. */
 const WRITE_SIZE = 64 * 1024;
 
-/** Answers one exchange. `budget` is the share of its connection. Never rejects. */
+/** Responds to one exchange. `budget` is the share of its connection. Never rejects. */
 export async function serveExchange(app: HttpApp, exchange: HttpExchange, budget: MemoryBudget): Promise<void> {
   const gone = new AbortController();
   exchange.onAbort(() => gone.abort());
@@ -39,7 +39,7 @@ export async function serveExchange(app: HttpApp, exchange: HttpExchange, budget
     });
     await respond(exchange, response, gone.signal);
   } catch {
-    // The application answers its own failures. What arrives here is a body that broke off.
+    // The application handles its own failures. What arrives here is a body that broke off.
     exchange.abort();
   } finally {
     budget.release(HTTP2_EXCHANGE_COST);
@@ -104,7 +104,7 @@ function bodyOf(exchange: HttpExchange, gone: AbortSignal): ReadableStream<Uint8
 }
 
 async function respond(exchange: HttpExchange, response: Response, gone: AbortSignal): Promise<void> {
-  // An unread body would hold its memory until the time limit for idle answers ends it.
+  // An unread body would hold its memory until the time limit for idle responses ends it.
   if (gone.aborted) return await response.body?.cancel();
   const headers: HttpField[] = [["date", new Date().toUTCString()]];
   for (const [name, value] of response.headers) {

@@ -1,4 +1,4 @@
-/** /health, /livez, /readyz and /version, as etcd answers them. */
+/** /health, /livez, /readyz and /version, as etcd serves them. */
 
 import { formatDuration } from "../base/duration.ts";
 import type { Logger } from "../io/log.ts";
@@ -19,7 +19,7 @@ export interface ServerStatus {
   diskStalledMs(): number;
   /** It refuses puts for lack of disk space. */
   isDiskFull(): boolean;
-  /** Its data differs from that of the majority, so that it serves nobody. */
+  /** Its data differs from that of the majority, so that it serves no client. */
   isInQuarantine(): boolean;
   /** What an operator would do next about this failed check, if that is known. */
   advice(check: string): string | undefined;
@@ -66,7 +66,7 @@ const CHECKS_OF_PATH: Readonly<Record<string, readonly string[]>> = {
   "/readyz": ["data_corruption", "serializable_read", "linearizable_read", "non_learner", "disk", "quarantine"],
 };
 
-/** Answers /health. It checks alarms, then the leader, then a read. */
+/** Serves /health. It checks alarms, then the leader, then a read. */
 export function healthResponse(
   method: string,
   query: URLSearchParams,
@@ -80,7 +80,7 @@ export function healthResponse(
   }, log);
 }
 
-/** Answers in the form of /health. `problem` says what is wrong, and is empty where nothing is. */
+/** Responds in the form of /health. `problem` says what is wrong, and is empty where nothing is. */
 export async function answerHealth(method: string, problem: () => Promise<string>, log: Logger): Promise<Response> {
   if (method !== "GET") {
     log.warn("/health error", { "status-code": 405 });
@@ -103,7 +103,7 @@ async function healthProblem(query: URLSearchParams, status: ServerStatus, log: 
     return alarm === "NOSPACE" || alarm === "CORRUPT" ? `ALARM ${alarm}` : "ALARM UNKNOWN";
   }
   const isSerializable = query.get("serializable") === "true";
-  // Whoever asks so wants to know whether to start this process again (kubeadm up to 1.30). That would begin the repair anew, and
+  // Such a client wants to know whether to start this process again (kubeadm up to 1.30). That would begin the repair again, and
   // take a vote from the cluster.
   if (!isSerializable && status.isInQuarantine()) {
     log.warn("serving /health false; this member is in quarantine");
@@ -126,7 +126,7 @@ async function healthProblem(query: URLSearchParams, status: ServerStatus, log: 
   }
 }
 
-/** Answers /livez, /readyz and the single checks below them; undefined for other paths. */
+/** Serves /livez, /readyz and the single checks below them; undefined for other paths. */
 export function checkResponse(
   method: string,
   path: string,

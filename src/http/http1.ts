@@ -47,7 +47,7 @@ interface Connection {
   /** When the connection last made progress or did not wait for its client, and the bytes that it had moved by then. */
   movedMs: number;
   movedSize: number;
-  /** Requests that arrived before the previous one was answered, and the number of all requests in progress. */
+  /** Requests that arrived before the previous one got its response, and the number of all requests in progress. */
   readonly waiting: (() => void)[];
   requestCount: number;
 }
@@ -100,7 +100,7 @@ export class Http1Server {
         if (this.#isStopping) outgoing.setHeader("connection", "close");
         outgoing.on("close", () => {
           // The handler may not have wanted all of the request: the client, too large a value on a slow line, still sends
-          // it, and its next request after it. #sweepConnections bounds how long.
+          // it, and its next request after it. #sweepConnections limits how long.
           if (!incoming.complete) incoming.once("end", () => connection.idleSize = socket.bytesRead);
           incoming.resume();
           this.#served(socket);
@@ -111,7 +111,7 @@ export class Http1Server {
     server.on("upgrade", (incoming: IncomingMessage, socket: StreamDuplex, head: Buffer) => {
       this.#serveInTurn(socket, () => {
         socket.mayStall = true;
-        // The application answers its own failures. What arrives here is a body that broke off.
+        // The application handles its own failures. What arrives here is a body that broke off.
         void this.#upgrade(incoming, socket, head, listener).catch(() => socket.destroy())
           .finally(() => this.#served(socket));
       });
@@ -173,7 +173,7 @@ export class Http1Server {
   }
 
   /**
-   * Runs `serve` when all earlier requests were answered and their responses taken. Node would answer everything that a
+   * Runs `serve` when all earlier requests were served and their responses taken. Node would handle everything that a
    * client sends at once: each request takes a few bytes, and each response may be large and wait for the client.
    */
   #serveInTurn(socket: StreamDuplex, serve: (connection: Connection) => void): void {
@@ -193,7 +193,7 @@ export class Http1Server {
     }
   }
 
-  /** The request being served has been answered. */
+  /** The current request has got its response. */
   #served(socket: StreamDuplex): void {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
@@ -209,7 +209,7 @@ export class Http1Server {
       return;
     }
     connection.waitsSinceMs = performance.now();
-    // All requests from before the stop have been answered.
+    // All requests from before the stop have been served.
     if (this.#isStopping) socket.destroySoon();
   }
 
@@ -261,7 +261,7 @@ export class Http1Server {
       ? serveWebSocket
       : undefined;
     if (info === undefined || serve === undefined) {
-      // Other upgrades, such as h2c, are not supported: the request is answered as if it had not asked for one. A
+      // Other upgrades, such as h2c, are not supported: the request is served as if it had not asked for one. A
       // client that may not call gets its refusal the same way.
       const outgoing = new ServerResponse(incoming);
       outgoing.assignSocket(incoming.socket);

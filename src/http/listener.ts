@@ -71,7 +71,7 @@ export interface ListenerSecurity {
   server(settings: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer;
 }
 
-/** Bounds the connections of all listeners that share it: a Budget, or a ConnectionLimit. */
+/** Limits the connections of all listeners that share it: a Budget, or a ConnectionLimit. */
 export interface ConnectionCounter {
   /** Counts a connection until `disconnect`. False: it is one too many, is not counted, and must be closed. */
   tryConnect(remoteAddress: string): boolean;
@@ -150,7 +150,7 @@ export class Listener implements StreamAcceptor {
     this.#early.release();
   }
 
-  /** Until `accept`, answers `/readyz?verbose` with what the member waits for; see also `EarlyConnections.metrics`. */
+  /** Until `accept`, serves `/readyz?verbose` with what the member waits for; see also `EarlyConnections.metrics`. */
   reportWaiting(reason: string, metrics?: string): void {
     this.#early.metrics = metrics;
     this.#early.reason = reason;

@@ -23,7 +23,7 @@ const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8; escaping=undersc
 
 const packed = promisify(gzip);
 
-/** Answers metrics and health; undefined for other paths. */
+/** Serves metrics and health; undefined for other paths. */
 export function operationsResponse(
   path: string,
   request: Request,

@@ -10,10 +10,10 @@ export interface CheckFigures {
 }
 
 export class OperationsFigures {
-  /** Answers of /health. */
+  /** Responses of /health. */
   healthyCount = 0;
   unhealthyCount = 0;
-  /** Requests for metrics, answered and being answered. The statuses are those that etcd's library counts. */
+  /** Requests for metrics, completed and in progress. The statuses are those that etcd's library counts. */
   readonly scrapes: Record<200 | 500 | 503, number> = { 200: 0, 500: 0, 503: 0 };
   scrapesInFlight = 0;
   readonly #checks = new Map<string, CheckFigures>();

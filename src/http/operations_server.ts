@@ -67,7 +67,7 @@ export class OperationsServer {
     }
   }
 
-  /** Takes no more connections, and gives requests in progress `deadlineMs` to be answered. */
+  /** Takes no more connections, and gives requests in progress `deadlineMs` to complete. */
   async stop(deadlineMs: number): Promise<void> {
     for (const listener of this.#listeners) listener.close();
     await this.#http1?.stop(deadlineMs);

@@ -23,7 +23,7 @@ const ABSOLUTE_TARGET = /^[a-z][a-z0-9+.-]*:\/\/(?:[^/?]*@)?([^/?]*)(.*)$/i;
 /** A request head that a script writes is shorter than this. */
 const SCRIPTED_HEAD_SIZE_MAX = 1024;
 
-/** The target of a request, or Go's reason for answering 400. */
+/** The target of a request, or Go's reason for status 400. */
 export function readTarget({ url = "/", headers, rawHeaders, httpVersion }: IncomingMessage): RequestTarget | string {
   const hostCount = rawHeaders.filter((name, i) => i % 2 === 0 && name.toLowerCase() === "host").length;
   if (hostCount === 0 && httpVersion === "1.1") return "missing required Host header";

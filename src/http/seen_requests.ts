@@ -19,7 +19,7 @@ export class SeenRequests {
   }
 }
 
-/** Answers a request unless it has come before. */
+/** Responds to a request unless it has come before. */
 export async function answerOnce(
   request: Request,
   isRepeated: (key: string) => Promise<boolean>,

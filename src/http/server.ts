@@ -134,7 +134,7 @@ export class ClientServer {
     this.#http2?.sendAway();
   }
 
-  /** Takes no more connections, ends open streams, and gives calls in progress `deadlineMs` to be answered. */
+  /** Takes no more connections, ends open streams, and gives calls in progress `deadlineMs` to complete. */
   async stop(deadlineMs: number): Promise<void> {
     for (const listener of this.#listeners) listener.close();
     this.#stop.abort(STOPPED);

@@ -66,7 +66,7 @@ export interface File {
   syncData(): Promise<void>;
   /** `write` then `syncData` as one operation: the log's hot path, at most one hop to another thread. */
   writeDurable(data: Uint8Array, position: number): Promise<void>;
-  /** Reserves real (zero reading) blocks up to `size` and extends the file to it: never sparse. ENOSPC if there is no room. */
+  /** Reserves real (zero reading) blocks up to `size` and extends the file to it: never sparse. ENOSPC if there is no space. */
   allocate(size: number): Promise<void>;
   truncate(size: number): Promise<void>;
   size(): Promise<number>;

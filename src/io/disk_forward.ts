@@ -1,4 +1,4 @@
-/** Disks and files that pass everything on to another one. Whoever does one thing differently spreads them and says what. */
+/** Disks and files that pass everything on to another one. A wrapper spreads them and overrides what it changes. */
 import type { Disk, File } from "./disk.ts";
 
 export function forwardedDisk(disk: Disk): Disk {

@@ -34,7 +34,7 @@ export interface ByteStream {
    * buffer, and nothing more may be written, until `onDrain`.
    */
   write(bytes: Uint8Array): boolean;
-  /** Sends the end of the stream after everything written; reading goes on. */
+  /** Sends the end of the stream after everything written; reading continues. */
   end(): void;
   /** Drops the stream and everything unsent. `onClose` follows. */
   destroy(): void;
@@ -52,19 +52,19 @@ export interface StreamSecurity {
   /** The host name that the client asked for; empty: it named none. */
   readonly serverName: string;
   /**
-   * The certificates that the other side showed, in DER, its own first, without the root. A trusted authority has signed
+   * The certificates that the other side showed, in DER, its own first, without the root. A trusted CA has signed
    * them, unless the settings said not to verify. Empty: it showed none.
    */
   readonly certificates: readonly Uint8Array[];
 }
 
-/** Settings that both sides of a TLS connection have. Texts are PEM; a bundle of authorities is one text. */
+/** Settings that both sides of a TLS connection have. Texts are PEM; a bundle of CAs is one text. */
 export interface TlsSettings {
   /** This side's certificate, and its key. Both or neither. */
   readonly certificate?: string;
   readonly key?: string;
   /**
-   * Authorities that may have signed the other side's certificate. A client without them trusts those of the system.
+   * CAs that may have signed the other side's certificate. A client without them trusts those of the system.
    */
   readonly authorities?: string;
   readonly versionMin: TlsVersion;
@@ -73,7 +73,7 @@ export interface TlsSettings {
   readonly ciphers?: string;
   /**
    * Verifies the other side's chain in place of the runtime, and throws a TlsError to refuse it. Without it, and on
-   * runtimes other than Bun, the runtime verifies against `authorities`.
+   * runtimes other than Bun, the runtime verifies against `CAs`.
    */
   verify?(request: ChainRequest): void;
 }
@@ -102,13 +102,13 @@ export type TlsAlert =
 export type TlsVersion = "1.2" | "1.3";
 
 /**
- * How a listening socket speaks TLS. The network asks for the settings anew for each connection (in Deno: each second), since
+ * How a listening socket speaks TLS. The network asks for the settings again for each connection (in Deno: each second), since
  * files change; the same object means that nothing has.
  */
 export interface TlsServer {
   /** The same socket serves clients that speak cleartext. */
   readonly allowsCleartext: boolean;
-  /** A client must send a certificate that one of the authorities has signed. */
+  /** A client must send a certificate that one of the CAs has signed. */
   readonly requiresCertificate: boolean;
   /** A client may send a certificate, which is then verified like a required one. */
   readonly acceptsCertificate?: boolean;
@@ -116,7 +116,7 @@ export interface TlsServer {
   readonly protocols: readonly string[];
   /** Returns the current settings. If it throws, the connection is refused for that reason. */
   settings(): TlsSettings;
-  /** Judges a client whose certificate an authority has signed. Throws, or rejects, with the reason to refuse it. */
+  /** Judges a client whose certificate a CA has signed. Throws, or rejects, with the reason to refuse it. */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
   /** Called for every connection that ended before it became a stream. */
   refused(remoteAddress: string, serverName: string, reason: TlsError): void;
@@ -182,7 +182,7 @@ export interface StreamAcceptor {
 export interface StreamServer {
   /** "127.0.0.1:2379", "[::]:2379", or the path of a Unix socket. */
   readonly address: string;
-  /** Accepts no more streams. Existing ones go on. Removes a Unix socket. */
+  /** Accepts no more streams. Existing ones continue. Removes a Unix socket. */
   close(): void;
 }
 
@@ -190,7 +190,7 @@ export interface Network {
   /** Rejects with an error that has the system's `code`: "EADDRINUSE", "ENOTFOUND". Without `tls` it serves cleartext. */
   listen(at: ListenAddress, acceptor: StreamAcceptor, tls?: TlsServer): Promise<StreamServer>;
   /**
-   * Opens a stream to a listening socket, at the first address of the host that answers. Rejects with an error that has
+   * Opens a stream to a listening socket, at the first address of the host that responds. Rejects with an error that has
    * the system's `code`: "ECONNREFUSED", "ENOTFOUND", "EHOSTUNREACH"; "ETIMEDOUT" after `timeoutMs` (what connects later is
    * dropped). Nothing is read from the stream before it is listened to. With `tls` the handshake is part of it, and a
    * failed one rejects with a TlsError.

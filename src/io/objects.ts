@@ -1,13 +1,13 @@
 /**
  * A store of objects under names, as S3 and its likes have it: whole objects that never change. `io/stores` implements it
- * on a directory and on S3, tests on a store that loses answers.
+ * on a directory and on S3, tests on a store that loses responses.
  */
 
 export type ObjectsFault = "away" | "refused" | "full" | "damaged";
 
 /**
  * The store did not do as it was asked, and nothing is known of the object: it may have been stored. "away": it may work
- * later. "refused": somebody has to change something first. "full": there has to be room. "damaged": the object is there, and
+ * later. "refused": the operator has to change something first. "full": space must be freed. "damaged": the object is there, and
  * is not what was stored.
  */
 export class ObjectsError extends Error {

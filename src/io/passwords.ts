@@ -1,4 +1,4 @@
-/** Hashing of passwords, which takes a good part of a second of processor time on purpose. */
+/** Hashing of passwords, which takes a good part of a second of CPU time on purpose. */
 export interface PasswordHasher {
   /**
    * A new bcrypt hash, "$2a$10$...", of at most PASSWORD_SIZE_MAX bytes. `cost` is the logarithm of the work. Rejects with

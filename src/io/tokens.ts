@@ -1,4 +1,4 @@
-/** Tokens that carry who somebody is, signed, so that no member has to remember them. */
+/** Tokens that carry who a caller is, signed, so that no member has to remember them. */
 export interface SignedTokens {
   /** Rejects where this member can only verify. */
   sign(username: string, authRevision: number): Promise<string>;
@@ -16,7 +16,7 @@ export interface TokenClaims {
   readonly untilMs: number;
 }
 
-/** Tokens of an identity provider: they say who somebody is there, and nothing of the users here. */
+/** Tokens of an identity provider: they say who a caller is there, and nothing of the users here. */
 export interface ProviderTokens {
   /** What the token says, where it was verified before and is valid now; else `verify` has to look. */
   known(token: string): Person | undefined;
@@ -24,7 +24,7 @@ export interface ProviderTokens {
   verify(token: string): Promise<Person | undefined>;
 }
 
-/** Somebody whom the provider knows. */
+/** A caller whom the provider knows. */
 export interface Person {
   /** Users that this person may be here: the first of them that exists counts. */
   readonly usernames: readonly string[];

@@ -6,18 +6,18 @@ import { advanceElection, defragmentAtStart } from "./startup/mod.ts";
 import { CorruptionError } from "./integrity/mod.ts";
 import type { MemberDatabase } from "./database/mod.ts";
 
-/** Milliseconds between two looks at files that may be purged (etcd's figure). */
+/** Milliseconds between two looks at files that may be purged (etcd's value). */
 const PURGE_INTERVAL_MS = 30_000;
 
 /** How a member ends. */
 export interface StopOptions {
-  /** A leader hands over first, so that nobody waits for an election. Default: it does not. */
+  /** A leader hands over first, so that no client waits for an election. Default: it does not. */
   readonly transfersLeadership?: boolean;
   /** Monotonic time until which the database may be written. Default: a second from now. */
   readonly endMs?: number;
 }
 
-/** For which a stop goes on writing the database. */
+/** For which a stop keeps writing the database. */
 const SAVE_MS = 1000;
 
 export class Lifecycle {
@@ -51,7 +51,7 @@ export class Lifecycle {
     }
   }
 
-  /** The member cannot go on. Nothing is settled: whether what is pending reached the disk is not known. */
+  /** The member cannot continue. Nothing is settled: whether what is pending reached the disk is not known. */
   fail(reason: Error): void {
     this.#hasFailed = true;
     this.#stopDuties();
@@ -118,7 +118,7 @@ export class Lifecycle {
     this.#checkGoesOn();
   }
 
-  /** Throws once the start has failed elsewhere: nothing may be begun then that nobody would end. */
+  /** Throws once the start has failed elsewhere: nothing may be begun then that would never be stopped. */
   #checkGoesOn(): void {
     if (this.#parts.loop.isStopped) throw new Error("the member is stopped");
   }
@@ -226,7 +226,7 @@ export class Lifecycle {
     parts.core.appliedWaits.stop();
     parts.core.tokenWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));
-    // After a failure nobody knows what the disk does with another write.
+    // After a failure it is unknown what the disk does with another write.
     if (!this.#hasFailed && parts.core.replica.phase === "whole") await parts.database.checkpointer.saveLast(saveEndMs);
     await parts.bootstrapped.wal.close();
     await parts.bootstrapped.directory.close();

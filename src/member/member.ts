@@ -40,7 +40,7 @@ export interface RaftStatus {
   readonly appliedIndex: number;
 }
 
-/** A running member: the door for the api. See mod.ts for its contract. */
+/** A running member: the interface for the api. See mod.ts for its contract. */
 export class Member implements MemberDatabase {
   readonly id: bigint;
   readonly clusterId: bigint;
@@ -48,7 +48,7 @@ export class Member implements MemberDatabase {
   /** The limit of the value cache in bytes; Infinity: none. */
   readonly valueCacheSize: number;
   readonly memory: MemoryBudget;
-  /** The state that this member serves: the door for whatever is asked about keys, leases and watches. */
+  /** The state that this member serves: the interface for whatever is asked about keys, leases and watches. */
   readonly facade: StateFacade;
   /** The replicated state itself, for tests that compare members. Services and metrics ask `facade` and `members`. */
   readonly keyspace: Keyspace;
@@ -108,7 +108,7 @@ export class Member implements MemberDatabase {
     return this.#parts.loop.turnLongestMs;
   }
 
-  /** Where the time went of the request that is being answered, and that came at `sinceMs`; undefined if it wrote nothing. */
+  /** Where the time went of the request that is being served, and that came at `sinceMs`; undefined if it wrote nothing. */
   readonly phases = (sinceMs: number): Phases | undefined => this.#parts.loop.timeline.phases(sinceMs);
 
   /** How long turns of the loop took. */
@@ -136,7 +136,7 @@ export class Member implements MemberDatabase {
     return raftDetails(this.#parts.bootstrapped.raft, this.#parts.core.replica.appliedIndex);
   }
 
-  /** Proposals accepted and not yet answered. */
+  /** Proposals accepted and not yet settled. */
   get pendingProposalCount(): number {
     return this.#parts.core.proposals.pendingCount;
   }
@@ -200,7 +200,7 @@ export class Member implements MemberDatabase {
     return this.#parts.cluster.ownMembership.isLearner;
   }
 
-  /** Everybody who belongs to the cluster. */
+  /** All members of the cluster. */
   get members(): readonly ClusterMember[] {
     return this.membership.list();
   }

@@ -1,6 +1,6 @@
 /**
  * One running member: where the pure core meets disk, clock and peers. Proposals and reads come in from the api, go round
- * one loop, and are answered from it.
+ * one loop, and are served from it.
  *
  * It knows nothing of calls, wire formats of responses, or command-line flags.
  *
@@ -14,9 +14,9 @@
  * 6. What says that something is durable here (an acknowledgement, a vote, asking for votes) leaves after its append;
  *    everything else leaves at once, so that heartbeats and reads do not wait for the disk.
  * 7. A received database is safe before raft hears of its snapshot. While it is read nothing is applied, and the state that
- *    it replaces answers reads that need no newer one; then it takes over within one turn.
+ *    it replaces serves reads that need no newer one; then it takes over within one turn.
  * 8. A leader decides by its clock only in its own log: what it proposes for leases is never passed on to another leader.
- * 9. Data that is known to differ from the majority's is told to nobody: no client, no backup, no member that asks for a hash
+ * 9. Data that is known to differ from the majority's is never disclosed: to no client, no backup, no member that asks for a hash
  *    or a database. It counts as right again only once it was compared with a majority of the others, and is durable.
  *
  * Absent: how messages travel (peer).
@@ -31,7 +31,7 @@
  * checkpoint_policy, opened_snapshot, checkpointer, eviction, state_hash, shared_work), starts (restore, database_start,
  * bootstrap_defragment, force_new_cluster, bootstrap), joining (peer_urls), assemble, lifecycle (initial_election,
  * publication), facade (callers, verified_passwords, logins, state_access, watch_rights, response_headers,
- * state_reads, state_leases, state_usage, inspection/), statistics with measured_disk, raft_details, figures/,
+ * state_reads, state_leases, state_usage, inspection/), statistics with measured_disk, raft_details, statistics/,
  * revision_times, member; offline_state; provisioning/.
  */
 export {

@@ -12,7 +12,7 @@ export interface CertificateWatchParts {
   /** Its timer is never canceled: pass a TaskGroup. */
   readonly clock: Clock;
   readonly log: Logger;
-  /** All certificates in force. Asked anew each time, because files change. */
+  /** All certificates in force. Asked again each time, because files change. */
   readonly expiries: () => readonly Expiry[];
 }
 

@@ -102,7 +102,7 @@ function certificateUser(field: Config["authCertUsername"]): (certificate: Uint8
   };
 }
 
-/** Undefined: nobody's. Of several names of a kind none is meant more than the others. */
+/** Undefined: no user. Of several names of a kind none is meant more than the others. */
 function nameIn(
   { commonName, uris, dnsNames }: Certificate,
   field: Config["authCertUsername"],

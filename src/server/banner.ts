@@ -1,4 +1,4 @@
-/** A few lines for whoever starts a member by hand. */
+/** A few lines for a user who starts a member by hand. */
 
 import { resolve } from "node:path";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";

@@ -11,7 +11,7 @@ import type { Config } from "../config/mod.ts";
 const PACKED = "console.pack";
 
 /**
- * By default the page may write where users have to log in, and where only this machine gets to the port. Elsewhere anybody
+ * By default the page may write where users have to log in, and where only this machine gets to the port. Elsewhere any client
  * who opens the page by accident could change everything.
  */
 export function consoleSetting(config: Config, { facade }: Pick<Member, "facade">): ConsoleSetting {

@@ -2,7 +2,7 @@ import process from "node:process";
 import { descriptorLimit, residentSize } from "../io/system/mod.ts";
 import { withoutSecrets } from "../config/mod.ts";
 
-/** What /debug/vars tells everybody of any process, under the names that Go gives it. */
+/** What /debug/vars tells about any process, under the names that Go gives it. */
 export function processVars() {
   const { heapTotal, heapUsed } = heapSizes();
   const limit = descriptorLimit();

@@ -165,7 +165,7 @@ export async function ownCertificate(
   return { certificateFile, keyFile };
 }
 
-/** No authority has signed what members make for themselves: they could never reach each other. etcd drops the same, and is silent. */
+/** No CA has signed what members make for themselves: they could never reach each other. etcd drops the same, and is silent. */
 function withoutDemands(options: PortSecurity, log: ProcessLogger): PortSecurity {
   const { requiresCertificate, authoritiesFile, revocationFile, commonNames, hostNames } = options;
   const hasNames = commonNames.length > 0 || hostNames.length > 0;

@@ -319,7 +319,7 @@ function startMember(start: MemberStart): Promise<Member> {
 
 function originOf(config: Config, security: Security, log: ProcessLogger): Promise<ClusterOrigin> {
   const { discovery, peerSecurity } = config;
-  // Whoever owns the domain's DNS could name any host; with authorities of their own the operators have said whom they trust.
+  // The owner of the domain's DNS could name any host; with CAs of their own the operators have said whom they trust.
   if (discovery?.kind === "records" && peerSecurity.authoritiesFile === "") security.expectServerName(discovery.domain);
   return clusterOrigin(config, {
     clock: systemClock,
@@ -331,7 +331,7 @@ function originOf(config: Config, security: Security, log: ProcessLogger): Promi
   });
 }
 
-/** What the doors serve. */
+/** What the protocol handlers serve. */
 interface Doors {
   readonly methods: readonly Method[];
   readonly operations: OperationsOptions;
@@ -361,7 +361,7 @@ function makeDoors(parts: Running & Pick<OperationsParts, "pilot" | "authenticat
   return { methods, operations: operationsOptions(shown), debug: debugOptions(shown) };
 }
 
-/** Opens the doors. */
+/** Starts to serve clients. */
 function serve({ config, log, member, front }: Running, { methods, operations, debug }: Doors): void {
   log.info("ready to serve client requests");
   member.onQuarantine(() => front.sendAway());

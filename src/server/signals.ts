@@ -1,11 +1,11 @@
-/** The end of a server: a signal, or a failure it cannot go on from. */
+/** The end of a server: a signal, or a failure it cannot continue from. */
 
 import { constants } from "node:os";
 import process from "node:process";
 import { MemberRemovedError } from "../member/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 
-/** A server that answers its clients. */
+/** A server that responds to its clients. */
 export interface RunningServer {
   /** Drains and closes everything; resolves when nothing is left that a sudden end could hurt. */
   stop(): Promise<void>;

@@ -1,5 +1,5 @@
 /**
- * As node:tty says it. Bun has the same question in a place that need not be loaded first: node:tty takes a quarter of the
+ * As node:tty says it. Bun has the same function in a place that need not be loaded first: node:tty takes a quarter of the
  * time of a whole `get`.
  */
 export function isTerminal(descriptor: number): boolean {

@@ -1,4 +1,4 @@
-/** keelson.v1.Inspect: questions about keys that are answered at once. */
+/** keelson.v1.Inspect: requests about keys that are served at once. */
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
 import { clampInt64 } from "../../base/varint.ts";
@@ -18,7 +18,7 @@ import { decodeMessage, fail } from "../request.ts";
 const SLASH = utf8("/");
 const LIMIT_MAX = 1000;
 
-/** What a request asks for, within bounds. */
+/** What a request asks for, within limits. */
 export function limitOf(asked: bigint, byDefault: number): number {
   const limit = clampInt64(asked);
   return limit <= 0 ? byDefault : Math.min(limit, LIMIT_MAX);

@@ -1,5 +1,5 @@
 /**
- * keelson.v1.Inspect: what people want to know of a cluster. The console asks it, like anybody else may.
+ * keelson.v1.Inspect: what people want to know of a cluster. The console asks it, as any other client may.
  *
  * Who may see what is decided below, in the facade: by the caller's spans of keys.
  *

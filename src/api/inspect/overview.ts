@@ -46,7 +46,7 @@ interface Seen {
 }
 
 /**
- * One look serves everybody: while at least one client watches, all members are asked every 2 seconds, and at once when the
+ * One look serves every caller: while at least one client watches, all members are asked every 2 seconds, and at once when the
  * leader or the membership changes.
  */
 export class Overviews {

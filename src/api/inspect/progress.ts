@@ -10,7 +10,7 @@ import { fail } from "../request.ts";
 const INSPECTIONS_MAX = 16;
 /** The same for one client address. */
 const INSPECTIONS_OF_CLIENT_MAX = 4;
-/** Milliseconds between two answers that say how far they are. */
+/** Milliseconds between two responses that say how far they are. */
 const INSPECTION_PROGRESS_MS = 250;
 
 /** How the states of long work become messages. */

@@ -30,7 +30,7 @@ export class RequestHeads {
     return head;
   }
 
-  /** Those of calls that are never answered are left to the garbage collector. */
+  /** Those of calls that are never completed are left to the garbage collector. */
   release(head: Uint8Array): void {
     if (this.#free.length < REQUEST_HEADS_MAX) this.#free.push(head);
   }

@@ -20,7 +20,7 @@ type MonotonicClock = Pick<Clock, "monotonicMs">;
 
 /**
  * Calls for which no client ever has to wait, whatever else it does. A lease whose keep-alives are refused expires, and takes
- * with it what others rely on; a member that does not answer whether it is healthy is killed by its supervisor.
+ * with it what others rely on; a member that does not report whether it is healthy is killed by its supervisor.
  */
 const OWN_LANE: ReadonlySet<string> = new Set([
   "/etcdserverpb.Lease/LeaseKeepAlive",

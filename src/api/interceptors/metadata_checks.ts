@@ -14,9 +14,9 @@ const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 const LEARNER_UNARY = "/etcdserverpb.Maintenance/Status";
 const LEARNER_STREAM = "/etcdserverpb.Maintenance/Snapshot";
 const RANGE = "/etcdserverpb.KV/Range";
-/** Ours answers from the state of the member that is asked. */
+/** Ours responds from the state of the member that is asked. */
 const INSPECT = "/keelson.v1.Inspect/";
-/** What a member in quarantine still answers: how it is, and that it is there. Nothing of its data. */
+/** What a member in quarantine still serves: its status, and liveness. Nothing of its data. */
 const QUARANTINE_METHODS: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Maintenance/HashKV",

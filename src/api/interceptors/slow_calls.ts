@@ -18,14 +18,14 @@ export interface SlowCallOptions {
   readonly log: Logger;
   /** `--warning-unary-request-duration` in milliseconds: unary calls that take longer are logged. */
   readonly warningMs: () => number;
-  /** Where the time went of the request that is being answered, in milliseconds; it came at `sinceMs`. */
+  /** Where the time went of the request that is being served, in milliseconds; it came at `sinceMs`. */
   readonly phases: (sinceMs: number) => Readonly<Record<string, number>> | undefined;
   readonly tracer: Tracer | undefined;
   /** For people who look at them. */
   readonly slowCalls: SlowCalls;
 }
 
-/** The same methods, with a warning for every unary call that takes long to answer, as etcd logs it. */
+/** The same methods, with a warning for every unary call that takes long to respond, as etcd logs it. */
 export function withSlowCallWarning(methods: readonly Method[], options: SlowCallOptions): Method[] {
   return methods.map((method) => {
     if (method.kind !== "unary") return method;
@@ -43,7 +43,7 @@ interface ReadyAnswer {
   readonly phases: ReturnType<SlowCallOptions["phases"]>;
 }
 
-/** A call that notices when it is answered. */
+/** A call that notices when it gets its response. */
 class TimedCall extends ForwardedUnaryCall {
   readonly #requestSize: number;
   readonly #options: SlowCallOptions;

@@ -36,7 +36,7 @@ const NOT_REDUCED = new RpcError(
     "revoke the permission first, then grant it",
 );
 
-/** Questions, too, are answered by the log, as in etcd: the response is then as new as any change that was acknowledged. */
+/** Reads, too, go through the log, as in etcd: the response is then as new as any change that was acknowledged. */
 export function authService(facade: StateFacade): ServiceMethod[] {
   const replicated = (name: string, schema: DescMessage, operation: number): ServiceMethod => ({
     kind: "unary",
@@ -152,7 +152,7 @@ async function roleGrantPermission(
   propose(facade, caller, call, RaftOperation.AUTH_ROLE_GRANT_PERMISSION, body);
 }
 
-/** Only for those whose request could be granted, as it costs much. Undefined: the call has been answered. */
+/** Only for those whose request could be granted, as it costs much. Undefined: the call has got its response. */
 async function hash(
   facade: StateFacade,
   caller: Caller,

@@ -66,7 +66,7 @@ class BrowserWatch {
   readonly #scheduler: Scheduler;
   readonly #creates: Iterable<Uint8Array>;
   readonly #timer: Timer;
-  /** Creates not answered yet, and watchers that were created and not canceled. */
+  /** Creates without a response yet, and watchers that were created and not canceled. */
   #unanswered: number;
   #open = 0;
   #lastSentMs: number;
@@ -170,7 +170,7 @@ class BrowserWatch {
     }
   }
 
-  /** Etcd answers a progress request only if all watchers have caught up: that answer is the heartbeat with a revision. */
+  /** Etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
   #heartbeat(revision: number): void {
     const value = create(HeartbeatSchema, { revision: BigInt(revision) });
     const message = create(WatchResponseSchema, { message: { case: "heartbeat", value } });

@@ -78,7 +78,7 @@ function memberList(member: Member, call: UnaryCall, bytes: Uint8Array): void {
   });
 }
 
-/** Answers with the members after a change. */
+/** Responds with the members after a change. */
 function answering(member: Member, call: UnaryCall): ReconfigurationSettle {
   return (members, error) => {
     if (error !== undefined) fail(call, fromReconfiguration(error));

@@ -13,8 +13,8 @@ import type { ServiceMethod } from "../service.ts";
 const SERVICE = "/grpc.health.v1.Health/";
 
 /**
- * grpc.health.v1.Health as grpc-go's health server answers for etcd: the one service it knows is "", the server as a
- * whole, and that serves as long as it answers at all. (etcd changes that only while defragmenting, behind a feature gate.)
+ * grpc.health.v1.Health as grpc-go's health server implements it for etcd: the one service it knows is "", the server as a
+ * whole, and that serves as long as it responds at all. (etcd changes that only while defragmenting, behind a feature gate.)
  */
 export function healthService(): ServiceMethod[] {
   return [

@@ -59,7 +59,7 @@ export const TXN_OPERATION_COST = 1536;
 
 const SERVICE = "/etcdserverpb.KV/";
 
-/** `granted`: the call has waited for room for its result, and starts again. */
+/** `granted`: the call has waited for space for its result, and starts again. */
 type UnaryHandler = (
   facade: StateFacade,
   caller: Caller,
@@ -114,7 +114,7 @@ function range(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint
 }
 
 /**
- * Starts a call again once there is more room than `refused` found. Meanwhile it holds only the bytes of its request, which
+ * Starts a call again once there is more space than `refused` found. Meanwhile it holds only the bytes of its request, which
  * its transport counts.
  */
 function retry(
@@ -279,7 +279,7 @@ function mayProceed(
   return false;
 }
 
-/** Replicates an operation and answers with its outcome. */
+/** Replicates an operation and responds with its outcome. */
 export function propose(
   facade: StateFacade,
   caller: Caller,
@@ -297,7 +297,7 @@ export function propose(
   });
 }
 
-/** The same for operations whose responses have records. `count` is the number of operations in the request, and `held` has room for the records. */
+/** The same for operations whose responses have records. `count` is the number of operations in the request, and `held` has space for the records. */
 function proposeForRecords(
   facade: StateFacade,
   caller: Caller,
@@ -323,7 +323,7 @@ function proposeForRecords(
   }, held);
 }
 
-/** Answers with an outcome, which may be an error. */
+/** Responds with an outcome, which may be an error. */
 export function answer(facade: StateFacade, call: UnaryCall, outcome: Outcome, held?: Reservation): void {
   if (outcome.error === undefined) return replyWithHeader(call, facade, outcome.revision, outcome.body, held);
   held?.end();
@@ -349,7 +349,7 @@ function rangeStream(
 }
 
 /**
- * One range answered in chunks, all at the revision of the first. Only the last chunk carries header, more and count, so
+ * One range sent in chunks, all at the revision of the first. Only the last chunk carries header, more and count, so
  * that all of them merged are the response of Range.
  */
 class RangeStream {
@@ -391,7 +391,7 @@ class RangeStream {
     const request = { ...this.#request, limit, countOnly };
     this.#facade.rangePart(this.#caller, this.#call, request, { withCount, held }, (found, error) => {
       if (found !== undefined) return onFound(found);
-      // Only the read of a chunk needs room; a count holds nothing.
+      // Only the read of a chunk needs space; a count holds nothing.
       if (error === "answer_too_large" && retryWithRoom(this.#call, held, this.#facade, (room) => this.next(room))) {
         return;
       }

@@ -161,15 +161,15 @@ function answerLeases(facade: StateFacade, call: UnaryCall, listing: LeaseListin
   });
 }
 
-/** The room that a call has waited for, if any, and how it starts again with more. */
+/** The space that a call has waited for, if any, and how it starts again with more. */
 interface Attempt {
   readonly granted: Reservation | undefined;
   readonly again: (granted: Reservation) => void;
 }
 
 /**
- * Answers with a list that may be long: `write` adds a portion to `writer` and returns whether there is more, or why there is no
- * answer. What has been written counts as it grows.
+ * Responds with a list that may be long: `write` adds a portion to `writer` and returns whether there is more, or why there is no
+ * response. What has been written counts as it grows.
  */
 function answerInSteps(
   facade: StateFacade,

@@ -192,7 +192,7 @@ function cancelReason(response: WatchResponse): RpcError {
   return new RpcError(Code.FAILED_PRECONDITION, response.cancelReason);
 }
 
-/** A unary method that answers with what `handle` returns. */
+/** A unary method that responds with what `handle` returns. */
 export function localUnaryMethod(
   services: LocalServices,
   path: string,

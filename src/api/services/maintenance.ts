@@ -83,7 +83,7 @@ export function maintenanceService(member: Member, options: SnapshotOptions): Se
   ];
 }
 
-/** Local: answered by this member alone, also without a leader. */
+/** Local: served by this member alone, also without a leader. */
 function status(member: Member, call: UnaryCall): void {
   const { facade } = member;
   const { total, inUse: used } = member.databaseSizes;
@@ -122,7 +122,7 @@ function encodeDowngrade(downgrade: Member["versions"]["downgrade"]): Uint8Array
   return writer.finish();
 }
 
-/** Writes the database file anew, in the background of everything else. */
+/** Writes the database file again, in the background of everything else. */
 function defragment(member: Member, { clock, log }: SnapshotOptions, call: UnaryCall): void {
   const { statistics } = member;
   const startMs = clock.monotonicMs();

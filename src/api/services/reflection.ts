@@ -19,7 +19,7 @@ import type { ServiceMethod } from "../service.ts";
 type Answer = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
 
 /**
- * Server reflection, v1 and v1alpha (they differ in name only), as grpc-go answers it: each file once per stream, what it
+ * Server reflection, v1 and v1alpha (they differ in name only), as grpc-go implements it: each file once per stream, what it
  * imports behind it.
  */
 export function reflectionService(services: readonly DescService[]): ServiceMethod[] {

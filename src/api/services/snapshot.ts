@@ -25,7 +25,7 @@ import type { ServiceMethod } from "../service.ts";
 
 /** A stream whose client reads nothing for this long ends, which releases the file. */
 export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
-/** Maintenance.Snapshot: streams at once, each of which holds a file and two blocks; one more is answered RESOURCE_EXHAUSTED. */
+/** Maintenance.Snapshot: streams at once, each of which holds a file and two blocks; one more is rejected with RESOURCE_EXHAUSTED. */
 export const SNAPSHOT_STREAMS_MAX = 16;
 
 /** etcd's: bytes of the file in one message. */
@@ -91,7 +91,7 @@ class SnapshotStream {
     call.onCancel(() => this.#wake());
   }
 
-  /** Resolves when the call has ended, one way or another. Rejects with what is to be answered. */
+  /** Resolves when the call has ended, one way or another. Rejects with the error to respond with. */
   async run(): Promise<void> {
     const { clock, log } = this.#options;
     const { size, storageVersion } = this.#snapshot;

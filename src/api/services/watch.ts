@@ -66,12 +66,12 @@ class WatchSession implements WatchOwner {
   readonly #tenantWatchers: TenantWatchers;
   /** The call has told us to hold back. */
   #isBlocked = false;
-  /** Requests are not read while the outbox is full, since each is answered. */
+  /** Requests are not read while the outbox is full, since each gets a response. */
   #isPaused = false;
   /** Memory that the watchers take of the call's budget. */
   readonly #watchers: Reservation;
   #counted = 0;
-  /** Room for the next response, from the wait for it until it is used. */
+  /** Space for the next response, from the wait for it until it is used. */
   #room: Reservation | undefined = undefined;
   #isWaiting = false;
 
@@ -127,7 +127,7 @@ class WatchSession implements WatchOwner {
     this.#facade.serveWatchers();
   }
 
-  /** Hands over what the client has room for. Returns the number of events in it. */
+  /** Hands over what the client has space for. Returns the number of events in it. */
   #send(): number {
     const before = this.#stream.sentEventCount;
     while (!this.#isBlocked && !this.#isWaiting) {
@@ -146,7 +146,7 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * The client holds much already, so each response waits for room, and keeps it until it is sent. Events that do not fit
+   * The client holds much already, so each response waits for space, and keeps it until it is sent. Events that do not fit
    * into the outbox meanwhile are read from the history later. Returns whether a response was sent.
    */
   #sendWithRoom(): boolean {

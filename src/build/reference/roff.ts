@@ -1,6 +1,6 @@
 /** Text in the language of manual pages (man(7), as groff and mandoc read it). */
 
-/** A letter that is not itself there; hyphens and quotes would come out as other ones, which nobody can paste. */
+/** A letter that is not itself there; hyphens and quotes would come out as other ones, which cannot be pasted. */
 const ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\e",
   "-": "\\-",

@@ -8,7 +8,7 @@ import { join } from "node:path";
 export interface Platform {
   /** What files are called after, and how Bun calls the system. */
   readonly name: string;
-  /** The package of Bun. That for x64 also runs on processors without AVX2. */
+  /** The package of Bun. That for x64 also runs on CPUs without AVX2. */
   readonly runtime: string;
   /** Debian's name of the architecture; undefined where neither packages nor an image are made. */
   readonly debian?: string;

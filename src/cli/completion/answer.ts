@@ -27,7 +27,7 @@ export async function answer(root: Command, { arguments: args, console }: Invoca
   return 0;
 }
 
-/** Whoever presses Tab is asked nothing and told nothing. */
+/** A user who presses Tab is asked nothing and told nothing. */
 function silent({ environment, program }: Console): Console {
   return {
     program,

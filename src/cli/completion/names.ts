@@ -16,7 +16,7 @@ const COMPLETION_MS_MAX = 1000;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Nothing where no member answers in time, or where the caller may not read them. */
+/** Nothing where no member responds in time, or where the caller may not read them. */
 export function namesFrom(console: Console): NameSource {
   return async (kind, prefix, flags) => {
     const signal = AbortSignal.timeout(COMPLETION_MS_MAX);

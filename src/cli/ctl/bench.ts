@@ -1,4 +1,4 @@
-/** `keelson bench`: how fast a cluster answers, with percentiles. */
+/** `keelson bench`: how fast a cluster responds, with percentiles. */
 
 import { randomBytes } from "node:crypto";
 import { utf8 } from "../../base/bytes.ts";

@@ -31,7 +31,7 @@ export class Latencies {
     return this.count === 0 ? 0 : Math.sqrt(Math.max(0, this.#squares / this.count - this.meanMs ** 2));
   }
 
-  /** The time within which so many percent were answered. */
+  /** The time within which so many percent completed. */
   percentileMs(percent: number): number {
     let left = Math.ceil(this.count * percent / 100);
     for (let bucket = 0; bucket <= BUCKET_COUNT; bucket++) {

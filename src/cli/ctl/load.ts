@@ -1,4 +1,4 @@
-/** Many clients that ask at once, as fast as answers come or at a given rate, and what they see of it. */
+/** Many clients that ask at once, as fast as responses come or at a given rate, and what they see of it. */
 
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Latencies } from "./latencies.ts";
@@ -9,7 +9,7 @@ const LOAD_CALLS_PER_CONNECTION = 10;
 
 export interface LoadPlan {
   readonly clientCount: number;
-  /** Requests a second, of all clients together. Undefined: as fast as answers come. */
+  /** Requests a second, of all clients together. Undefined: as fast as responses come. */
   readonly rate?: number;
   /** Where the load ends, whichever comes first. */
   readonly requestCount?: number;

@@ -192,7 +192,7 @@ class Destination {
     if (operations.length > 0) await this.#commit(operations, signal);
   }
 
-  /** Once it has answered it is waited for, however long it is away. */
+  /** Once it has responded, it is waited for, however long it is away. */
   async #commit(success: readonly Init<RequestOp>[], signal: AbortSignal): Promise<void> {
     for (;;) {
       try {

@@ -115,7 +115,7 @@ export function descriptorFinding(limit = descriptorLimit()): Finding {
   return { severity: "warning", about: "open files", text, remedy };
 }
 
-/** For a machine on which no member answers: whether one could be started. */
+/** For a machine on which no member responds: whether one could be started. */
 export async function portFindings(ports: readonly number[]): Promise<Finding[]> {
   return await Promise.all(ports.map(async (port): Promise<Finding> => {
     const about = `port ${port}`;

@@ -72,7 +72,7 @@ async function problemOf(location: Location, tls: TlsClient): Promise<string | u
 }
 
 /**
- * Says so where one of the endpoints is the proxy itself: it would pass a call on to itself until there is no room for more.
+ * Says so where one of the endpoints is the proxy itself: it would pass a call on to itself until there is no space for more.
  * Rejects with an Error for a name that does not resolve.
  */
 export async function circleProblem(

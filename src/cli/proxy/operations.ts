@@ -77,7 +77,7 @@ async function pageOf(method: string, text: () => Promise<string | undefined>): 
   return found === undefined ? textError(500, "Internal server error") : textResponse(found, METRICS_TYPE);
 }
 
-/** Empty where the cluster answers. */
+/** Empty where the cluster responds. */
 async function clusterProblem(client: Client): Promise<string> {
   try {
     await client.get(HEALTH_KEY, { signal: AbortSignal.timeout(PROXY_HEALTH_MS) });

@@ -59,7 +59,7 @@ export interface MemberPlan {
   readonly parent?: History;
 }
 
-/** The only member of a new cluster. A token that nobody else has makes it a stranger to every other cluster. */
+/** The only member of a new cluster. A unique token separates it from every other cluster. */
 export function planLoneMember(
   member: InitialMember,
   token: string,

@@ -1,4 +1,4 @@
-/** Every call that etcd answers, with its messages, and whether it may be made again. */
+/** Every call that etcd serves, with its messages, and whether it may be made again. */
 
 import type { Schema } from "./schema.ts";
 import * as tables from "./tables.ts";

@@ -5,10 +5,10 @@ import { fieldValue } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD } from "./identity.ts";
 import { reply, replyText } from "./reply.ts";
 
-/** Body of a question (etcd's value); a larger one is answered 413. */
+/** Body of a request (etcd's value); a larger one is rejected with 413. */
 const PEER_QUESTION_SIZE_MAX = 64 * 1024;
 
-/** Brings a question to the member, and its response back. `fields` go with the response: they name the cluster. */
+/** Brings a request to the member, and its response back. `fields` go with the response: they name the cluster. */
 export function answerQuestion(
   context: PeerContext,
   exchange: HttpExchange,

@@ -1,13 +1,13 @@
 import { concatBytes } from "../../base/bytes.ts";
 import type { HttpExchange } from "../../io/net.ts";
 
-/** Bytes of posted messages and questions that are not complete yet, of all requests together; one more is answered 503. */
+/** Bytes of posted messages and requests that are not complete yet, of all requests together; one more is rejected with 503. */
 const PEER_BODIES_SIZE_MAX = 256 * 1024 * 1024;
 
 /** Why a body is not taken. */
 export type BodyError = "too large" | "no room";
 
-/** Gathers bodies of requests, as many at a time as there is room for. */
+/** Gathers bodies of requests, as many at a time as there is space for. */
 export class Bodies {
   /** Bytes of the bodies that are not complete yet. */
   #size = 0;

@@ -51,7 +51,7 @@ export function incompatibility(fields: readonly HttpField[], identity: Identity
   return fieldValue(fields, CLUSTER_ID_FIELD) === idText(identity.clusterId) ? undefined : "cluster ID mismatch";
 }
 
-/** Whether the member that answered with these fields supports streams. */
+/** Whether the member that responded with these fields supports streams. */
 export function hasStreams(fields: readonly HttpField[]): boolean {
   const version = versionIn(fields, SERVER_VERSION_FIELD);
   return version !== undefined && compareMinor(version, FIRST_STREAM_VERSION) >= 0;

@@ -2,7 +2,7 @@
  * Member to member: what a member needs of the way to its peers, what it offers them, and that way itself: etcd's protocol
  * over HTTP/1.1, in both directions.
  *
- * It knows nothing of what messages, snapshots and questions mean, of sockets, or of who belongs to the cluster beyond what
+ * It knows nothing of what messages, snapshots and requests mean, of sockets, or of who belongs to the cluster beyond what
  * it is told. Nothing here reads a clock, sets a timer or opens a connection but through `io`.
  *
  * The receiver opens the connection: a member asks each peer for two streams, one of appends and one of all

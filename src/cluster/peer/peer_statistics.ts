@@ -30,7 +30,7 @@ export class PeerFigures {
   /** Durations of snapshots that arrived. */
   readonly snapshotSendSeconds = new Histogram(SNAPSHOT_SECONDS);
   readonly snapshotReceiveSeconds = new Histogram(SNAPSHOT_SECONDS);
-  /** The smoothed round trip, observed at each answered probe. */
+  /** The smoothed round trip, observed at each successful probe. */
   readonly roundTripSeconds = new Histogram(ROUND_TRIP_SECONDS);
 }
 

@@ -39,7 +39,7 @@ export class Pipeline {
     this.#picker = picker;
   }
 
-  /** Returns false if there is no room for the message. */
+  /** Returns false if there is no space for the message. */
   send(message: Message): boolean {
     if (this.#postCount < PEER_PIPELINE_POSTS_MAX) {
       void this.#post(message);

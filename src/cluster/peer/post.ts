@@ -1,4 +1,4 @@
-/** Raft messages by POST request, for times without a stream. The peer answers once it has taken a message. */
+/** Raft messages by POST request, for times without a stream. The peer responds once it has taken a message. */
 
 import { utf8Text } from "../../base/bytes.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";

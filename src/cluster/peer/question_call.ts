@@ -1,4 +1,4 @@
-/** A question as an HTTP request, and the response to it. */
+/** A request as an HTTP request, and the response to it. */
 
 import type { Clock } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
@@ -20,7 +20,7 @@ const PEER_ANSWER_SIZE_MAX = 64 * 1024 * 1024;
 export interface QuestionCall {
   readonly client: HttpClient;
   readonly clock: Clock;
-  /** URLs to ask. The next one is tried only if the one before cannot have received the question. */
+  /** URLs to ask. The next one is tried only if the one before cannot have received the request. */
   readonly urls: readonly PeerUrl[];
   readonly question: Question;
   /** Header fields besides the content type. */
@@ -49,7 +49,7 @@ async function callInTurn(call: QuestionCall, deadlineMs: number): Promise<Answe
     const leftMs = deadlineMs - clock.monotonicMs();
     if (leftMs <= 0) return undefined;
     const patience = { connectMs: leftMs, answerMs: leftMs, idleMs: leftMs, stallMs: leftMs };
-    // etcd reads the question to /members/hashkv from the body of a GET.
+    // etcd reads the request to /members/hashkv from the body of a GET.
     const request = { method, path, headers, patience, body: method === "POST" || body.length > 0 ? body : undefined };
     try {
       return answerOf(await client.collect(url, request, PEER_ANSWER_SIZE_MAX));

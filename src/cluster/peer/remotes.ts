@@ -6,9 +6,9 @@ import { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { UrlPicker } from "./url_picker.ts";
 
-/** Unknown members that are answered although they are not part of the cluster yet; further ones get no response. */
+/** Unknown members that are served although they are not part of the cluster yet; further ones get no response. */
 export const PEER_REMOTES_MAX = 64;
-/** Addresses that such a member may name; with more it is not answered. */
+/** Addresses that such a member may name; with more it gets no response. */
 const PEER_REMOTE_URLS_MAX = 16;
 
 interface Remote {
@@ -18,7 +18,7 @@ interface Remote {
 
 /**
  * Members that have sent something, but that this member's log does not know yet: this member is new or far behind. It
- * needs to answer them to catch up.
+ * needs to respond to them to catch up.
  */
 export class Remotes {
   readonly #context: PeerContext;

@@ -1,4 +1,4 @@
-/** Answers to requests on the peer port. */
+/** Responds to requests on the peer port. */
 
 import { utf8 } from "../../base/bytes.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";

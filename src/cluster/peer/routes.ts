@@ -57,9 +57,9 @@ export class Routes {
     this.#fields = [[CLUSTER_ID_FIELD, idText(context.identity.clusterId)]];
   }
 
-  /** Sets the exchange's listeners, or answers it. */
+  /** Sets the exchange's listeners, or responds to it. */
   handle(exchange: HttpExchange): void {
-    // Only browsers send an origin. Some questions need no identity, so a web page could otherwise ask them.
+    // Only browsers send an origin. Some requests need no identity, so a web page could otherwise ask them.
     if (fieldValue(exchange.headers, "origin") !== undefined) {
       return replyText(exchange, 403, "the peer port does not serve browsers");
     }
@@ -156,7 +156,7 @@ export class Routes {
     });
   }
 
-  /** Returns the member that posts. If it may not post, answers with the reason and returns undefined. */
+  /** Returns the member that posts. If it may not post, responds with the reason and returns undefined. */
   #sender(exchange: HttpExchange): bigint | undefined {
     if (!this.#isMethod(exchange, "POST") || !this.#isCompatible(exchange, this.#fields)) return undefined;
     const sender = idFromText(fieldValue(exchange.headers, SERVER_FROM_FIELD) ?? "");
@@ -165,7 +165,7 @@ export class Routes {
     return sender;
   }
 
-  /** Remembers how to answer a member that the log does not know yet. */
+  /** Remembers how to respond to a member that the log does not know yet. */
   #meet(id: bigint, { headers }: HttpExchange): void {
     const urls = fieldValue(headers, PEER_URLS_FIELD) ?? "";
     if (urls !== "" && !this.#peers.has(id) && !this.#context.handler.isRemoved(id)) this.#remotes.add(id, urls);
@@ -201,7 +201,7 @@ export class Routes {
 
   /**
    * Whether the message is for this member; if not, the sender is told. A 403 makes a member believe that it was
-   * removed, so only the member that was removed gets it, not one that passes its request on. (etcd answers 403 to
+   * removed, so only the member that was removed gets it, not one that passes its request on. (etcd returns 403 to
    * both, and both end.)
    */
   #isForThisMember(exchange: HttpExchange, sender: bigint, { from, to }: Message): boolean {

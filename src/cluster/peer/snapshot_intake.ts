@@ -18,7 +18,7 @@ export interface SnapshotRequest {
   readonly compression: BackgroundCompression | undefined;
   /** Header fields of the response. */
   readonly fields: readonly HttpField[];
-  /** Returns false after answering the exchange. */
+  /** Returns false after responding to the exchange. */
   readonly isForThisMember: (message: Message) => boolean;
 }
 

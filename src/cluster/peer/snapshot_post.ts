@@ -21,7 +21,7 @@ import type { UrlPicker } from "./url_picker.ts";
 
 /** Milliseconds in which a peer takes nothing of a snapshot; then it has failed. */
 const PEER_SNAPSHOT_STALL_MS = 30_000;
-/** Milliseconds for a peer to bring the last of a snapshot to its disk and answer; then it has failed. */
+/** Milliseconds for a peer to bring the last of a snapshot to its disk and respond; then it has failed. */
 const PEER_SNAPSHOT_ANSWER_MS = 2 * 60_000;
 
 export interface SnapshotPost {

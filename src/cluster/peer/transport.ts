@@ -9,25 +9,25 @@ export interface SnapshotView {
   close(): Promise<void>;
 }
 
-/** A question from one member to another outside of raft, in the form of an HTTP request. */
+/** A request from one member to another outside of raft, in the form of an HTTP request. */
 export interface Question {
   readonly method: "GET" | "POST";
   /** Path and query: "/members/promote/10276657743932975437". */
   readonly path: string;
   /** Empty where there is no body. */
   readonly contentType: string;
-  /** The receiver of the question may keep it. */
+  /** The receiver of the request may keep it. */
   readonly body: Uint8Array;
   /** The token of the user for whom it is asked. */
   readonly authorization?: string;
 }
 
-/** The response to a question, in the form of an HTTP response. */
+/** The response to a request, in the form of an HTTP response. */
 export interface Answer {
   readonly status: number;
   readonly contentType: string;
   readonly body: Uint8Array;
-  /** The cluster that the response names. A member that answers leaves this to the transport. */
+  /** The cluster that the response names. A member that responds leaves this to the transport. */
   readonly clusterId?: bigint;
 }
 
@@ -51,7 +51,7 @@ export interface Transport {
   updatePeer(id: bigint, peerUrls: readonly string[]): void;
   removePeer(id: bigint): void;
 
-  /** Sends each message to its `to`, in order for each peer. Messages without room are dropped and reported. */
+  /** Sends each message to its `to`, in order for each peer. Messages without space are dropped and reported. */
   send(messages: readonly Message[]): void;
   /**
    * Sends a message that carries a snapshot, and the database that belongs to it. True once the peer has both safely; false
@@ -60,8 +60,8 @@ export interface Transport {
   sendSnapshot(message: Message, view: SnapshotView): Promise<boolean>;
 
   /**
-   * Carries a question to a peer and brings the response back. Returns undefined if none came within `timeoutMs`; the
-   * peer may have received the question all the same. Never rejects.
+   * Carries a request to a peer and brings the response back. Returns undefined if none came within `timeoutMs`; the
+   * peer may have received the request all the same. Never rejects.
    */
   ask(to: bigint, question: Question, timeoutMs: number): Promise<Answer | undefined>;
 
@@ -86,7 +86,7 @@ export interface TransportHandler {
    * want the snapshot.
    */
   receiveSnapshot(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Answers a question of a peer, or of a stranger on the peer port. Never rejects. */
+  /** Responds to a request of a peer, or of a stranger on the peer port. Never rejects. */
   answer(question: Question): Promise<Answer>;
   /** Something sent to this peer may have been lost. */
   reportUnreachable(id: bigint): void;

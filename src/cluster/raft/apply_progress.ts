@@ -33,7 +33,7 @@ export class ApplyProgress {
     const entries = log.sliceUpToSize(this.#handedOut, limit, room);
     for (let i = 0; i < entries.length; i++) this.#size += entrySize(entries[i]);
     this.#handedOut += entries.length;
-    // The page is full, or its next entry did not fit. That entry would not fit into the remaining room, either.
+    // The page is full, or its next entry did not fit. That entry would not fit into the remaining space, either.
     this.#isPaused = this.#size >= this.#sizeMax || this.#handedOut < limit;
     return entries;
   }

@@ -29,7 +29,7 @@ export function campaignByTimeout(state: State): void {
   campaign(state, state.settings.preVote ? "pre-election" : "election");
 }
 
-/** VOTE and PRE_VOTE, in any role. The answer to a pre-vote binds nobody. It only tells how this member would vote. */
+/** VOTE and PRE_VOTE, in any role. The response to a pre-vote is not binding. It only tells how this member would vote. */
 export function onVoteRequest(state: State, message: Message): void {
   const { from, term, index, logTerm } = message;
   const isPreVote = message.type === MessageType.PRE_VOTE;
@@ -69,7 +69,7 @@ export function onTimeoutNow(state: State): void {
 }
 
 /**
- * A leader steps down if no quorum has answered it for an election timeout. The other members may be able to elect a
+ * A leader steps down if no quorum has responded to it for an election timeout. The other members may be able to elect a
  * leader that they can reach.
  */
 export function checkQuorum(state: State): void {
@@ -84,7 +84,7 @@ export function isTransfer({ context }: Message): boolean {
 }
 
 function canVoteFor(state: State, { type, from, term }: Message): boolean {
-  // The same candidate asks again. Our first answer may have been lost.
+  // The same candidate asks again. Our first response may have been lost.
   if (state.vote === from) return true;
   if (state.vote === NO_MEMBER && state.leader === NO_MEMBER) return true;
   return type === MessageType.PRE_VOTE && term > state.term;

@@ -9,7 +9,7 @@ import { isMember, type Message, MessageType, newMessage, type Snapshot } from "
 export function onAppend(state: State, message: Message): void {
   follow(state, message.from);
   const { log } = state;
-  // Committed entries are the same on every member, so the leader may go on behind them.
+  // Committed entries are the same on every member, so the leader may continue behind them.
   if (message.index < state.commit) return acknowledge(state, message.from, state.commit);
   if (!log.matches(message.index, message.logTerm)) return reject(state, message);
   appendEntries(state, message);

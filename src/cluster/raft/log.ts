@@ -124,7 +124,7 @@ export class RaftLog {
     this.#entries.length = length;
   }
 
-  /** Starts anew behind a snapshot. */
+  /** Starts again behind a snapshot. */
   restore(index: number, term: number): void {
     this.#entries = [];
     this.#head = 0;

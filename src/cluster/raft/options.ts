@@ -2,9 +2,9 @@ import { assert } from "../../base/assert.ts";
 import type { RaftLog } from "./log.ts";
 import type { ConfState, HardState } from "./types.ts";
 
-/** Bytes of entries in one message between members (etcd's figure); the rest goes into the next message. */
+/** Bytes of entries in one message between members (etcd's value); the rest goes into the next message. */
 const RAFT_MESSAGE_SIZE_MAX = 1024 * 1024;
-/** Appends on their way to one member (etcd's figure); with as many, the next waits for an acknowledgement or a heartbeat. */
+/** Appends on their way to one member (etcd's value); with as many, the next waits for an acknowledgement or a heartbeat. */
 const RAFT_INFLIGHT_MESSAGES_MAX = 512;
 
 export interface RaftOptions {
@@ -34,10 +34,10 @@ export interface RaftOptions {
    * and deposes a working leader. Default: no.
    */
   readonly preVote?: boolean;
-  /** A leader that a quorum does not answer steps down; votes are refused while a leader is heard of. Default: no. */
+  /** A leader that a quorum does not respond to steps down; votes are refused while a leader is heard of. Default: no. */
   readonly checkQuorum?: boolean;
   /**
-   * How a leader makes sure that it still leads before it answers a read: "safe" asks a quorum, "lease" trusts the clocks
+   * How a leader makes sure that it still leads before it responds to a read: "safe" asks a quorum, "lease" trusts the clocks
    * and needs `checkQuorum`. Default "safe".
    */
   readonly readMode?: "safe" | "lease";

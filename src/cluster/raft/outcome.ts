@@ -1,6 +1,6 @@
 /**
  * The outcome of an input. Only refused proposals are reported; other messages may get lost anyway, and their senders
- * do not rely on an answer.
+ * do not rely on a response.
  */
 export type StepOutcome =
   | "accepted"
@@ -8,5 +8,5 @@ export type StepOutcome =
   | "proposal dropped"
   /** A type of message that never travels between members. */
   | "local message"
-  /** An answer from an unknown member, which may have been removed a moment ago. */
+  /** A response from an unknown member, which may have been removed a moment ago. */
   | "unknown member";

@@ -47,7 +47,7 @@ export function proposeLeaveJoint(state: State): void {
 }
 
 function mayAppend(state: State, size: number): boolean {
-  // A leader that was removed goes on only until the entries that it has are replicated.
+  // A leader that was removed continues only until the entries that it has are replicated.
   if (state.tracker.slotOf(state.id) < 0) return false;
   // The member that takes over first has to get the whole log, which must not grow meanwhile.
   if (state.transferee !== NO_MEMBER) return false;

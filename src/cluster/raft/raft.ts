@@ -123,7 +123,7 @@ export class Raft {
 
   /**
    * Appends a proposal to the log, or passes it on to the leader. False: dropped, since there is no leader, leadership
-   * is being handed over, or too much is uncommitted; the caller answers its client. True does not mean that it will be
+   * is being handed over, or too much is uncommitted; the caller responds to its client. True does not mean that it will be
    * committed.
    */
   propose(data: Uint8Array, type: EntryType = EntryType.NORMAL): boolean {
@@ -193,7 +193,7 @@ export class Raft {
 
   /**
    * The newest snapshot there is, for members whose log ends before ours begins; undefined: none at present. A snapshot
-   * is sent only if the log goes on behind it and its configuration contains the member. So offer a new one after a
+   * is sent only if the log continues behind it and its configuration contains the member. So offer a new one after a
    * membership change, and before compacting the log.
    */
   offerSnapshot(snapshot: Snapshot | undefined): void {

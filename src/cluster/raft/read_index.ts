@@ -11,7 +11,7 @@ import { type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
 /**
  * READ_INDEX at the leader. Its commit index may lag behind what an earlier leader committed until the first entry of its
- * own term is committed; that holds for a single voter too. (etcd's raft answers at once wherever there is a single voter,
+ * own term is committed; that holds for a single voter too. (etcd's raft responds at once wherever there is a single voter,
  * also as a leader that was just removed, while that voter may lead already.)
  */
 export function onReadIndex(state: State, request: Message): void {
@@ -36,7 +36,7 @@ export function releaseEarlyReads(state: State): void {
   for (const request of state.reads.takeEarly()) beginRead(state, request);
 }
 
-/** A member answered the heartbeat that carried `context`. */
+/** A member responded to the heartbeat that carried `context`. */
 export function releaseReads(state: State, progress: Progress, context: Uint8Array): void {
   if (state.settings.readMode !== "safe" || context.length === 0) return;
   const position = decodePosition(context);
@@ -45,7 +45,7 @@ export function releaseReads(state: State, progress: Progress, context: Uint8Arr
   for (const { request, index } of state.reads.confirm(state.tracker.confirmedReads())) answer(state, request, index);
 }
 
-/** The context of a heartbeat, whose answers then confirm the waiting reads. Empty if none waits. */
+/** The context of a heartbeat, whose responses then confirm the waiting reads. Empty if none waits. */
 export function heartbeatContext(state: State): Uint8Array {
   const position = state.reads.lastPosition;
   return position === 0 ? EMPTY_BYTES : encodePosition(position);

@@ -11,7 +11,7 @@ export interface PendingRead {
 
 /**
  * The reads of a leader. Each has a position, counted from 1 at the start of the term; a heartbeat carries the position
- * of the newest, and a member that answers it has confirmed its leader for all up to there. So one round of heartbeats
+ * of the newest, and a member that responds to it has confirmed its leader for all up to there. So one round of heartbeats
  * serves every read that came before it.
  */
 export class ReadQueue {

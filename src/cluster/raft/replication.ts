@@ -1,4 +1,4 @@
-/** How a leader handles the answers of the other members. */
+/** How a leader handles the responses of the other members. */
 
 import { releaseEarlyReads, releaseReads } from "./read_index.ts";
 import { broadcastAppend, sendAppend, sendFurtherAppends } from "./sending.ts";
@@ -57,7 +57,7 @@ export function onSnapshotStatus(state: State, id: bigint, hasArrived: boolean):
   if (state.role !== "leader" || progress?.state !== ProgressState.SNAPSHOT) return;
   if (!hasArrived) progress.pendingSnapshot = 0;
   progress.becomeProbe();
-  // Its next acknowledgement tells where to go on.
+  // Its next acknowledgement tells where to continue.
   progress.isAppendPaused = true;
 }
 

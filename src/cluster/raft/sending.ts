@@ -105,7 +105,7 @@ function maybeSendSnapshot(state: State, progress: Progress): boolean {
   const { snapshot } = state;
   // An inactive member would not receive the snapshot.
   if (!progress.isRecentlyActive) return false;
-  // There may be none at present, or an old one behind which our log no longer goes on.
+  // There may be none at present, or an old one behind which our log no longer continues.
   if (snapshot === undefined || snapshot.index < state.log.offset) return false;
   // A member that was added after the snapshot would refuse it.
   if (!isMember(snapshot.confState, progress.id)) return false;

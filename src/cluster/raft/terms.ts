@@ -41,7 +41,7 @@ function answerEarlierTerm(state: State, { type, from }: Message): void {
     state.sendWhenDurable(response);
   } else if ((type === MessageType.HEARTBEAT || type === MessageType.APPEND) && (checkQuorum || preVote)) {
     // A leader with an older term than ours would otherwise never learn of our term: with pre-votes we send it no real
-    // vote, and with quorum checks it ignores votes. This answer makes it step down, and the next election includes
+    // vote, and with quorum checks it ignores votes. This response makes it step down, and the next election includes
     // this member.
     state.sendWhenDurable(newMessage(MessageType.APPEND_RESPONSE, from));
   }

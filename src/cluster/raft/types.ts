@@ -167,7 +167,7 @@ export interface SoftState {
   readonly role: Role;
 }
 
-/** The answer to `readIndex`: once `index` is applied here, a read sees all that was committed when it was asked. */
+/** The response to `readIndex`: once `index` is applied here, a read sees all that was committed when it was asked. */
 export interface ReadState {
   readonly index: number;
   /** The request's own context. */
@@ -184,7 +184,7 @@ export interface ReadState {
  *    it is installed and durable, entries handed out before it must not be applied any more;
  * 3. only once that append is durable, step or send each of `appendResponses`, in order;
  * 4. apply `committedEntries` in order (they are durable here), then call `applied`;
- * 5. `readStates` answer earlier calls of `readIndex`.
+ * 5. `readStates` are the results of earlier calls of `readIndex`.
  */
 export interface Ready {
   readonly softState: SoftState | undefined;

@@ -36,7 +36,7 @@ export function locationUrl({ scheme, host, port }: Location): string {
   return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** Those with TLS first. Rejects with an Error that names both questions if neither has a response. */
+/** Those with TLS first. Rejects with an Error that names both requests if neither has a response. */
 export async function discover(query: DiscoveryQuery, lookUp: LookUp = resolveSrv): Promise<readonly Location[]> {
   const schemes = ["https", "http"] as const;
   const answers = await Promise.allSettled(schemes.map((scheme) => lookUp(recordName(query, scheme))));

@@ -75,7 +75,7 @@ function withNewest(known: Known | undefined, { changes, more, compact_revision 
 }
 
 function withOlder(known: Known, last: Change, { changes, more, compact_revision }: HistoryResponse): Known {
-  // It was asked for twice, or the list has begun anew meanwhile.
+  // It was asked for twice, or the list has begun again meanwhile.
   if (known.changes.at(-1) !== last) return known;
   return { changes: [...known.changes, ...changes], isWhole: !more, compactRevision: compact_revision };
 }

@@ -28,7 +28,7 @@ import { CANCELED, type ConversionRoom, type RequestRoom } from "./room.ts";
 
 /** Bytes that the library's chain of generators takes for each direction of an open stream. */
 const CONNECT_STREAM_COST = 56 * 1024;
-/** Answers of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
+/** Responses of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
 export const WHOLE_ANSWER_SIZE_MAX = 256 * 1024;
 
 /** Facts about a call that Connect does not pass on to the handler. */
@@ -41,7 +41,7 @@ export interface CallInfo {
   readonly requestRoom: RequestRoom;
   readonly conversionRoom: ConversionRoom;
   readonly maxRequestSize: number;
-  /** Ends open streams when the server stops. Unary calls are still answered. */
+  /** Ends open streams when the server stops. Unary calls are still served. */
   readonly stopSignal: AbortSignal;
   readonly input: CallInput;
   /** A large response that bypasses the library. The library then sends an empty message in its place. */

@@ -73,7 +73,7 @@ function* objectPieces(plan: MessagePlan, window: BodyWindow, size: number): Gen
     const field = plan.get(tag >>> 3);
     left -= fieldSize;
     if (field?.message !== undefined && fieldSize > JSON_PIECE_SIZE) {
-      // A transaction's answer may hold a range of all keys.
+      // A transaction's response may hold a range of all keys.
       window.start += headSize;
       writeOpening(field, last);
       yield* objectPieces(planOf(field.message, field.style), window, fieldSize - headSize);

@@ -12,7 +12,7 @@ import { answerStream, messagePieces } from "./answer_stream.ts";
 import { jsonPieces, type Piece } from "./json_writer.ts";
 import { ENVELOPE_SIZE } from "./raw_messages.ts";
 
-/** The library's answer with `body` in the place of its empty message. Closes the body, now or later. */
+/** The library's response with `body` in the place of its empty message. Closes the body, now or later. */
 export async function largeResponse(
   descriptor: DescMessage,
   answer: UniversalServerResponse,

@@ -5,7 +5,7 @@
  *
  * - A request in protobuf is taken out of the body, and the library reads an empty message in its place.
  * - A request in JSON is read by the library, within the limits of json_bounds.
- * - Every answer is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON it is empty,
+ * - Every response is a StringValue to the library. In protobuf the real bytes are its one unknown field. In JSON it is empty,
  *   and the encoder of texts returns the real bytes in its place.
  */
 import { create, type DescMessage, type DescMethod, fromBinary, type Message, toJsonString } from "@bufbuild/protobuf";
@@ -91,7 +91,7 @@ export interface CallInput {
   /** Requests in protobuf for which the library has not handed over its empty ones yet. */
   readonly messages: Uint8Array[];
   readonly jsonLimits: JsonLimits;
-  /** Counts bytes in the client's budget, and may wait for room. A stream does not wait, and throws instead. */
+  /** Counts bytes in the client's budget, and may wait for space. A stream does not wait, and throws instead. */
   hold(size: number): Promise<void> | undefined;
   /** So many bytes were handed over, and count no longer. */
   release(size: number): void;
@@ -101,7 +101,7 @@ export interface CallInput {
 let unpacking: Promise<unknown> = Promise.resolve();
 
 /**
- * One message at a time: what comes out may be a thousand times what was sent. It is dropped while it waits for room, and
+ * One message at a time: what comes out may be a thousand times what was sent. It is dropped while it waits for space, and
  * unpacked again afterwards.
  */
 async function unpack(packed: Uint8Array, sizeMax: number, input: CallInput): Promise<Uint8Array> {

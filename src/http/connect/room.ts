@@ -6,7 +6,7 @@ import { PIECED_ANSWER_COST } from "./limits.ts";
 
 /** How many times a message counts while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
-/** Beyond this size, a body of unknown length gets room for a large request at once: its client is about to send one. */
+/** Beyond this size, a body of unknown length gets space for a large request at once: its client is about to send one. */
 const SMALL_BODY_SIZE_MAX = 16 * 1024;
 const LARGE_BODY_SIZE = 1024 * 1024;
 
@@ -25,7 +25,7 @@ function hold(reservation: Reservation, size: number, gone: AbortSignal): Promis
   return wait.finally(() => gone.removeEventListener("abort", end)).then(take);
 }
 
-/** Room for a request that is read whole. While it waits, the body is not read, which holds the client back. */
+/** Space for a request that is read whole. While it waits, the body is not read, which holds the client back. */
 export class RequestRoom extends Reservation {
   readonly #gone: AbortSignal;
   /** 0 if it is not known. */
@@ -39,7 +39,7 @@ export class RequestRoom extends Reservation {
     this.#announcedSize = Math.min(Number(headers.get("content-length")) || 0, sizeMax);
   }
 
-  /** Counts bytes of the request. Returns a promise if they have to wait for room. */
+  /** Counts bytes of the request. Returns a promise if they have to wait for space. */
   add(size: number): Promise<void> | undefined {
     const received = this.#receivedSize += size;
     if (received <= this.#grantedSize) return;
@@ -51,7 +51,7 @@ export class RequestRoom extends Reservation {
   }
 }
 
-/** Room for the response that is being converted. */
+/** Space for the response that is being converted. */
 export class ConversionRoom extends Reservation {
   readonly #budget: MemoryBudget;
   readonly #gone: AbortSignal;
@@ -65,7 +65,7 @@ export class ConversionRoom extends Reservation {
     this.#sizeMax = budget instanceof BudgetShare && !path.endsWith("/Watch") ? budget.resultSizeMax : Infinity;
   }
 
-  /** Waits for room to convert `message` whole, and returns what is held for it. Closes the message if it rejects. */
+  /** Waits for space to convert `message` whole, and returns what is held for it. Closes the message if it rejects. */
   async holdWhole(message: LocalMessage): Promise<number> {
     const size = CONVERSION_COPIES * (message instanceof Uint8Array ? message.length : message.size);
     await this.#hold(message, size);

@@ -22,7 +22,7 @@ export interface ConnectDoorOptions {
   readonly methods: readonly Method[];
   /** Descriptors of the services the methods belong to. */
   readonly services: readonly DescService[];
-  /** Largest request message, decompressed; a larger one is answered RESOURCE_EXHAUSTED. */
+  /** Largest request message, decompressed; a larger one is rejected with RESOURCE_EXHAUSTED. */
   readonly maxRequestSize: number;
   /** `--max-txn-ops`, which the limits for JSON follow. */
   readonly txnOperationsMax?: number;

@@ -2,7 +2,7 @@ import type { Logger } from "../../io/log.ts";
 import { methodNotAllowed, notFound, textError, textResponse } from "../answers.ts";
 import { recordHeap, recordProcessor } from "./recording.ts";
 
-/** The longest recording of a processor profile, in seconds. */
+/** The longest recording of a CPU profile, in seconds. */
 const PROFILE_SECONDS_MAX = 300;
 
 export interface DebugOptions {
@@ -27,7 +27,7 @@ go tool pprof http://HOST:PORT/debug/pprof/profile
 /** One recording at a time: a second one would measure the first. */
 let isRecording = false;
 
-/** Answers what is below /debug/; undefined for other paths. */
+/** Responds to what is below /debug/; undefined for other paths. */
 export function debugResponse(path: string, request: Request, options?: DebugOptions): Promise<Response> | undefined {
   if (options === undefined) return undefined;
   if (path === "/debug/vars") return Promise.resolve(varsResponse(request, options));

@@ -4,12 +4,12 @@ import { type Profiler, Session } from "node:inspector/promises";
 import { getHeapSnapshot } from "node:v8";
 import { type Frame, ProfileWriter } from "./profile.ts";
 
-/** Between two looks at what the processor does. */
+/** Between two looks at what the CPU does. */
 const SAMPLE_MICROSECONDS = 5000;
 /** Names of classes are short; what is longer is the text of a program. */
 const NAME_LENGTH_MAX = 100;
 
-/** Where the time of the processor goes, for so long. Resolves early, with what there is, once `signal` says so. */
+/** Where the time of the CPU goes, for so long. Resolves early, with what there is, once `signal` says so. */
 export async function recordProcessor(durationMs: number, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>> {
   const session = new Session();
   session.connect();

@@ -1,4 +1,4 @@
-/** Answers of the gateway that carry no message of a method. */
+/** Responses of the gateway that carry no message of a method. */
 
 import { Code, retryAfterHeader, retryAfterMs, RpcError } from "../../transport/rpc/call/mod.ts";
 

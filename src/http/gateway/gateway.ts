@@ -51,7 +51,7 @@ export interface GatewayOptions {
   readonly clock: Clock;
   readonly methods: readonly Method[];
   readonly services: readonly DescService[];
-  /** Largest request message in protobuf form; a larger one is answered as grpc-go does, RESOURCE_EXHAUSTED. */
+  /** Largest request message in protobuf form; a larger one is rejected as by grpc-go, with RESOURCE_EXHAUSTED. */
   readonly maxRequestSize: number;
   /** `--max-txn-ops`, which the limits for JSON follow. */
   readonly txnOperationsMax?: number;
@@ -60,7 +60,7 @@ export interface GatewayOptions {
 }
 
 export interface Gateway {
-  /** Answers a request under /v3/, errors included. */
+  /** Responds to a request under /v3/, errors included. */
   handle(path: string, request: Request, client: GatewayClient): Promise<Response>;
 }
 
@@ -79,7 +79,7 @@ const RESULT_START = utf8('{"result":'), RESULT_END = utf8("}\n");
 
 const OUT_OF_TIME = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
 
-/** Throws where a method has no descriptor. A path whose method is not among `methods` is answered UNIMPLEMENTED. */
+/** Throws where a method has no descriptor. A path whose method is not among `methods` is rejected with UNIMPLEMENTED. */
 export function createGateway(options: GatewayOptions): Gateway {
   const descriptors = new Map<string, DescMethod>();
   for (const service of options.services) {

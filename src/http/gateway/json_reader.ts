@@ -366,7 +366,7 @@ function integerOf(number: string): bigint | undefined {
   return match[1] === "-" ? -value : value;
 }
 
-/** By hand: a pattern that is bound to the end tries every zero on the way there, which takes hours in a number of 2 MB. */
+/** By hand: a pattern that is anchored at the end tries every zero on the way there, which takes hours in a number of 2 MB. */
 function withoutLastZeros(digits: string): string {
   let end = digits.length;
   while (digits[end - 1] === "0") end--;

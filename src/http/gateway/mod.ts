@@ -1,7 +1,7 @@
 /**
  * etcd's JSON gateway: `/v3/*` over HTTP, exact to grpc-gateway v2 with the options etcd gives it.
  *
- * It knows no service: paths come from a table, messages from their descriptors, answers from the methods it is given.
+ * It knows no service: paths come from a table, messages from their descriptors, responses from the methods it is given.
  *
  * 1. What etcd accepts is accepted, what it refuses is refused with its status, code and text. Two things its JSON library
  *    varies from build to build on purpose are fixed here: no blank after a comma, a plain one after "proto:".

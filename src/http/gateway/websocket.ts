@@ -11,7 +11,7 @@ const LINE_FEED = 0x0a;
 const TOKEN_PROTOCOL = "Bearer,";
 
 /**
- * Answers an upgrade and serves it until either side is done. `handle` is given the equivalent POST request; `head` is what
+ * Responds to an upgrade and serves it until either side is done. `handle` is given the equivalent POST request; `head` is what
  * came after the request's header block.
  */
 export async function serveWebSocket(
@@ -50,7 +50,7 @@ function headersOf(request: WebSocketRequest, protocol: string | undefined): Hea
     const value = request.header(name);
     if (value !== undefined) headers.set(name, value);
   }
-  // Not by a pattern: one that is bound to the end takes seconds for 64 KB of blanks.
+  // Not by a pattern: one that is anchored at the end takes seconds for 64 KB of blanks.
   const at = protocol?.indexOf(TOKEN_PROTOCOL) ?? -1;
   if (at >= 0) headers.set("authorization", `Bearer ${protocol!.slice(at + TOKEN_PROTOCOL.length).trim()}`);
   const cookie = /(?:^|; *)token=([^;]*)/.exec(request.header("cookie") ?? "")?.[1];

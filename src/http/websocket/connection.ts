@@ -36,7 +36,7 @@ export class WebSocketConnection {
     return this.#gone.signal;
   }
 
-  /** Answers the upgrade; false: with a refusal. `head` is what came after the request's header block. */
+  /** Responds to the upgrade; false: with a refusal. `head` is what came after the request's header block. */
   accept(request: WebSocketRequest, head: Uint8Array, protocol: string | undefined): boolean {
     const socket = this.#socket;
     const key = request.header("sec-websocket-key");
@@ -157,7 +157,7 @@ class MessageStream {
   }
 
   /**
-   * Reads the socket only while the method takes messages and the client takes answers. A client that sends pings and
+   * Reads the socket only while the method takes messages and the client takes responses. A client that sends pings and
    * never reads would otherwise make us keep a response for each ping.
    */
   holdBack(): void {

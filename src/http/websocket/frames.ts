@@ -51,7 +51,7 @@ export interface FrameListener {
    */
   message(payload: Uint8Array, heldSize: number): void;
   ping(payload: Uint8Array): void;
-  /** The client closes or has broken the protocol. Answer with `code`; no more events follow. */
+  /** The client closes or has broken the protocol. Respond with `code`; no more events follow. */
   close(code: number): void;
 }
 
@@ -143,7 +143,7 @@ export class FrameReader {
     return opcode <= Opcode.BINARY && (opcode === Opcode.CONTINUATION) === this.#isInMessage;
   }
 
-  /** Returns false if there was no room, and the connection is closed. */
+  /** Returns false if there was no space, and the connection is closed. */
   #readPayload(bytes: Uint8Array, offset: number, size: number): boolean {
     let target: Uint8Array = this.#control;
     let start = this.#payloadRead;
@@ -165,7 +165,7 @@ export class FrameReader {
     return true;
   }
 
-  /** Returns false if the client's share has no room for the message. */
+  /** Returns false if the client's share has no space for the message. */
   #makeRoom(size: number): boolean {
     const held = this.#message.length;
     if (size <= held) return true;

@@ -18,7 +18,7 @@ export function isTunnel(path: string, protocol: string | undefined): boolean {
   return protocol === TUNNEL_PROTOCOL && PATH.test(path);
 }
 
-/** Answers the upgrade, and serves one request. `head` is what came after the handshake's header block. */
+/** Responds to the upgrade, and serves one request. `head` is what came after the handshake's header block. */
 export async function serveTunnel(
   connection: WebSocketConnection,
   handshake: WebSocketRequest,

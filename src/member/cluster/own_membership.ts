@@ -27,7 +27,7 @@ export class MemberRemovedError extends Error {
   }
 }
 
-/** A member that was removed goes on for so long, so that the others hear of it (etcd's figure). */
+/** A member that was removed continues for so long, so that the others hear of it (etcd's value). */
 const REMOVAL_DELAY_MS = 1000;
 /** As long as no other member has said that it knows, for so many times that. */
 const REMOVAL_DELAYS_MAX = 60;

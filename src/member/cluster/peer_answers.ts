@@ -1,4 +1,4 @@
-/** Answers questions on the peer port outside of raft, with etcd's statuses, types and bodies, to the byte (frozen). */
+/** Responds to requests on the peer port outside of raft, with etcd's statuses, types and bodies, to the byte (frozen). */
 import {
   create,
   type DescMessage,
@@ -47,11 +47,11 @@ import {
 } from "./peer_texts.ts";
 import type { OriginReport, Position } from "../integrity/mod.ts";
 
-/** Body of a question about a lease (etcd's bound); a larger one is answered 413. */
+/** Body of a request about a lease (etcd's limit); a larger one is rejected with 413. */
 const LEASE_QUESTION_SIZE_MAX = 64 * 1024;
 /**
- * Questions of other members that take work in proportion to what is stored (hashes, the keys of a lease) and are answered
- * at the same time; one more is answered 503, and asked again, or not counted.
+ * Requests of other members that take work in proportion to what is stored (hashes, the keys of a lease) and are served
+ * at the same time; one more is rejected with 503, and asked again, or not counted.
  */
 export const LONG_QUESTIONS_MAX = 16;
 /** Keys of a lease copied into a response in one step. */
@@ -62,7 +62,7 @@ export interface PeerAnswersParts {
   readonly renewLease: (id: bigint) => Promise<number | undefined>;
   /** Settles once the state holds what is committed by now, or with false where that takes too long. */
   readonly whenCaughtUp: (settle: (isCaughtUp: boolean) => void) => void;
-  /** Whether the token is that of somebody who may administer. */
+  /** Whether the token is that of an administrator. */
   readonly isAdministrator: (token: string | undefined) => Promise<boolean>;
   readonly promote: (id: bigint, token: string | undefined, settle: ReconfigurationSettle) => void;
   readonly hashKv: (revision: number, settle: KvHashSettle) => void;
@@ -71,7 +71,7 @@ export interface PeerAnswersParts {
   readonly position: () => Promise<Position>;
   /** See FirstContact.answer. */
   readonly origin: (inviter: bigint | undefined) => OriginReport;
-  /** Somebody says that this member's data differs. */
+  /** A peer says that this member's data differs. */
   readonly repair: () => Promise<RepairResponse>;
   /** See SnapshotSender. */
   readonly sendDatabase: (to: bigint) => Promise<number | undefined>;
@@ -102,7 +102,7 @@ export class PeerAnswers {
   readonly #parts: PeerAnswersParts;
   readonly #endpoints: ReadonlyMap<string, Endpoint>;
   readonly #promotion: Endpoint;
-  /** Number of questions in progress whose work grows with the size of the store. */
+  /** Number of requests in progress whose work grows with the size of the store. */
   #longCount = 0;
 
   constructor(parts: PeerAnswersParts) {
@@ -207,7 +207,7 @@ export class PeerAnswers {
       return textAnswer(404, `member ${text} not found in cluster`);
     }
     const { authorization } = question;
-    // etcd answers 500, and is asked again until the time is over.
+    // etcd returns 500, and is asked again until the time is over.
     if (!await this.#parts.isAdministrator(authorization)) return textAnswer(401, "etcdserver: invalid auth token");
     return await new Promise((resolve) =>
       this.#parts.promote(id, authorization, (members, error) => {
@@ -273,13 +273,13 @@ export class PeerAnswers {
     );
   }
 
-  /** Who asks what a member in quarantine holds would take its answer for a vote, or raise an alarm. */
+  /** Who asks what a member in quarantine holds would take its response for a vote, or raise an alarm. */
   #ofData(answer: () => Promise<Answer>): Promise<Answer> {
     if (this.#parts.isInQuarantine()) return Promise.resolve(textAnswer(503, "this member is in quarantine"));
     return this.#long(answer);
   }
 
-  /** Goes on when whoever asked has hung up, so that there may be only so many. */
+  /** Continues when the peer has hung up, so that there may be only so many. */
   async #long(answer: () => Promise<Answer>): Promise<Answer> {
     if (this.#longCount >= LONG_QUESTIONS_MAX) return textAnswer(503, "too many requests at once");
     this.#longCount++;
@@ -308,7 +308,7 @@ function pathOf({ path }: Question): string {
   return end < 0 ? path : path.slice(0, end);
 }
 
-/** The request, or the answer to what is none. */
+/** The request, or the response to what is none. */
 function readQuestion<Desc extends DescMessage>(schema: Desc, { body }: Question): MessageShape<Desc> | Answer {
   if (body.length > LEASE_QUESTION_SIZE_MAX) return textAnswer(413, "request body too large");
   try {

@@ -24,13 +24,13 @@ const MISMATCH_TEXT = "cluster ID mismatch";
 /** Revisions beyond this do not exist, in any member. */
 const INT64_MAX = 2 ** 63;
 
-/** `path`: also that of our own question, which has the same form. */
+/** `path`: also that of our own request, which has the same form. */
 export function hashKvQuestion(revision: number, path: string = HASH_KV_PATH): Question {
   const body = utf8(JSON.stringify({ revision }));
   return { method: "GET", path, contentType: "application/json", body };
 }
 
-/** Reads another member's answer; undefined if it makes no sense. */
+/** Reads another member's response; undefined if it makes no sense. */
 export function readHashKv(answer: Answer | undefined): KvHash | PeerHashError {
   if (answer === undefined) return undefined;
   const text = utf8Text(answer.body);

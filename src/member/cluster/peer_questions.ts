@@ -1,6 +1,6 @@
 /**
- * Questions to other members outside of raft. Paths, bodies and codes are those of etcd's peer port (frozen), so
- * members of both programs can answer.
+ * Requests to other members outside of raft. Paths, bodies and codes are those of etcd's peer port (frozen), so
+ * members of both programs can respond.
  */
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
@@ -42,7 +42,7 @@ const PEER_STATE_MS_MAX = 1000;
 const PEER_REPAIR_MS_MAX = 120_000;
 const PEER_DATABASE_MS_MAX = 3_600_000;
 
-/** An answer that would come later than this is of no use to who waits for it. */
+/** A response that would come later than this is of no use to who waits for it. */
 const LEASE_ASK_TIMEOUT_MS = 1000;
 
 /** For a position or an origin, which take no work to report. */
@@ -50,7 +50,7 @@ const REPORT_TIMEOUT_MS = 5000;
 
 const NO_BODY = { method: "GET", contentType: "", body: EMPTY_BYTES } as const;
 
-/** The leader's answer to a promotion: the members after it, or the reason why it was refused. */
+/** The leader's response to a promotion: the members after it, or the reason why it was refused. */
 export type PromotionAnswer =
   | readonly ClusterMember[]
   | keyof typeof PROMOTION_TEXTS
@@ -64,7 +64,7 @@ export interface PeerQuestionsParts {
   readonly requestTimeoutMs: number;
 }
 
-/** Everything here resolves to undefined where there is no answer, or none that makes sense; nothing rejects. */
+/** Everything here resolves to undefined where there is no response, or none that makes sense; nothing rejects. */
 export class PeerQuestions {
   readonly #parts: PeerQuestionsParts;
 
@@ -120,7 +120,7 @@ export class PeerQuestions {
     return readHashKv(await this.#ask(to, hashKvQuestion(revision), this.#parts.requestTimeoutMs));
   }
 
-  /** The same from the rows as they are now. A member of etcd does not know the question. */
+  /** The same from the rows as they are now. A member of etcd does not know the request. */
   async hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program"> {
     const answer = await this.#ask(to, hashKvQuestion(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
     return answer?.status === 404 ? "other_program" : readHashKv(answer);
@@ -158,7 +158,7 @@ export class PeerQuestions {
   }
 
   /**
-   * Asks a member how it is. One of etcd does not know the question: of it only the version is known, and only while it can
+   * Asks a member how it is. One of etcd does not know the request: of it only the version is known, and only while it can
    * be reached.
    */
   async state(to: bigint): Promise<MessageShape<typeof MemberStateSchema> | undefined> {
@@ -204,7 +204,7 @@ function readJson(answer: Answer | undefined): Record<string, unknown> | undefin
   return answer?.status === 200 ? parseObject(utf8Text(answer.body)) : undefined;
 }
 
-/** The error whose text the answer contains, of several with the same status. */
+/** The error whose text the response contains, of several with the same status. */
 function errorIn<E extends string>(texts: Readonly<Record<E, string>>, { body }: Answer): E | undefined {
   const text = utf8Text(body);
   return (Object.keys(texts) as E[]).find((error) => text.includes(texts[error]));

@@ -1,5 +1,5 @@
 /**
- * What a question between members and its answer have in common: paths, types and the texts of errors (frozen: the asking
+ * What a request between members and its response have in common: paths, types and the texts of errors (frozen: the asking
  * member tells some errors apart by their texts). Source: etcd 3.7.1.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";

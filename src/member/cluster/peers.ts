@@ -26,7 +26,7 @@ export interface PeersParts extends LogHoldsParts {
   readonly snapshots: SnapshotDirectory;
   readonly statistics: Statistics;
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
-  /** Somebody told this member that it was removed. */
+  /** A peer told this member that it was removed. */
   readonly onRemoved: () => void;
   /** See FirstContact.admits. */
   readonly admits: (id: bigint) => boolean;
@@ -168,7 +168,7 @@ export class Peers implements TransportHandler {
   // --- what the transport tells
 
   receive(message: Message): void {
-    // A snapshot without its database is of no use, and nobody speaks in this member's own name.
+    // A snapshot without its database is of no use, and no peer speaks in this member's own name.
     if (isSnapshot(message) || !this.#isForThisMember(message) || this.#isFromTheFuture(message)) return;
     // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
     if (this.#isBehindHeartbeats && asksForVote(message)) return;
@@ -217,7 +217,7 @@ export class Peers implements TransportHandler {
   }
 
   /**
-   * A leader tells a follower to commit what the follower has acknowledged, and no more. Whoever says otherwise is no
+   * A leader tells a follower to commit what the follower has acknowledged, and no more. A peer that says otherwise is no
    * leader, or speaks to a member that has lost a part of its log: raft, as etcd, would end the process.
    */
   #isFromTheFuture({ type, from, term, commit }: Message): boolean {

@@ -12,7 +12,7 @@ export interface PromotionParts {
   readonly leader: () => bigint;
   /** Promotes as the leader: "not_leader" where this member is none. */
   readonly promote: (id: bigint, settle: ReconfigurationSettle) => void;
-  /** Asks another member, as the leader, to do it; undefined: no answer, or none that is final. */
+  /** Asks another member, as the leader, to do it; undefined: no response, or none that is final. */
   readonly ask: (
     to: bigint,
     id: bigint,
@@ -23,7 +23,7 @@ export interface PromotionParts {
   readonly statistics: Statistics;
 }
 
-/** A leader that gave no answer is asked again after this. (etcd asks again at once.) */
+/** A leader that gave no response is asked again after this. (etcd asks again at once.) */
 const RETRY_MS = 50;
 
 interface Promotion {

@@ -7,7 +7,7 @@ import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
 
 /** Bytes of other members' proposals that wait to be checked in steps, beyond which further ones are lost. */
 export const LONG_PROPOSALS_SIZE_MAX = 128 * 1024 * 1024;
-/** Milliseconds for which a proposal that cannot be carried out is refused without a line in the log, after one with. */
+/** Milliseconds for which a proposal that cannot be executed is refused without a line in the log, after one with. */
 const PROPOSAL_COMPLAINT_MS = 60_000;
 
 export interface ProposalChecksParts {
@@ -67,7 +67,7 @@ export class ProposalChecks {
     }
   }
 
-  /** Throws why it cannot be carried out. */
+  /** Throws why it cannot be executed. */
   *#checkEntry({ type, data }: Entry): Steps<void> {
     if (type === EntryType.NORMAL) yield* checkProposal(this.#parts.membership, data);
     else if (type === EntryType.CONF_CHANGE) checkConfChange(data);

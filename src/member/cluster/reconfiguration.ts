@@ -1,4 +1,4 @@
-/** Changes of the membership, from the request to the entry in the log, and the answer once it is applied. */
+/** Changes of the membership, from the request to the entry in the log, and the response once it is applied. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { type AppliedConfChange, readConfChange } from "../../state/apply/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
@@ -26,7 +26,7 @@ import {
 } from "./reconfiguration_checks.ts";
 
 /**
- * Membership changes that wait for an answer; more are answered "too many requests". Also changes that wait to be proposed,
+ * Membership changes that wait for a response; more are rejected with "too many requests". Also changes that wait to be proposed,
  * those that other members have passed on included; of more, these are lost, and their clients told that it took too long.
  */
 const MEMBERSHIP_CHANGES_MAX = 64;
@@ -45,13 +45,13 @@ export interface ReconfigurationParts extends ReconfigurationChecksParts {
   readonly wallMs: () => number;
   /** Settles once the state holds what is committed by now, or with false where that takes too long. */
   readonly whenCaughtUp: (settle: (isCaughtUp: boolean) => void) => void;
-  /** Calls back once the state is as new as every write acknowledged before, or when nobody tells whether it is. */
+  /** Calls back once the state is as new as every write acknowledged before, or when that cannot be confirmed. */
   readonly linearizableRead: (done: () => void) => void;
   /** Asks for a turn. */
   readonly wake: () => void;
 }
 
-/** A change that somebody asked this member for, until it is answered. */
+/** A change that a caller asked this member for, until it gets its response. */
 interface Pending {
   readonly settle: ReconfigurationSettle;
   readonly sinceMs: number;
@@ -129,7 +129,7 @@ export class Reconfiguration {
 
   /**
    * Takes over changes that another member has passed on to this one. False: the message brings none. Changes for which there
-   * is no room are lost, as on the way.
+   * is no space are lost, as on the way.
    */
   take({ type, entries }: Message): boolean {
     if (type !== MessageType.PROPOSAL || entries.every((entry) => entry.type === EntryType.NORMAL)) return false;
@@ -217,7 +217,7 @@ export class Reconfiguration {
     return raft.isChangePending || (term === raft.term && this.#pending.has(requestId));
   }
 
-  /** Somebody still waits for it: whoever was told that it took too long may have asked for something else since. */
+  /** A caller still waits for it: a caller that was told that it took too long may have asked for something else since. */
   #isWanted({ requestId, sinceMs, isForwarded }: Queued): boolean {
     return isForwarded ? this.#parts.nowMs() - sinceMs < FORWARDED_HELD_MS_MAX : this.#pending.has(requestId);
   }
@@ -231,7 +231,7 @@ export class Reconfiguration {
   }
 
   #refuse({ requestId, change, isForwarded }: Queued, error: ReconfigurationError): void {
-    // Promotions then go on to the leader.
+    // Promotions then are forwarded to the leader.
     if (error !== "not_leader") {
       const { log, memberId } = this.#parts;
       log.warn(`rejecting member ${nameOf(change)} request`, {

@@ -42,9 +42,9 @@ export interface ReconfigurationChecksParts {
   readonly learnerProgress: (id: bigint) => LearnerProgress;
 }
 
-/** A learner that has so much of the leader's log may vote (etcd's figure). */
+/** A learner that has so much of the leader's log may vote (etcd's value). */
 const READY_PROGRESS = 0.9;
-/** A member that could be reached for so long counts as healthy (etcd's figure). */
+/** A member that could be reached for so long counts as healthy (etcd's value). */
 const HEALTH_INTERVAL_MS = 5000;
 
 export class ReconfigurationChecks {

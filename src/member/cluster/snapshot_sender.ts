@@ -9,7 +9,7 @@ import type { PositionedSnapshot } from "../database/mod.ts";
 import type { LogHolds } from "./log_holds.ts";
 import { REPAIR_CONTEXT } from "./snapshot_receiver.ts";
 
-/** Snapshots on their way to other members at once (etcd's figure); of another one raft is told that it failed. */
+/** Snapshots on their way to other members at once (etcd's value); of another one raft is told that it failed. */
 const SNAPSHOT_SENDS_MAX = 16;
 /**
  * Raft requests the next snapshot within a heartbeat of a failure, and each one costs a checkpoint. So after this many

@@ -7,7 +7,7 @@ interface Wait {
   readonly settle: (isApplied: boolean) => void;
 }
 
-/** How long somebody waits for the state to hold what is committed already (etcd's figure). */
+/** How long a caller waits for the state to hold what is committed already (etcd's value). */
 const TIMEOUT_MS = 1000;
 
 /** Callers that wait until the state holds a certain entry, for a limited time. */

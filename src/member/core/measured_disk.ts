@@ -37,7 +37,7 @@ function measured(file: File, clock: Clock, { syncSeconds, writeSeconds }: FileH
   const time = (done: Promise<void>, seconds: Histogram | undefined): Promise<void> => {
     if (seconds === undefined) return done;
     const startMs = clock.monotonicMs();
-    // A failure is for whoever waits for it.
+    // A failure is for the caller to handle.
     done.then(() => seconds.observe((clock.monotonicMs() - startMs) / 1000), () => {});
     return done;
   };

@@ -22,7 +22,7 @@ export interface CorruptionOptions {
   readonly intervalMs: number;
   /** Milliseconds between comparisons of compaction hashes; 0: never. */
   readonly compactionIntervalMs: number;
-  /** Compactions that differ raise CORRUPT where no member repairs itself: nobody writes then. Default: true. */
+  /** Compactions that differ raise CORRUPT where no member repairs itself: all writes stop then. Default: true. */
   readonly alarmsAtCompactions?: boolean;
   /** A member in quarantine rebuilds its data from the others. Default: true. */
   readonly repairsItself?: boolean;
@@ -49,15 +49,15 @@ export interface AccessOptions {
   /** Hashes their passwords, at a cost: 10 by default, as etcd's. */
   readonly passwords: PasswordHasher;
   readonly bcryptCost?: number;
-  /** How long a simple token lives that nobody uses. Default: etcd's 300 s. */
+  /** How long an unused simple token lives. Default: etcd's 300 s. */
   readonly tokenTtlMs?: number;
   /** Users get tokens that are signed. Default: simple ones, which all members remember. */
   readonly signedTokens?: SignedTokens;
   /** Tokens of an identity provider count as well. Default: there is none. */
   readonly providerTokens?: ProviderTokens;
-  /** The user that a client's certificate, in DER, names; undefined: nobody. Default: no certificate names anybody. */
+  /** The user that a client's certificate, in DER, names; undefined: none. Default: no certificate names a user. */
   readonly certificateUser?: (certificate: Uint8Array) => string | undefined;
-  /** Watchers go on without the right to them, as etcd's do. Default: they end with it. */
+  /** Watchers continue without the right to them, as etcd's do. Default: they end with it. */
   readonly keepsWatches?: boolean;
 }
 
@@ -88,7 +88,7 @@ export interface MemberOptions extends AccessOptions {
   readonly origin?: () => Promise<ClusterOrigin>;
   /** Awaited once the data is open, before any peer is contacted and any election is held. A rejection ends the start. */
   readonly admit?: (data: OpenedData) => Promise<void>;
-  /** Whether this member gives up uncommitted entries and all other members, and goes on alone. */
+  /** Whether this member gives up uncommitted entries and all other members, and continues alone. */
   readonly forcesNewCluster?: boolean;
   /** Ask before an election whether it could be won. Default: true, as etcd's. */
   readonly preVote?: boolean;
@@ -129,15 +129,15 @@ export interface MemberOptions extends AccessOptions {
   /** How often the database file is read to find damage (0: never), and how fast. Default: never. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number };
 
-  /** Bytes that may be stored: 0, the default, for 2 GiB, negative for no bound. */
+  /** Bytes that may be stored: 0, the default, for 2 GiB, negative for no limit. */
   readonly quotaBackendBytes?: number;
-  /** This member's NOSPACE alarm is cleared once there is room again. Default: false, as only an operator clears etcd's. */
+  /** This member's NOSPACE alarm is cleared once there is space again. Default: false, as only an operator clears etcd's. */
   readonly quotaAlarmAutoDisarm?: boolean;
   /** The leader compacts the oldest history before it fills the quota. Default: false. */
   readonly quotaAutoCompaction?: boolean;
   /** History that automatic compaction keeps. Default: it is off. */
   readonly compactionRetention?: CompactionRetention;
-  /** Bytes that a start must be able to free for it to write the database file anew; 0, the default: it never does. */
+  /** Bytes that a start must be able to free for it to write the database file again; 0, the default: it never does. */
   readonly bootstrapDefragThresholdSize?: number;
   /** Time between looks at a running downgrade; 0: never. Default: etcd's 5 s. */
   readonly downgradeCheckMs?: number;
@@ -145,7 +145,7 @@ export interface MemberOptions extends AccessOptions {
   /** What people are shown of the process. Default: nothing is known of it. */
   readonly processFigures?: () => ProcessFigures;
 
-  /** The member cannot go on (a failed append, a broken invariant): nothing more may be acknowledged. */
+  /** The member cannot continue (a failed append, a broken invariant): nothing more may be acknowledged. */
   readonly onFatal: (reason: Error) => void;
   /** The read of a value has failed. `Member.start` sets this: its files are opened before the part that reacts exists. */
   readonly onValueDamage?: (damage: ValueDamage) => void;

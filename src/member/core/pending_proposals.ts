@@ -6,12 +6,12 @@ import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts"
 import type { RequestIds } from "./request_ids.ts";
 import type { Statistics } from "./statistics.ts";
 
-/** Committed entries that wait to be applied; with more, new proposals are answered "too many requests" (as etcd). */
+/** Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd). */
 const UNAPPLIED_ENTRIES_MAX = 5000;
-/** Bytes of proposals queued for the next append; beyond it new ones are answered "too many requests". */
+/** Bytes of proposals queued for the next append; beyond it new ones are rejected with "too many requests". */
 export const PROPOSALS_SIZE_MAX = 256 * 1024 * 1024;
 
-/** Why a proposal or a read got no answer from the state machine. */
+/** Why a proposal or a read got no response from the state machine. */
 export type MemberError =
   | "no_leader"
   | "leader_changed"
@@ -35,7 +35,7 @@ export const MEMBER_ERROR_TEXTS: Readonly<Record<MemberError, string>> = {
   timeout: "etcdserver: request timed out",
   timeout_leader_failure: "etcdserver: request timed out, possibly due to previous leader failure",
   timeout_connection_lost: "etcdserver: request timed out, possibly due to connection lost",
-  // For a proposal that waits for a leader etcd answers only with Go's own error.
+  // For a proposal that waits for a leader etcd responds only with Go's own error.
   not_taken: "context deadline exceeded",
   stopped: "etcdserver: server stopped",
   too_many_requests: "etcdserver: too many requests",
@@ -48,7 +48,7 @@ export type Settle = (outcome: Outcome | undefined, error: MemberError | undefin
 
 /** A caller on this member that waits for an outcome. */
 export interface Waiter {
-  /** The reservation for the answer, if the caller wants records in it. */
+  /** The reservation for the response, if the caller wants records in it. */
   readonly answer: Reservation | undefined;
 }
 
@@ -86,7 +86,7 @@ export class Proposals {
 
   /**
    * Encodes and queues an operation. `body` is copied. `unapplied` is the number of committed entries that wait to be
-   * applied: beyond etcd's bound nothing more is taken in. `answer` is as `ApplyContext.answer`; it stays the caller's.
+   * applied: beyond etcd's limit nothing more is taken in. `answer` is as `ApplyContext.answer`; it stays the caller's.
    */
   add(
     operation: number,
@@ -119,7 +119,7 @@ export class Proposals {
     for (let i = 0; i < queue.length; i++) if (!propose(queue[i])) this.#enqueue(queue[i], sequences[i]);
   }
 
-  /** Returns undefined if nobody here waits for the outcome of this request. */
+  /** Returns undefined if no caller here waits for the outcome of this request. */
   waiterFor(member: number, sequence: number): Waiter | undefined {
     return member === this.#ids.member ? this.#pending.get(sequence) : undefined;
   }
@@ -136,7 +136,7 @@ export class Proposals {
 
   /**
    * Gives up on proposals older than `timeoutMs`; `error` says why one that a leader was given, and that came at `sinceMs`,
-   * got no answer. It may still be applied later: the client cannot know.
+   * got no response. It may still be applied later: the client cannot know.
    */
   expire(nowMs: number, timeoutMs: number, error: (sinceMs: number) => MemberError): void {
     if (nowMs - this.#oldestMs < timeoutMs) return;
@@ -162,7 +162,7 @@ export class Proposals {
   }
 
   /**
-   * While there is no leader, what nobody waits for any more must not take the room of what comes. It stands first in the
+   * While there is no leader, what no caller waits for any more must not take the space of what comes. It stands first in the
    * queue, since it came first.
    */
   #dropGivenUp(): void {

@@ -16,7 +16,7 @@ export interface PendingReadsParts {
   readonly readIndex: (context: Uint8Array) => void;
 }
 
-/** A round without an answer is asked for again after this long (etcd's figure). */
+/** A round without a response is asked for again after this long (etcd's value). */
 const RETRY_MS = 500;
 
 interface Waiting {
@@ -26,10 +26,10 @@ interface Waiting {
   readonly needsState: boolean;
 }
 
-/** Reads that share one question to the leader. */
+/** Reads that share one request to the leader. */
 interface Round {
   readonly reads: Waiting[];
-  /** Sequences of the contexts sent for it: an answer to any of them will do. */
+  /** Sequences of the contexts sent for it: a response to any of them will do. */
   readonly asked: number[];
   askedMs: number;
   /** The leader that was asked. */
@@ -43,7 +43,7 @@ interface Confirmed {
 }
 
 /**
- * Linearizable reads that this member cannot answer alone. All that wait when a round begins share it; the next round
+ * Linearizable reads that this member cannot serve alone. All that wait when a round begins share it; the next round
  * begins when this one is confirmed. A confirmed index is never older than the reads of its round.
  */
 export class PendingReads {
@@ -78,7 +78,7 @@ export class PendingReads {
   }
 
   /**
-   * Begins a round where one is due, or asks again where the answer is overdue. One whose leader is not the leader any
+   * Begins a round where one is due, or asks again where the response is overdue. One whose leader is not the leader any
    * more fails, as in etcd.
    */
   ask(nowMs: number, leader: bigint): void {
@@ -97,12 +97,12 @@ export class PendingReads {
     this.#send(this.#round, nowMs);
   }
 
-  /** The question may have come too early: asks again, with a fresh context. */
+  /** The request may have come too early: asks again, with a fresh context. */
   askAgain(nowMs: number): void {
     if (this.#round !== undefined) this.#send(this.#round, nowMs);
   }
 
-  /** An answer of raft. One that comes too late, or twice, says nothing. */
+  /** A response of raft. One that comes too late, or twice, says nothing. */
   confirm({ context, index }: ReadState): void {
     const round = this.#round;
     if (round === undefined || !round.asked.includes(sequenceOf(context))) {
@@ -188,7 +188,7 @@ function contextOf({ member, sequence }: RequestId): Uint8Array {
   return context;
 }
 
-/** -1: not one of ours. (The answer comes to the member that asked, so that its own part need not be compared.) */
+/** -1: not one of ours. (The response comes to the member that asked, so that its own part need not be compared.) */
 function sequenceOf(context: Uint8Array): number {
   if (context.length !== 8) return -1;
   const view = new DataView(context.buffer, context.byteOffset);

@@ -27,14 +27,14 @@ interface AutopilotFigures {
 
 /** What a member cannot know of itself: the process that it runs in, and the clients that it serves. */
 export interface ProcessFigures {
-  /** Bytes of memory, and seconds of processor time since the start. */
+  /** Bytes of memory, and seconds of CPU time since the start. */
   readonly memorySize: number;
   readonly processorSeconds: number;
   readonly connectionCount: number;
   /** Calls that have begun, and those that have ended with an error, since the start. */
   readonly callCount: number;
   readonly failedCallCount: number;
-  /** Bytes of requests and answers since the start. */
+  /** Bytes of requests and responses since the start. */
   readonly receivedSize: number;
   readonly sentSize: number;
   /** When the first certificate ends, in milliseconds since 1970; 0: there is none. */

@@ -25,9 +25,9 @@ export interface ReplayedStateParts {
   readonly nowMs: () => number;
 }
 
-/** A state that nobody is served from yet, and the committed entries that bring it forward. */
+/** A state that no caller is served from yet, and the committed entries that bring it forward. */
 export class ReplayedState {
-  /** The newest compaction, of the log or else of the database that the state began with: somebody has to go on with it. */
+  /** The newest compaction, of the log or else of the database that the state began with: the caller has to continue with it. */
   compaction: CompactionJob | undefined;
   readonly #parts: ReplayedStateParts;
   readonly #applier: Applier;
@@ -61,7 +61,7 @@ export class ReplayedState {
     }
   }
 
-  /** Carries out what is left of the newest compaction. */
+  /** Executes what is left of the newest compaction. */
   finishCompaction(): void {
     while (this.compaction !== undefined && this.compaction.step(JOB_STEP_BUDGET) !== "done");
     this.compaction = undefined;

@@ -12,7 +12,7 @@ export type Begin<Settle> = (done: Settle, isCancelled: () => boolean) => void;
 /**
  * Work in proportion to all that is stored, which any client may ask for: done one after the other, and once for all who ask
  * for the same before it begins. A client may ask thousands of times in a second. All at once they would each hold a buffer
- * and a pin, none would ever end, and they would go on long after their client has left.
+ * and a pin, none would ever end, and they would continue long after their client has left.
  */
 export class SharedWork<Settle extends AnySettle> {
   readonly #waiting = new Map<number, { begin: Begin<Settle>; askers: Asker<Settle>[] }>();

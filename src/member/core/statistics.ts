@@ -47,7 +47,7 @@ export class Statistics implements WalObserver {
   /** Reading keys, without the wait for a state that is new enough. */
   readonly rangeSeconds = new Histogram(APPLY_SECONDS);
   readonly failedRangeSeconds = new Histogram(APPLY_SECONDS);
-  /** Proposals that got no outcome in time; questions to the leader that failed, and those answered late or not at all. */
+  /** Proposals that got no outcome in time; requests to the leader that failed, and those that got a response late or not at all. */
   failedProposalCount = 0;
   failedReadIndexCount = 0;
   slowReadIndexCount = 0;
@@ -64,7 +64,7 @@ export class Statistics implements WalObserver {
   /** Databases that came from the leader. */
   readonly receivedSyncSeconds = new Histogram(DISK_SECONDS);
   readonly receivedSaveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
-  /** For how long somebody read the database: a client that saves it, or another member. */
+  /** For how long a caller read the database: a client that saves it, or another member. */
   readonly databaseReadSeconds = new Histogram(exponentialBounds(0.01, 2, 17));
 
   /** Milliseconds of one step of a compaction, in which nothing else runs. */
@@ -80,7 +80,7 @@ export class Statistics implements WalObserver {
   /** Seconds taken by a checksum over everything, and over the revisions. */
   readonly hashSeconds = new Histogram(exponentialBounds(0.01, 2, 15));
   readonly hashKvSeconds = new Histogram(exponentialBounds(0.01, 2, 15));
-  /** Seconds taken to write the database anew, and how many such passes are under way. */
+  /** Seconds taken to write the database again, and how many such passes are under way. */
   readonly defragmentSeconds = new Histogram(exponentialBounds(0.1, 2, 13));
   defragmentingCount = 0;
 

@@ -9,7 +9,7 @@ export type Phases = {
   readonly disk: number;
   /** Until a quorum had it too. A read: until the leader was confirmed, and this member had caught up. */
   readonly raft: number;
-  /** Waiting for the entries before it, and applied. A read: carried out. */
+  /** Waiting for the entries before it, and applied. A read: executed. */
   readonly apply: number;
 };
 
@@ -17,7 +17,7 @@ export type Phases = {
 const MARKS_MAX = 1024;
 
 /**
- * When the newest entries were written, committed and applied: so that the log can tell why an answer took long. One mark
+ * When the newest entries were written, committed and applied: so that the log can tell why a response took long. One mark
  * stands for all entries of a turn, so that a request costs nothing.
  */
 export class Timeline {
@@ -26,9 +26,9 @@ export class Timeline {
   readonly #begun = new Marks();
   readonly #written = new Marks();
   readonly #committed = new Marks();
-  /** The entry whose request is being answered; 0: none. */
+  /** The entry whose request is being served; 0: none. */
   answered = 0;
-  /** When the state was new enough for the read that is being answered; NaN: none is. */
+  /** When the state was new enough for the read that is being served; NaN: none is. */
   readStartMs = NaN;
 
   /** The beginning of the turn is exact enough for what happens in it, and has been read already. */
@@ -50,7 +50,7 @@ export class Timeline {
     this.#committed.add(index, this.#turn.startMs);
   }
 
-  /** Of the request that is being answered, and that came at `sinceMs`; undefined for one that neither wrote nor read keys. */
+  /** Of the request that is being served, and that came at `sinceMs`; undefined for one that neither wrote nor read keys. */
   phases(sinceMs: number): Phases | undefined {
     const { readStartMs } = this;
     if (!Number.isNaN(readStartMs)) {

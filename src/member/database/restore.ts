@@ -58,7 +58,7 @@ export interface RestoreTarget {
 export interface Restored {
   /** Bytes of the revisions in the file, as `Store.storedSize` counts them. */
   readonly storedSize: number;
-  /** A compaction that was scheduled and is still to be carried out. */
+  /** A compaction that was scheduled and is still to be executed. */
   readonly compaction: CompactionJob | undefined;
 }
 

@@ -48,13 +48,13 @@ const UNKNOWN = 0;
  * is known, of one a week ago some minutes.
  *
  * The file holds notes one after the other. It is written now and then, and never synced: a crash costs some seconds of it. Whatever
- * happens to it, the member goes on.
+ * happens to it, the member continues.
  */
 export class RevisionTimes {
   readonly #parts: RevisionTimesParts;
   /** In the order of their revisions. */
   #notes: RevisionTime[] = [];
-  /** Notes at the beginning that the file holds; 0: it has to be written anew. */
+  /** Notes at the beginning that the file holds; 0: it has to be rewritten. */
   #savedCount = 0;
   #timers: Timer[] = [];
   #saving: Promise<void> = Promise.resolve();
@@ -72,7 +72,7 @@ export class RevisionTimes {
     const current = revision();
     await this.#keepingOn(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
     if (this.#isStopped) return;
-    // Changes that the file has no note of happened before this start, and nobody knows when.
+    // Changes that the file has no note of happened before this start, and it is unknown when.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) this.#notes.push({ revision: current, ms: UNKNOWN });
     this.#started = { revision: revision(), ms: Math.round(clock.wallMs()) };
     this.#timers = [

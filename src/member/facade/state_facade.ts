@@ -158,7 +158,7 @@ export class StateFacade {
     this.#parts.requests.propose(operation, body, settle, answer, requester);
   }
 
-  /** Compacts the history; `isPhysical`: settles only when the deletions have been carried out. */
+  /** Compacts the history; `isPhysical`: settles only when the deletions have been executed. */
   compact(caller: Caller, body: Uint8Array, isPhysical: boolean, settle: Settle): void {
     this.propose(caller, RaftOperation.COMPACTION, body, (outcome, error) => {
       if (outcome?.compaction === undefined || !isPhysical) return settle(outcome, error);
@@ -167,7 +167,7 @@ export class StateFacade {
     });
   }
 
-  /** Whether the quota has room for a request of that cost. */
+  /** Whether the quota has space for a request of that cost. */
   hasRoomFor(cost: number): boolean {
     return this.#keyspace.quota.hasRoomFor(cost);
   }

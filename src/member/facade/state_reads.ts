@@ -38,7 +38,7 @@ export interface StateReadsParts {
   readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
 
-/** "answer_too_large": there is no room for the result. A range waits for room, so it fails only if there can be none. */
+/** "answer_too_large": there is no space for the result. A range waits for space, so it fails only if there can be none. */
 export type ReadError = ApplyError | MemberError;
 
 /**
@@ -165,7 +165,7 @@ export class StateReads {
     this.#finishRange(caller, call, keep(request), settle, sinceMs, startMs, job, granted);
   }
 
-  /** A range that finds no room starts again, at the revision of that time, once there is room. */
+  /** A range that finds no space starts again, at the revision of that time, once there is space. */
   #finishRange(
     caller: Caller,
     call: WaitingCall,

@@ -29,7 +29,7 @@ export interface DiskWatchParts {
 }
 
 /**
- * Notices that the disk does not finish a write to the log. A leader goes on sending and being heard meanwhile, so nobody
+ * Notices that the disk does not finish a write to the log. A leader keeps sending and being heard meanwhile, so no follower
  * else would take over; but its own clients wait for its disk. Where the others have made durable what it has not, it
  * hands over to one of them.
  *
@@ -90,7 +90,7 @@ export class DiskWatch {
     const { log, raft, statistics, isLeader, isActive, transfer } = this.#parts;
     if (!isLeader() || raft.transferee !== 0n) return;
     const own = raft.progress.progressOf(raft.id);
-    // Hands over only if the others have stored more. Otherwise their disks are no better, or nobody waits for ours.
+    // Hands over only if the others have stored more. Otherwise their disks are no better, or nothing waits for ours.
     if (own === undefined || raft.commitIndex <= own.match) return;
     const target = successorOf(raft, isActive);
     if (target === undefined) return;

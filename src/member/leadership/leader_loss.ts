@@ -1,8 +1,8 @@
-/** So many election timeouts without a leader are a while (etcd's figure). */
+/** So many election timeouts without a leader are a while (etcd's value). */
 const ELECTIONS_MAX = 3;
 
 /**
- * Tells whoever asked for it that there has been no leader for a while. Not at once: most elections are short, and who is
+ * Tells its listeners that there has been no leader for a while. Not at once: most elections are short, and who is
  * told gives up what it has open.
  */
 export class LeaderLoss {

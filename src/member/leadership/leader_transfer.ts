@@ -20,7 +20,7 @@ export interface LeaderTransferParts {
 export type TransferError = "not_leader" | "bad_leader_transferee" | "leader_transfer_timeout";
 export type TransferSettle = (error: TransferError | undefined) => void;
 
-/** Hands the leadership to another member because somebody asked for it. */
+/** Hands the leadership to another member on request. */
 export class LeaderTransfer {
   readonly #parts: LeaderTransferParts;
 

@@ -26,7 +26,7 @@ export interface LeadershipParts {
 /** A confirmation by a quorum is used for this part of an election timeout. The rest is a margin for clock drift. */
 const CONFIRMATION_FRACTION = 1 / 2;
 
-/** Heartbeats that come so many ticks apart count as missed (etcd's figure). */
+/** Heartbeats that come so many ticks apart count as missed (etcd's value). */
 const LATE_HEARTBEAT_TICKS = 2;
 
 /** Knows which member leads, since when, and whether this member may act as the leader. */
@@ -92,7 +92,7 @@ export class Leadership {
 
   /**
    * Call it before a ReadIndex round is requested, and call the function that it returns when the round has succeeded. That
-   * returns false if another leader answered.
+   * returns false if another leader responded.
    */
   beginConfirming(): () => boolean {
     const { clock, raft } = this.#parts;

@@ -22,12 +22,12 @@ export interface LeaseDutiesParts {
   readonly confirmLeadership: (settle: (isConfirmed: boolean) => void) => void;
   /** The state holds everything that is known to be committed. */
   readonly isCaughtUp: () => boolean;
-  /** Proposes in this member's own log, and only if it leads then: nobody else may decide by its clock. */
+  /** Proposes in this member's own log, and only if it leads then: no other member may decide by its clock. */
   readonly proposeAsLeader: (operation: number, body: Uint8Array) => void;
   /** Calls back once this member's state is as new as every write acknowledged before. */
   readonly linearizableRead: (callback: (error: MemberError | undefined) => void) => void;
   readonly hasLeader: () => boolean;
-  /** Asks the leader; undefined: there is none, or no answer. */
+  /** Asks the leader; undefined: there is none, or no response. */
   readonly askLeaderToRenew: (id: bigint) => Promise<number | undefined>;
   readonly askLeaderForTtl: (id: bigint) => Promise<number | undefined>;
   readonly timeoutMs: number;
@@ -41,7 +41,7 @@ export type RenewalSettle = (ttl: number, error: MemberError | undefined) => voi
 const LEASE_INTERVAL_MS = 500;
 /** While more have expired than one batch holds, the leader checks this often whether the last batch was applied. */
 const BATCH_POLL_MS = 2;
-/** A leader that gave no answer is asked again after this (etcd's figure). */
+/** A leader that gave no response is asked again after this (etcd's value). */
 const ASK_RETRY_MS = 50;
 
 interface Renewal {
@@ -186,7 +186,7 @@ export class LeaseDuties {
     return this.#parts.hasLeader() ? "timeout" : "no_leader";
   }
 
-  /** There was no answer: another leader may have one. */
+  /** There was no response: another leader may have one. */
   #later({ settle, sinceMs }: Renewal, retry: () => void): void {
     const { clock, timeoutMs } = this.#parts;
     if (clock.monotonicMs() - sinceMs >= timeoutMs) settle(0, this.#timeoutError);

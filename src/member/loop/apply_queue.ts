@@ -32,11 +32,11 @@ export interface ApplyQueueParts {
   readonly onEmptyEntry: (entry: Entry) => void;
   /** Rows [firstRow, endRow) are visible now: every watcher gets them queued before their writer hears. */
   readonly publish: (firstRow: number, endRow: number) => void;
-  /** A compaction was scheduled: its deletions are to be carried out in the background. */
+  /** A compaction was scheduled: its deletions are to be executed in the background. */
   readonly startCompaction: (job: CompactionJob) => void;
   /** An operation was applied, from its first step to its last, in so many milliseconds. */
   readonly onApplied: (operation: number, body: Uint8Array, outcome: Outcome, durationMs: number) => void;
-  /** An entry was answered that there is no space; calls back when its client may hear of it. */
+  /** An entry's outcome is "no space"; calls back when its client may hear of it. */
   readonly onNoSpace: (done: () => void) => void;
 }
 

@@ -9,14 +9,14 @@ interface Held {
 /**
  * Proposals that other members have passed on while this member has no leader to give them to: it is handing its
  * leadership over, or has lost its leader. Raft drops such a proposal silently, and its client would wait until it
- * times out, so it goes to the next leader instead. (etcd lets clients wait.) Each goes on at most once, because a
- * proposal that is carried out twice could do harm.
+ * times out, so it goes to the next leader instead. (etcd lets clients wait.) Each continues at most once, because a
+ * proposal that is executed twice could do harm.
  */
 export class HeldProposals {
   #held: Held[] = [];
   #size = 0;
 
-  /** Keeps the message if it is a proposal. Returns false if it is something else, or there is no room. */
+  /** Keeps the message if it is a proposal. Returns false if it is something else, or there is no space. */
   hold({ type, entries }: Message, nowMs: number): boolean {
     if (type !== MessageType.PROPOSAL || entries.some((entry) => entry.type !== EntryType.NORMAL)) return false;
     this.#dropStale(nowMs);
@@ -28,7 +28,7 @@ export class HeldProposals {
     return true;
   }
 
-  /** Hands out what is there, in its order; not what nobody waits for any more. */
+  /** Hands out what is there, in its order; not what no caller waits for any more. */
   release(nowMs: number, propose: (data: Uint8Array) => void): void {
     const held = this.#held;
     if (held.length === 0) return;
@@ -37,7 +37,7 @@ export class HeldProposals {
     for (const { data, sinceMs } of held) if (nowMs - sinceMs < FORWARDED_HELD_MS_MAX) propose(data);
   }
 
-  /** Proposals that nobody waits for any more must not take the room of new ones. */
+  /** Proposals that no caller waits for any more must not take the space of new ones. */
   #dropStale(nowMs: number): void {
     let count = 0;
     for (; count < this.#held.length && nowMs - this.#held[count].sinceMs >= FORWARDED_HELD_MS_MAX; count++) {

@@ -42,7 +42,7 @@ export class LogMemory {
   compact(): void {
     const { raft: { log, progress }, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
     const isLarge = log.size > LOG_MEMORY_SIZE_MAX;
-    // A member that is alone keeps none. Whoever joins later begins with a snapshot, as it would with a longer log.
+    // A member that is alone keeps none. A member that joins later begins with a snapshot, as it would with a longer log.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;
     const hold = logHold();

@@ -11,7 +11,7 @@ export interface LogWriterParts {
   readonly timeline: Timeline;
   /** Makes durable what stands before a snapshot's record in the log. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** The log is about to begin anew behind a snapshot. */
+  /** The log is about to begin again behind a snapshot. */
   readonly onReplacing: () => void;
   /** The log now continues behind the snapshot, so the state must follow. */
   readonly onReplaced: (snapshot: Snapshot) => void;
@@ -119,7 +119,7 @@ export class LogWriter {
 
   /**
    * A commit index that no sync has taken along for a whole tick is worth one of its own. A restart does not need it, but
-   * whoever forces a new cluster out of this log keeps what it is known to have committed, and no more (etcd's database
+   * an operator who forces a new cluster out of this log keeps what it is known to have committed, and no more (etcd's database
    * holds the applied index after as long).
    */
   tick(): void {
@@ -133,7 +133,7 @@ export class LogWriter {
 
   /**
    * Records in the log that the state at an applied index is durable elsewhere, between two appends, and releases the
-   * segments that nobody needs any more. One at a time. Rejects if a snapshot replaces the log, or if the log fails.
+   * segments that are not needed any more. One at a time. Rejects if a snapshot replaces the log, or if the log fails.
    */
   record(snapshot: WalSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -160,7 +160,7 @@ export class LogWriter {
   }
 
   /**
-   * The log goes on behind a snapshot whose database is safe already. What it replaces is not touched before a hard state
+   * The log continues behind a snapshot whose database is safe already. What it replaces is not touched before a hard state
    * commits the record: a crash before that leaves the old state and its log, one after it the new.
    */
   #replaceLog(append: Append, snapshot: Snapshot): void {

@@ -34,7 +34,7 @@ export class Proposer {
   hold(message: Message, nowMs: number): boolean {
     const { raft, leadership, reconfiguration, pressure } = this.#parts;
     const hasLeader = leadership.takesProposals;
-    // The proposal goes on to the leader.
+    // The proposal is forwarded to the leader.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
     const isRefused = message.type === MessageType.PROPOSAL && pressure.holdsProposal(message);

@@ -17,7 +17,7 @@ export interface CompactionsParts {
   readonly runJob: (job: Job) => void;
   /** Looks again at jobs that wait. */
   readonly retryJobs: () => void;
-  /** Somebody waits for a compaction. */
+  /** A caller waits for a compaction. */
   readonly onAwaited: () => void;
 }
 

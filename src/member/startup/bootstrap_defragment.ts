@@ -5,7 +5,7 @@ import type { MemberDatabase } from "../database/mod.ts";
 
 /**
  * Rewrites the database file, in the background, if that frees as many bytes as the operator asked for. 0: never. etcd
- * does it before it serves anybody.
+ * does it before it serves any client.
  */
 export function defragmentAtStart(database: MemberDatabase, thresholdSize: number, log: Logger): void {
   if (thresholdSize === 0) return;

@@ -1,6 +1,6 @@
 /** Limits shared by several files of this folder. */
 
-/** Figures that a member remembers: every 5 seconds for an hour, every minute for a day. */
+/** Statistics that a member remembers: every 5 seconds for an hour, every minute for a day. */
 export const SERIES_HOUR_STEP_MS = 5000;
 export const SERIES_HOUR_COUNT = 720;
 export const SERIES_DAY_STEP_MS = 60_000;

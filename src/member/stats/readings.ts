@@ -13,7 +13,7 @@ export interface Sources {
   readonly pendingProposalCount: number;
 }
 
-/** A figure as it is, one that only grows and counts by the second, or the slowest but one in a hundred. */
+/** A gauge, the rate of a counter per second, or a 99th percentile. */
 type Reading =
   | { readonly kind: "value" | "rate"; readonly read: (sources: Sources) => number }
   | { readonly kind: "p99"; readonly read: (sources: Sources) => Histogram | undefined };
@@ -62,7 +62,7 @@ const READINGS: Readonly<Record<string, Reading>> = {
 
 export const READING_NAMES: readonly string[] = Object.keys(READINGS);
 
-/** Reads all figures, and remembers what it needs for the next time. */
+/** Reads all statistics, and remembers what it needs for the next time. */
 export class Readings {
   readonly #before = new Map<string, number | readonly number[]>();
   #beforeMs = 0;

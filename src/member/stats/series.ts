@@ -8,7 +8,7 @@ export interface SeriesView {
 }
 
 /**
- * Some dozen figures, every 5 seconds for an hour and every minute for a day. They take 9 KB each, from the first moment
+ * Some dozen statistics, every 5 seconds for an hour and every minute for a day. They take 9 KB each, from the first moment
  * on, and nothing more ever.
  */
 export class Series {

@@ -46,8 +46,8 @@ export class AuditFile implements AuditOutput {
   }
 
   /**
-   * Writes whole lines. Where it rejects (a full disk), a part of them may have been written: whoever calls again with the
-   * same lines goes on after it.
+   * Writes whole lines. Where it rejects (a full disk), a part of them may have been written: a caller that calls again with the
+   * same lines continues after it.
    */
   async append(lines: Uint8Array): Promise<void> {
     await this.#followPath(lines);
@@ -75,7 +75,7 @@ export class AuditFile implements AuditOutput {
     await this.#handle.close();
   }
 
-  /** Opens a new file where somebody has moved or removed ours; a line that was cut there begins again. */
+  /** Opens a new file where another program has moved or removed ours; a line that was cut there begins again. */
   async #followPath(lines: Uint8Array): Promise<void> {
     const { clock, path } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -83,7 +83,7 @@ export class AuditFile implements AuditOutput {
     this.#lookedAtMs = nowMs;
     const [ours, found] = await Promise.all([this.#handle.stat(), stat(path).catch(() => undefined)]);
     if (found?.ino === ours.ino && found.dev === ours.dev) {
-      // Somebody may have emptied it.
+      // Another program may have emptied it.
       this.#size = found.size;
       return;
     }

@@ -7,7 +7,7 @@ import type { RefusedHandshake } from "../../transport/tls/mod.ts";
 const AUDIT_HANDSHAKES_PER_SECOND_MAX = 20;
 
 /**
- * Writes down whose TLS handshake was refused. Anybody who reaches a port can cause such lines, and must not push others out of
+ * Writes down whose TLS handshake was refused. Any client that reaches a port can cause such lines, and must not push others out of
  * the log by it: there are only so many in a second, and the next one says how many were left out.
  */
 export class HandshakeAudit {

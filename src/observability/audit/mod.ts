@@ -4,7 +4,7 @@
  * It knows nothing of what the lines say.
  *
  * Invariants
- * 1. Nobody waits for it. Lines wait for a disk or a reader, in bounded memory.
+ * 1. No request waits for it. Lines wait for a disk or a reader, in bounded memory.
  * 2. A line that is lost is counted, in the log itself and in a metric; with --audit-strict none is.
  * 3. What the operator does to the file (moving, emptying, removing it) loses at most what is written in the next second.
  *

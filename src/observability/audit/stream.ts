@@ -1,4 +1,4 @@
-/** Standard output, a named pipe or a device as the place of the audit log: whoever reads it may be slow, or stop. */
+/** Standard output, a named pipe or a device as the place of the audit log: its reader may be slow, or stop. */
 
 import { closeSync, constants, fstatSync, openSync, write, writeSync } from "node:fs";
 import process from "node:process";
@@ -37,7 +37,7 @@ export class StreamOutput implements AuditOutput {
     const found = fstatSync(STDOUT);
     // A file is written through the descriptor that others have too: they share its end.
     if (found.isFile()) return new StreamOutput(STDOUT, clock);
-    // A socket (systemd's journal) cannot be opened anew. The runtime makes it non-blocking when it is looked at.
+    // A socket (systemd's journal) cannot be opened again. The runtime makes it non-blocking when it is looked at.
     if (found.isSocket()) return new StreamOutput(process.stdout.fd, clock);
     return StreamOutput.open("/dev/stdout", clock);
   }

@@ -61,7 +61,7 @@ class Block {
 }
 
 /**
- * Lines on their way to a file or a pipe. They wait here while it takes none, up to a bound; those beyond are lost, counted,
+ * Lines on their way to a file or a pipe. They wait here while it takes none, up to a limit; those beyond are lost, counted,
  * and owned up to in the log itself.
  */
 export class AuditTrail implements AuditLog {
@@ -119,7 +119,7 @@ export class AuditTrail implements AuditLog {
       try {
         this.#options.output.appendNow(lines);
       } catch {
-        // Nobody is left to tell.
+        // There is nowhere left to report it.
       }
     }
   }

@@ -1,4 +1,4 @@
-/** A file of the log: appended to, rotated where that is asked for, and opened anew when another program has moved it. */
+/** A file of the log: appended to, rotated where that is asked for, and opened again when another program has moved it. */
 import { closeSync, constants, fstatSync, openSync, renameSync } from "node:fs";
 import { StreamWriter } from "../../io/system/mod.ts";
 import { newBackupPath, tidyBackups } from "./backups.ts";
@@ -64,7 +64,7 @@ export class LogFile {
       renameSync(this.#path, newBackupPath(this.#path, nowMs, rotation.hasLocalTime));
       this.reopen();
     } catch {
-      // The file that is open goes on. It may grow by as much again before the next try.
+      // The file that is open continues. It may grow by as much again before the next try.
       this.#size = 0;
       return;
     }

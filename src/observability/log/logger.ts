@@ -33,7 +33,7 @@ export interface ProcessLogger extends Logger {
   fatal(message: string, fields?: LogFields): void;
   /** From now on. Loggers with names follow. */
   setLevel(level: LogLevel): void;
-  /** Opens files again that another program has moved away. One that cannot be opened goes on as it is, and the log says so. */
+  /** Opens files again that another program has moved away. One that cannot be opened continues as it is, and the log says so. */
   reopen(): void;
   /** Resolves once rotated files are as few and as small as was asked for. */
   close(): Promise<void>;

@@ -1,4 +1,4 @@
-/** Lines of one level and message written in one second; of those beyond, one in LOG_SAMPLE_THEREAFTER is (zap's figures, as etcd sets them). */
+/** Lines of one level and message written in one second; of those beyond, one in LOG_SAMPLE_THEREAFTER is (zap's values, as etcd sets them). */
 const LOG_SAMPLE_FIRST = 100;
 const LOG_SAMPLE_THEREAFTER = 100;
 /** Messages whose lines are counted; when full, all counts start again, so that at worst more is written. */

@@ -17,7 +17,7 @@ export async function tidyBackups(path: string, rotation: Rotation, nowMs: numbe
       if (position >= backupsMax || nowMs - backup.timeMs > ageMaxMs) await rm(backup.path, { force: true });
       else if (isCompressed && !backup.path.endsWith(COMPRESSED)) await compress(backup.path);
     } catch {
-      // The directory may be full or closed to this process: the log itself goes on.
+      // The directory may be full or closed to this process: the log itself continues.
     }
   }
 }

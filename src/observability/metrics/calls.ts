@@ -1,4 +1,4 @@
-/** Figures of calls and pages, under the names that etcd and the libraries below it give them. */
+/** Statistics of calls and pages, under the names that etcd and the libraries below it give them. */
 
 import type { ApiFigures } from "../../api/mod.ts";
 import type { OperationsFigures } from "../../http/mod.ts";

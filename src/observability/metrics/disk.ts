@@ -1,4 +1,4 @@
-/** etcd's figures of the disk: the log, the database, and snapshots on their way to and from them. */
+/** etcd's values of the disk: the log, the database, and snapshots on their way to and from them. */
 
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import type { Member } from "../../member/mod.ts";

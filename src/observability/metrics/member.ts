@@ -1,4 +1,4 @@
-/** etcd's figures of one member: its part in the cluster, and its requests. */
+/** etcd's values of one member: its part in the cluster, and its requests. */
 
 import { ETCD_VERSION } from "../../base/version.ts";
 import { type Member, type OperationTimes, READ_ONLY_TXN, shortVersion } from "../../member/mod.ts";

@@ -1,5 +1,5 @@
 /**
- * The page of /metrics: every figure of etcd 3.7.1 under its name, type, labels and buckets, and our own as `keelson_*`.
+ * The page of /metrics: every metric of etcd 3.7.1 under its name, type, labels and buckets, and our own as `keelson_*`.
  * docs/monitoring.md says which of etcd's mean something else here.
  *
  * 1. What is counted is a plain number where it is counted; the page reads all of them in one turn and costs nothing

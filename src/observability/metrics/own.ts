@@ -1,4 +1,4 @@
-/** Figures that etcd has not, or has no need of. */
+/** Statistics that etcd has not, or has no need of. */
 
 import process from "node:process";
 import type { Budget } from "../../transport/admission/mod.ts";

@@ -1,4 +1,4 @@
-/** etcd's figures of the way between members. What never happened has no sample, as in etcd. */
+/** etcd's values of the way between members. What never happened has no sample, as in etcd. */
 
 import { type ClusterMember, idText } from "../../cluster/membership/mod.ts";
 import type { PeerFigures, PeerStatistics } from "../../cluster/peer/mod.ts";

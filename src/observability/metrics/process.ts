@@ -1,4 +1,4 @@
-/** Figures of the process, as Prometheus' libraries name them in every language. Linux tells them under /proc. */
+/** Statistics of the process, as Prometheus' libraries name them in every language. Linux tells them under /proc. */
 
 import { readFileSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -8,9 +8,9 @@ import { counter, gauge, type Metric } from "../prometheus/mod.ts";
 
 /** Linux counts time in hundredths of a second for programs, on every machine. */
 const TICKS_PER_SECOND = 100;
-/** What Go's library says of memory without a bound: the largest number of 64 bits. */
+/** What Go's library says of memory without a limit: the largest number of 64 bits. */
 const UNBOUNDED = 2 ** 64;
-/** Milliseconds after which descriptors are counted anew where that means reading a directory. */
+/** Milliseconds after which descriptors are counted again where that means reading a directory. */
 const DESCRIPTORS_AGE_MS = 10_000;
 
 export class ProcessMetrics {

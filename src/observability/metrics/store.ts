@@ -1,4 +1,4 @@
-/** etcd's figures of the data: keys, leases, watchers, compactions, and the space that they take. */
+/** etcd's values of the data: keys, leases, watchers, compactions, and the space that they take. */
 
 import type { Member } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";

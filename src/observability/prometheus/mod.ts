@@ -40,7 +40,7 @@ export function histogram(name: string, help: string, value: Histogram | readonl
 const PIECE_LENGTH = 8192;
 
 /**
- * Writes the metrics in pieces, so that others can run in between. A histogram is whole in one piece, since it goes on
+ * Writes the metrics in pieces, so that others can run in between. A histogram is whole in one piece, since it keeps
  * counting. A metric without samples is left out, as Prometheus' own library leaves it out.
  */
 export function* metricsPieces(metrics: readonly Metric[]): Generator<string, void> {
@@ -95,7 +95,7 @@ function escaped(text: string): string {
 }
 
 /**
- * As Go writes numbers: with an exponent from a million on, and below a ten-thousandth. The bounds of buckets are labels,
+ * As Go writes numbers: with an exponent from a million on, and below a ten-thousandth. The limits of buckets are labels,
  * and another text would be another series.
  */
 function numberText(value: number): string {

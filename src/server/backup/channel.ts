@@ -8,7 +8,7 @@ import type { Readable, Writable } from "node:stream";
 import type { ArchiverFigures, MemberStatus } from "../../backup/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 
-/** Questions are answered with the same `id`. */
+/** Responses carry the same `id`. */
 export type FromArchiver =
   | { readonly kind: "status"; readonly id: number; readonly waitMs: number }
   /** Asks for the database in a file at `path`. */

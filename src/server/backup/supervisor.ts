@@ -1,5 +1,5 @@
 /**
- * The archiver of a member, as a process of its own: it costs the member's thread nothing but an answer a second, and none of
+ * The archiver of a member, as a process of its own: it costs the member's thread nothing but a response a second, and none of
  * its failures is one of the member's. Started again whenever it ends.
  */
 
@@ -30,7 +30,7 @@ export interface SupervisorParts {
   readonly log: Logger;
 }
 
-/** Figures that are older than so many rounds are those of an archiver that does not answer. */
+/** Statistics that are older than so many rounds are those of an archiver that does not respond. */
 const OLD_ROUNDS = 5;
 /** An archiver that has not exited this long after it was asked to is killed. */
 const STOP_MS = BACKUP_LAST_ROUND_MS + 2000;

@@ -150,7 +150,7 @@ class Front {
     this.#worker.postMessage(order);
   }
 
-  /** For orders that are answered, one at a time. */
+  /** For orders that get a response, one at a time. */
   ask(order: Order): Promise<Report> {
     this.tell(order);
     return new Promise((resolve) => this.onAnswer = resolve);

@@ -1,6 +1,6 @@
 /**
  * `--front-threads`: threads that own the client port. Each runs the same ClientServer as a member without them, around the
- * methods of `rpc/relay`. Calls cross in rings; what is rare (start, stop, log lines, figures) crosses as messages.
+ * methods of `rpc/relay`. Calls cross in rings; what is rare (start, stop, log lines, statistics) crosses as messages.
  *
  * Invariants
  * 1. With 0 no thread starts.

@@ -5,7 +5,7 @@ import { systemAuthorities } from "../../transport/tls/mod.ts";
 import { type ClientSettings, explain, openCaller, secretTls, speaksTls, tlsOf } from "../../connection/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
-/** Milliseconds in which a member that joins a cluster has to reach it, and in which a call to it must be answered. */
+/** Milliseconds in which a member that joins a cluster has to reach it, and in which a call to it must complete. */
 const JOIN_CONNECT_MS = 10_000;
 const JOIN_CALL_MS_MAX = 10_000;
 
@@ -86,7 +86,7 @@ function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: Member): Cluste
 }
 
 /**
- * Where the leader is asked, of the client URLs that it tells the cluster. Undefined: nowhere. Whoever names endpoints with TLS has
+ * Where the leader is asked, of the client URLs that it tells the cluster. Undefined: nowhere. An operator who names endpoints with TLS has
  * given a password or a token for these, so it is not sent without TLS because a member advertises such a URL.
  */
 export function leaderEndpoints(clientUrls: readonly string[], settings: JoinSettings): readonly string[] | undefined {

@@ -14,7 +14,7 @@ export interface JoinParts extends AskingParts {
   readonly peerUrls: readonly MemberUrl[];
   readonly listenPeerUrls: readonly MemberUrl[];
   readonly learnersMax: number;
-  /** The address by which other machines know this one; undefined: nobody can tell. */
+  /** The address by which other machines know this one; undefined: unknown. */
   readonly ownHost: () => Promise<string | undefined>;
 }
 
@@ -53,7 +53,7 @@ export async function joinCluster(parts: JoinParts): Promise<ClusterOrigin> {
       isChecked = true;
       const learners = members.filter(({ isLearner }) => isLearner);
       if (learners.length < learnersMax) {
-        // If the answer is lost, the list of members has it.
+        // If the response is lost, the list of members has it.
         await cluster.addLearner(peerUrls);
         continue;
       }

@@ -1,11 +1,11 @@
 /**
  * `--join`: a new member that asks a running cluster, of Keelson or of etcd, to take it in. It talks to the cluster as any
- * client does; from then on it is a member like one that somebody has added.
+ * client does; from then on it is a member like one that an operator has added.
  *
  * Invariants
  * 1. Nothing is asked for before it is known that the member can take part: its name is free, the others can reach it and
  *    it can reach them, and it knows their version.
- * 2. What a start has reached is in the cluster's list of members alone. So a start that was interrupted goes on where it
+ * 2. What a start has reached is in the cluster's list of members alone. So a start that was interrupted continues where it
  *    ended, and never adds a second member.
  * 3. A member whose data belongs to another cluster than the one at `--join` does not start.
  *

@@ -23,7 +23,7 @@ export interface PromotionParts {
 const NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader";
 
 /**
- * Asks the cluster for the vote of this member until it has one, whoever gives it.
+ * Asks the cluster for the vote of this member until it has one, whichever member grants it.
  *
  * The leader is asked itself: others can pass on a token, but not the certificate that was shown to them. Where it cannot be
  * reached at the URLs that it tells its clients, the operator's are tried, by turns.

@@ -33,7 +33,7 @@ export interface ApplyContext {
   readonly index: number;
   /** Monotonic milliseconds: only expiries depend on it, and they are not replicated. */
   readonly nowMs: number;
-  /** Somebody on this member waits for the response. */
+  /** A caller on this member waits for the response. */
   readonly isWaitedFor: boolean;
   /** For the records in the response of a transaction or of a deletion; without it, neither has one. */
   readonly answer?: Reservation;
@@ -115,7 +115,7 @@ export class Applier {
         return this.#changeCluster(request.perform);
       case "range":
       case "none":
-        // Old versions of etcd sent reads through the log; whoever waited for one does not any more.
+        // Old versions of etcd sent reads through the log; no caller waits for one any more.
         return succeeded(this.#keyspace.store.revision);
     }
   }
@@ -160,7 +160,7 @@ export class Applier {
 
   *#txn(request: TxnRequest, context: ApplyContext): Steps<Outcome> {
     const hasRoom = this.#keyspace.quota.hasRoomFor(txnCost(request));
-    // Without room the response is not made, since nobody would receive it.
+    // Without space the response is not made, since it would not be sent.
     const outcome = yield* applyTxn(this.#keyspace, request, hasRoom ? context.answer : undefined);
     return hasRoom || outcome.error !== undefined ? outcome : withoutSpace(outcome);
   }

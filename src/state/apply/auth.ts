@@ -57,7 +57,7 @@ function administration<Schema extends DescMessage>(
   return question(schema, (auth, request, { requester }) => auth.checkAdmin(requester) ?? perform(auth, request));
 }
 
-/** An operation that everybody may use, or at least about themselves. */
+/** An operation that every caller may use, or at least about themselves. */
 function question<Schema extends DescMessage>(
   schema: Schema,
   perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthAnswer,

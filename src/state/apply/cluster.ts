@@ -114,12 +114,12 @@ export function publisherOf(operation: number, body: Uint8Array): bigint | undef
   return id === undefined ? undefined : idFromText(id);
 }
 
-/** A committed change of the membership, as raft has to carry it out: of member 0, without effect, if it was refused. */
+/** A committed change of the membership, as raft has to execute it: of member 0, without effect, if it was refused. */
 export interface AppliedConfChange {
   /** raftpb.ConfChangeType. */
   readonly type: number;
   readonly memberId: bigint;
-  /** The request that waits for this change and is answered. */
+  /** The request that waits for this change and gets the response. */
   readonly requestId: bigint;
   readonly error: ChangeError | undefined;
 }

@@ -9,7 +9,7 @@ export class TextError extends WireError {
   }
 }
 
-/** A million fields that nobody knows fit into one request: to keep them takes the library half a second. */
+/** A million fields that are unknown fit into one request: to keep them takes the library half a second. */
 const WITHOUT_UNKNOWN = { readUnknownFields: false };
 
 /**

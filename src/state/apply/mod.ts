@@ -7,9 +7,9 @@
  * Invariants
  * 1. Whether an operation succeeds depends on the state and the operation alone.
  * 2. An operation that fails changes nothing: everything that can fail is checked before the first write. The exception
- *    is "no_space" from the quota: the operation is carried out, since members with more room carry it out.
+ *    is "no_space" from the quota: the operation is executed, since members with more space execute it.
  * 3. Long operations are steps; between two steps of one operation no other operation and no read of the head runs.
- * 4. A response is built only when somebody here waits for it, and building it never changes the state.
+ * 4. A response is built only when a caller here waits for it, and building it never changes the state.
  *
  * 5. Whatever an entry holds, it has an outcome: what is no request, or an impossible one, changes nothing. Neither a client
  *    nor another member can therefore stop a member for good by what it brings into the log.

@@ -36,7 +36,7 @@ export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutR
 
 /**
  * Brings a range to its end, and returns whether it has one: a compaction may overtake it, or a sort may fail to read a value. What it holds counts in `answer`,
- * which closes it; where there is no room for that, `answer` is over, and so is the range.
+ * which closes it; where there is no space for that, `answer` is over, and so is the range.
  */
 export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" | "compacted" | "unreadable"> {
   answer.keep(job);
@@ -58,7 +58,7 @@ export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" |
   return "done";
 }
 
-/** Deletes a range step by step. `answer` holds the deleted records, if the request asks for them and somebody waits. */
+/** Deletes a range step by step. `answer` holds the deleted records, if the request asks for them and a caller waits. */
 export function* deleteSteps(
   keyspace: Keyspace,
   write: WriteTransaction,

@@ -20,7 +20,7 @@ export type ApplyError =
   | "corrupt"
   /** The log holds what is no request, or one that is impossible. No client's gets that far. */
   | "invalid_request"
-  /** The member has no room for what the answer holds. Writes are carried out all the same. */
+  /** The member has no space for what the response holds. Writes are executed all the same. */
   | "answer_too_large"
   /** A value for the response could not be read from this member's disk. Writes are executed all the same. */
   | "unreadable"
@@ -31,18 +31,18 @@ export interface Outcome {
   readonly error: ApplyError | undefined;
   /** The response header's revision. */
   readonly revision: number;
-  /** The response after its header, in wire form; empty when nobody waits for it. */
+  /** The response after its header, in wire form; empty when no caller waits for it. */
   readonly body: readonly BodyPart[];
   /** The history rows it wrote: [firstRow, endRow), for the watchers. */
   readonly firstRow: number;
   readonly endRow: number;
-  /** A compaction that was scheduled and still has to be carried out. */
+  /** A compaction that was scheduled and still has to be executed. */
   readonly compaction: CompactionJob | undefined;
 }
 
 /**
- * The outcome of a write that exceeds the quota. The write is already in the log, so every member carries it out, also
- * those with less room; its client is told that there was no space. The alarm then refuses the next writes. This is
+ * The outcome of a write that exceeds the quota. The write is already in the log, so every member executes it, also
+ * those with less space; its client is told that there was no space. The alarm then refuses the next writes. This is
  * etcd's rule.
  */
 export function withoutSpace(outcome: Outcome): Outcome {

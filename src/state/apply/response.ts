@@ -1,6 +1,6 @@
 /**
  * Responses of the key-value operations, written from results into parts: runs of bytes, and large contents left in the
- * store until there is room for them on the wire.
+ * store until there is space for them on the wire.
  */
 import { varintSize, WIRE_BYTES, WireWriter } from "../../base/varint.ts";
 import { RESPONSE_COPY_SIZE_MAX } from "./limits.ts";
@@ -10,7 +10,7 @@ import type { PartSource } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type BodyPart, Pace } from "./outcome.ts";
 
-/** Records that a read has found, as its answer takes them out of the store: all at once, or piece by piece. */
+/** Records that a read has found, as its response takes them out of the store: all at once, or piece by piece. */
 export interface FoundRange extends PartSource {
   /** The store's revision at the time, for the response header. */
   readonly headerRevision: number;
@@ -30,7 +30,7 @@ export interface FoundRange extends PartSource {
   close(): void;
 }
 
-/** What an answer needs of a few records that it copies at once. */
+/** What a response needs of a few records that it copies at once. */
 export type SmallRange = Pick<FoundRange, "headerRevision" | "size" | "more" | "count" | "copyAll" | "close">;
 
 /** The result of one operation of a transaction; `size` is that of its encoded response. */
@@ -179,7 +179,7 @@ class PartWriter {
     this.#writer.integerField(3, revision);
   }
 
-  /** Copies a few records, and lets go of them; many stay in the store until there is room for them on the wire. */
+  /** Copies a few records, and lets go of them; many stay in the store until there is space for them on the wire. */
   #records(found: FoundRange): void {
     if (found.size > RESPONSE_COPY_SIZE_MAX) {
       this.#cut();

@@ -45,7 +45,7 @@ import { withValue } from "./values.ts";
 
 /** The state that a transaction reads: the store at one revision, or the write transaction with its own writes. */
 interface View {
-  /** The revision that comparisons look at; 0: the head, which nobody else changes meanwhile. */
+  /** The revision that comparisons look at; 0: the head, which nothing else changes meanwhile. */
   readonly revision: number;
   openRange(query: RangeQuery): RangeJob | RevisionError;
 }
@@ -77,7 +77,7 @@ export function* readTxn(keyspace: Keyspace, request: TxnRequest, answer: Reserv
   return body === undefined ? failed(execution.dropReason) : succeeded(revision, body);
 }
 
-/** A transaction from the log. `answer` is for its response, undefined where nobody here wants it. */
+/** A transaction from the log. `answer` is for its response, undefined where no caller here wants it. */
 export function* applyTxn(
   keyspace: Keyspace,
   request: TxnRequest,
@@ -98,7 +98,7 @@ export function* applyTxn(
   assert(result !== undefined, "nothing is compacted while an entry is applied");
   const { revision, endRow } = write;
   const body = answer === undefined ? [] : yield* txnBody(result, answer);
-  // In the last step, so that nobody reads the new revision before it is published.
+  // In the last step, so that no caller reads the new revision before it is published.
   write.commit();
   const outcome: Outcome = { error: undefined, revision, body: [], firstRow, endRow, compaction: undefined };
   return body === undefined ? { ...outcome, error: execution.dropReason } : { ...outcome, body };
@@ -109,7 +109,7 @@ export function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(isRange) && request.failure.every(isRange);
 }
 
-/** True when a read-only transaction may be answered without confirming that this member is up to date. */
+/** True when a read-only transaction may be served without confirming that this member is up to date. */
 export function isSerializable(request: TxnRequest): boolean {
   const isSerializableRange = (operation: RequestOp) => operation.kind === "range" && operation.range.serializable;
   return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
@@ -135,7 +135,7 @@ class Path {
 }
 
 /**
- * Undefined: a compaction has overtaken the view between two steps, or `answer` is over for want of room. Of an entry of the
+ * Undefined: a compaction has overtaken the view between two steps, or `answer` is over for want of space. Of an entry of the
  * log nothing is counted: one is applied at a time, and it has to be. An error: a compared value could not be read.
  */
 function* choosePath(
@@ -228,7 +228,7 @@ function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefi
   }
 }
 
-/** Runs the job of a comparison to its end. False: a compaction has overtaken it, or there is no room for what it holds. */
+/** Runs the job of a comparison to its end. False: a compaction has overtaken it, or there is no space for what it holds. */
 function* finish(job: RangeJob, answer: Reservation | undefined): Steps<boolean> {
   for (;;) {
     const held = job.heldSize;
@@ -271,7 +271,7 @@ function compareRow({ store, pace }: Choice, compare: Compare, row: number): boo
       return isResult(compare, lease < expected ? -1 : lease > expected ? 1 : 0);
     }
     default:
-      // A target that nobody defined compares equal, as in etcd.
+      // An undefined target compares equal, as in etcd.
       return isResult(compare, 0);
   }
 }
@@ -384,7 +384,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
   for (const operation of holds ? request.success : request.failure) {
     switch (operation.kind) {
       case "range": {
-        // Nobody reads the answer, so the range is skipped: it changes nothing.
+        // No caller reads the response, so the range is skipped: it changes nothing.
         if (answer === undefined || answer.isOver) break;
         const job = view.openRange(operation.range);
         if (typeof job === "string") return undefined;

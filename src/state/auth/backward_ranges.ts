@@ -3,7 +3,7 @@ import { endOf, type Permission } from "./permission.ts";
 
 /**
  * Whether etcd lets a user ask for a range that ends before its first key. There is nothing in it, but a transaction with such
- * a range is carried out on all members or on none, so they have to agree.
+ * a range is executed on all members or on none, so they have to agree.
  *
  * etcd keeps a user's permissions in an interval tree (Cormen et al., Introduction to Algorithms, chapters 13 and 14), and its
  * search passes over some of them here: which ones depends on the shape of the tree. So this is the same tree, built in the

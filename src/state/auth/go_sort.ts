@@ -7,9 +7,9 @@
 
 /** Up to so many elements are sorted by insertion. */
 const INSERTION_MAX = 12;
-/** From so many elements on the pivot is a median of medians, and a nearly sorted list is mended in place. */
+/** From so many elements on the pivot is a median of medians, and a nearly sorted list is fixed in place. */
 const LONG_MIN = 50;
-/** Places out of order that are mended before it counts as unsorted. */
+/** Places out of order that are fixed before it counts as unsorted. */
 const MENDED_MAX = 5;
 /** A median of medians exchanges so often only if the list runs backwards. */
 const EXCHANGES_MAX = 12;
@@ -33,7 +33,7 @@ class GoSort<T> {
     this.#lessThan = less;
   }
 
-  /** Sorts [start, end). `badPivotsMax`: unbalanced partitions after which it goes on as a heap sort. */
+  /** Sorts [start, end). `badPivotsMax`: unbalanced partitions after which it continues as a heap sort. */
   sort(start: number, end: number, badPivotsMax: number): void {
     let isBalanced = true;
     let isPartitioned = true;
@@ -156,7 +156,7 @@ class GoSort<T> {
     for (let i = start, j = end - 1; i < j; i++, j--) this.#swap(i, j);
   }
 
-  /** Mends a few places that are out of order; true if the list is sorted then. */
+  /** Fixes a few places that are out of order; true if the list is sorted then. */
   #mend(start: number, end: number): boolean {
     let i = start + 1;
     for (let mended = 0; mended < MENDED_MAX; mended++) {
@@ -165,7 +165,7 @@ class GoSort<T> {
       if (end - start < LONG_MIN) return false;
       this.#swap(i, i - 1);
       if (i - start >= 2) {
-        // As in Go, this may go on below the start: what lies there is not greater, so it never does.
+        // As in Go, this may continue below the start: what lies there is not greater, so it never does.
         for (let j = i - 1; j >= 1 && this.#less(j, j - 1); j--) this.#swap(j, j - 1);
       }
       if (end - i >= 2) {

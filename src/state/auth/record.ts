@@ -52,7 +52,7 @@ export function encodeRole(role: Role): Uint8Array {
   return writer.finish();
 }
 
-/** authpb.Permission: inside a role, and in answers about one. */
+/** authpb.Permission: inside a role, and in responses about one. */
 function encodePermission({ type, key, rangeEnd }: Permission): Uint8Array {
   const writer = new WireWriter(64);
   writer.integerField(1, type);

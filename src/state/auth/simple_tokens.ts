@@ -27,7 +27,7 @@ export class SimpleTokens {
     return this.#tokens.has(token);
   }
 
-  /** Undefined: nobody's, or not any more. */
+  /** Undefined: unknown or expired. */
   use(token: string, nowMs: number): string | undefined {
     const known = this.#tokens.get(token);
     if (known === undefined) return undefined;

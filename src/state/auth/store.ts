@@ -30,7 +30,7 @@ export interface Requester {
   readonly authRevision: number;
 }
 
-/** Nobody in particular: everybody, while access control is disabled, and the members themselves. */
+/** No user: every caller while authentication is disabled, and the members themselves. */
 export const NOBODY: Requester = { username: "", authRevision: 0 };
 
 /** What is made up for a token before its entry is proposed, and where and when that entry is applied. */
@@ -62,14 +62,14 @@ export class AuthStore {
   #revision = 1;
   readonly #users = new Map<string, Stored<User>>();
   readonly #roles = new Map<string, Stored<Role>>();
-  /** What users may do, as far as somebody asked since the last change. */
+  /** What users may do, as far as it was looked up since the last change. */
   readonly #rights = new Map<string, Rights>();
   readonly #requesters = new Map<string, Requester>();
   readonly #tokens: SimpleTokens;
   /** The revision that gave a user the present password, as far as this process has seen it happen. */
   readonly #passwordRevisions = new Map<string, number>();
 
-  /** `tokenTtlMs`: how long a simple token lives that nobody uses. Members may differ in it. */
+  /** `tokenTtlMs`: how long an unused simple token lives. Members may differ in it. */
   constructor(tokenTtlMs = TOKEN_TTL_MS) {
     this.#tokens = new SimpleTokens(tokenTtlMs);
   }
@@ -170,18 +170,18 @@ export class AuthStore {
     const user = this.user(name);
     if (user === undefined || user.options?.noPassword === true) return "auth_failed";
     if (tokenPrefix === "") return { token: "" };
-    // etcd names the entry before this one there: whoever sees the token waits until that is applied.
+    // etcd names the entry before this one there: a member that sees the token waits until that is applied.
     const token = `${tokenPrefix}.${index - 1}`;
     this.#tokens.assign(token, name, nowMs);
     return { token };
   }
 
-  /** Whether a simple token was given to anybody: it may have expired since. */
+  /** Whether a simple token was ever issued: it may have expired since. */
   hasToken(token: string): boolean {
     return this.#tokens.has(token);
   }
 
-  /** Whose simple token it is, which lives on; undefined: nobody's, or not any more. */
+  /** Whose simple token it is, which lives on; undefined: unknown or expired. */
   userOfToken(token: string, nowMs: number): string | undefined {
     return this.#tokens.use(token, nowMs);
   }
@@ -200,7 +200,7 @@ export class AuthStore {
     return this.#users.get(name)?.value;
   }
 
-  /** Whether the user has had the same password since that revision: else whoever logged in then has to do so again. */
+  /** Whether the user has had the same password since that revision: else a client that logged in then has to do so again. */
   hasKeptPassword(name: string, sinceRevision: number): boolean {
     return (this.#passwordRevisions.get(name) ?? 0) <= sinceRevision;
   }
@@ -267,7 +267,7 @@ export class AuthStore {
 
   // --- what a user may do, as the state machine asks it; undefined: it is allowed
 
-  /** Whether the requester may administer. Everybody may while access control is disabled. */
+  /** Whether the requester may administer. Every caller may while access control is disabled. */
   checkAdmin({ username }: Requester): AuthError | undefined {
     if (!this.#isEnabled) return undefined;
     if (username === "") return "user_empty";

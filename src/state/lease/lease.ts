@@ -1,7 +1,7 @@
 /** The absence of a lease: a key without one, or a grant that leaves the choice to the server. */
 export const NO_LEASE = 0n;
 
-/** A time to live beyond this many seconds (about 285 years, etcd's bound) is refused. */
+/** A time to live beyond this many seconds (about 285 years, etcd's limit) is refused. */
 export const LEASE_TTL_MAX = 9_000_000_000;
 
 /**

@@ -10,7 +10,7 @@ import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS, SELECTION_COUNT } f
 export const WATCH_BATCH_REVISIONS_MAX = 1000;
 /** Watch: bytes after which a response of a watcher that catches up takes no further revision. */
 const WATCH_BATCH_SIZE = 128 << 10;
-/** ... and the same for one that is too large to be encoded at once (etcd has no such bound). */
+/** ... and the same for one that is too large to be encoded at once (etcd has no such limit). */
 const WATCH_LARGE_BATCH_SIZE = 16 << 20;
 
 /** Encoded events of one response, shared by all watchers that get the same. Once `copy` is complete, not changed while it is queued. */

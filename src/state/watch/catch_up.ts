@@ -12,7 +12,7 @@ const LEVEL_ROWS = [1 << 12, 1 << 16, 1 << 20, Infinity];
 export class CatchUp {
   readonly #registry: Registry;
   readonly #sweeps: readonly Sweep[];
-  /** Clients whose outboxes have room again. Their parked watchers go back to a sweep. */
+  /** Clients whose outboxes have space again. Their parked watchers go back to a sweep. */
   readonly #resuming: Client[];
   /** Levels of the sweeps begin here, so that they differ from those of the predecessor. */
   readonly #firstLevel: number;
@@ -91,7 +91,7 @@ export class CatchUp {
         continue;
       }
       this.#resuming.shift();
-      // Other watchers were parked in between, and the outbox has room again.
+      // Other watchers were parked in between, and the outbox has space again.
       if (!client.outbox.isWaitedFor && !client.parked.isEmpty) this.resume(client);
     }
     return left;

@@ -137,7 +137,7 @@ export class Outbox<R extends Recipient> {
   #isClosed = false;
   /** The oldest response waits for values from the disk. */
   #isLoading = false;
-  /** Its client has made room for watchers that found it full. */
+  /** Its client has made space for watchers that found it full. */
   #isWide = false;
   #withheldCount = 0;
   /** Queued progress notifications for the whole stream, each with `#withheldCount` as it was then. */

@@ -82,7 +82,7 @@ export class Registry {
   }
 
   /**
-   * Queues what a watcher wants of a batch, if anything. False: its client has no room; nothing was queued. `cache` holds
+   * Queues what a watcher wants of a batch, if anything. False: its client has no space; nothing was queued. `cache` holds
    * the events of the revision being published.
    */
   deliver(watcher: Watcher, batch: Batch, revision: number, cache: EventCache | undefined): boolean {

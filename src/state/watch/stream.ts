@@ -81,7 +81,7 @@ export class WatchStream {
     return this.#client.outbox.size;
   }
 
-  /** The outbox is over its limit. The owner reads no further requests while it is, as those are always answered. */
+  /** The outbox is over its limit. The owner reads no further requests while it is, as those always get a response. */
   get isFull(): boolean {
     return this.#client.outbox.isFull;
   }
@@ -92,7 +92,7 @@ export class WatchStream {
   }
 
   /**
-   * Creates a watcher and answers with its id, or with the reason why not. `denied`: why the client may not watch this.
+   * Creates a watcher and responds with its id, or with the reason why not. `denied`: why the client may not watch this.
    * It is judged after the start revision and before the range, as in etcd. Returns the ID.
    */
   create(request: WatchCreateRequest, denied?: string): bigint | undefined {
@@ -107,7 +107,7 @@ export class WatchStream {
     const id = request.watchId === 0n ? this.#chooseId() : watcherId(request.watchId);
     if (this.#client.watchers.has(id)) return this.#reject(DUPLICATE_ID);
 
-    // Answered before the watcher is added, which may cancel it at once because of a compaction.
+    // Confirmed before the watcher is added, which may cancel it at once because of a compaction.
     this.#client.outbox.control(id, this.#hub.revision, { created: true });
     this.#hub.addWatcher(
       this.#client,
@@ -182,7 +182,7 @@ export class WatchStream {
   }
 
   /**
-   * Answers with the published revision, under watch id -1, if all watchers are synced and none is suspended.
+   * Responds with the published revision, under watch id -1, if all watchers are synced and none is suspended.
    * Otherwise there is no response.
    */
   requestProgress(): void {

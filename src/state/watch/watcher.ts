@@ -5,7 +5,7 @@ import type { Batch } from "./batch.ts";
 import type { Outbox } from "./outbox.ts";
 import { WatcherIds } from "./watcher_ids.ts";
 
-/** What a watcher counts against its client's share of the buffered bytes, beside its keys; one for which there is no room is refused. */
+/** What a watcher counts against its client's share of the buffered bytes, beside its keys; one for which there is no space is refused. */
 export const WATCHER_COST = 512;
 
 /** Where a watcher stands. */
@@ -16,7 +16,7 @@ export const WatcherState = {
   LATE: 1,
   /** Behind: served by a sweep. */
   SWEPT: 2,
-  /** Behind, and its client's outbox is full: waits for room. */
+  /** Behind, and its client's outbox is full: waits for space. */
   PARKED: 3,
   /** Told that compaction passed it. It stays known to its client until it is cancelled, as in etcd. */
   COMPACTED: 4,
@@ -31,7 +31,7 @@ const STATE_SHIFT = 5, LEVEL_SHIFT = 13, SELECTION_SHIFT = 21;
 
 /**
  * One watcher. There may be very many: nothing here is per event, and no field is an object of its own. It takes 80 bytes
- * instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes room inside
+ * instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes space inside
  * an object for what the constructor assigns, and puts class fields beyond the sixth into a second allocation.
  */
 export class Watcher {

@@ -72,7 +72,7 @@ export class ChecksumBuilder {
   #table: Uint32Array;
   #position: number;
 
-  /** Goes on behind the bytes that `previous` covers; from the start of a file's pages if there are none. */
+  /** Continues behind the bytes that `previous` covers; from the start of a file's pages if there are none. */
   constructor(pageSize: number, previous?: Checksums) {
     this.#pageSize = pageSize;
     this.#position = previous === undefined ? FIRST_PAGE * pageSize : previous.end;

@@ -457,7 +457,7 @@ export class Wal {
     return undefined;
   }
 
-  /** Goes on in the next segment: the present one is complete, and durable. */
+  /** Continues in the next segment: the present one is complete, and durable. */
   async #cut(next: File): Promise<void> {
     const { directory, log } = this.#options;
     const { name } = this.#tail;

@@ -67,7 +67,7 @@ function txnJson({ header, succeeded, responses }: messages.TxnResponse): string
   }}`;
 }
 
-/** With --hex ids are hexadecimal texts, in answers about members only. */
+/** With --hex ids are hexadecimal texts, in responses about members only. */
 function hexMembers(header: messages.ResponseHeader, own: string[]): string[] {
   const { cluster_id, member_id, revision, raft_term } = header;
   const fields = [

@@ -19,7 +19,7 @@ function encoded<Message>(schema: Schema<Message>) {
   return ({ response }: { readonly response: Message }): Pieces => [schema.encode(response as Init<Message>)];
 }
 
-/** Of answers about leases etcdctl writes the header alone, and not as a field of theirs. */
+/** Of responses about leases etcdctl writes the header alone, and not as a field of theirs. */
 const headerAlone = ({ response }: { readonly response: { readonly header: ResponseHeader | undefined } }): Pieces => [
   messages.ResponseHeader.encode(response.header ?? {}),
 ];

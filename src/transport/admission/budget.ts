@@ -6,10 +6,10 @@
  *         BudgetShare            one per connection
  *
  * No connection, and no client with any number of connections, may take everything. Each connection's first bytes come
- * out of a pool that nothing else may use, so that its small calls have room however much the others hold.
+ * out of a pool that nothing else may use, so that its small calls have space however much the others hold.
  *
  * How to count bytes: take them before allocating, and release the same amount once, however the call ended.
- * `Reservation` does that for one call, and can wait for room. `tryReserve` is for what cannot wait, and `reserve` for what
+ * `Reservation` does that for one call, and can wait for space. `tryReserve` is for what cannot wait, and `reserve` for what
  * is held already.
  *
  * A connection counts for its address, and also for the user who has called on it last, once there is one: who counts as
@@ -31,7 +31,7 @@ import type { WaitQueue } from "./wait_queue.ts";
 /** Reservations up to this size do not wait behind large ones. */
 const SMALL_SIZE_MAX = 64 * 1024;
 /**
- * How much a client may hold of what the others leave, by the kind of memory that it asks for. Each kind leaves room for
+ * How much a client may hold of what the others leave, by the kind of memory that it asks for. Each kind leaves space for
  * the next. Above LOOSE the client is tight.
  */
 const Fraction = { LASTING: 2 / 3, LOOSE: 0.68, LARGE: 0.7, SMALL: 0.72, CALLS: 3 / 4 } as const;
@@ -155,7 +155,7 @@ export class BudgetShare implements MemoryBudget {
       this.#clientHasRoom(more, Fraction.CALLS);
   }
 
-  /** Whether the server has room, whatever this client's share: for a response that cannot be made again. */
+  /** Whether the server has space, whatever this client's share: for a response that cannot be made again. */
   canOverrun(size: number): boolean {
     const { firstPool, furtherPool, limit } = this.#budget;
     return firstPool.used + furtherPool.used + size <= limit;
@@ -222,7 +222,7 @@ export class BudgetShare implements MemoryBudget {
     this.#change(this.#used - size);
   }
 
-  /** Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no room, and nothing is counted. */
+  /** Counts a call that begins, and `cost` bytes for it, until `endCall`. False: there is no space, and nothing is counted. */
   tryBeginCall(cost: number): boolean {
     if (cost > 0 && !this.tryReserve(cost)) return false;
     this.#countCalls(1);

@@ -6,7 +6,7 @@
  * Invariants about memory
  * 1. A client that makes progress is not refused memory in transit (requests, results, conversions): it waits its turn.
  * 2. Waiting cannot deadlock: each stage of a call has one overdraft, and no call waits for an earlier stage.
- * 3. Memory in transit and watchers leave room for their client's small calls, and every client leaves room for others.
+ * 3. Memory in transit and watchers leave space for their client's small calls, and every client leaves space for others.
  * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
  * 5. What is held stays within the budget and one overdraft per stage and thread.
  *

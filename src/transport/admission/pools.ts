@@ -26,7 +26,7 @@ export const STALL_MS = 10_000;
 const CLIENT_METRICS_MAX = 10;
 const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
 
-/** What an operator bounds beside the bytes. Default of each: Infinity. */
+/** What an operator limits beside the bytes. Default of each: Infinity. */
 export interface ClientLimits {
   readonly connectionsMax?: number;
   /** Calls that are open at the same time. */

@@ -32,9 +32,9 @@ export type Use = typeof Use[keyof typeof Use];
  * has left) finds `isOver` and holds nothing more.
  */
 export class Reservation implements Waiter {
-  /** The work cannot wait or be repeated, so it may exceed its client's share while the server has room. */
+  /** The work cannot wait or be repeated, so it may exceed its client's share while the server has space. */
   isOwed = false;
-  /** The total that `tryHold` or `tryExpect` last found no room for. */
+  /** The total that `tryHold` or `tryExpect` last found no space for. */
   neededSize = 0;
   readonly #budget: MemoryBudget;
   readonly #use: Use;
@@ -59,7 +59,7 @@ export class Reservation implements Waiter {
     return this.#isOver;
   }
 
-  /** False, and nothing is held, if there is no room for so much more. A negative size gives back. */
+  /** False, and nothing is held, if there is no space for so much more. A negative size gives back. */
   tryHold(size: number): boolean {
     if (!this.tryExpect(size)) return false;
     if (size < 0) this.give(-size);
@@ -67,7 +67,7 @@ export class Reservation implements Waiter {
     return true;
   }
 
-  /** Makes sure that `tryHold` will succeed for so many bytes. False: there is no room at present. */
+  /** Makes sure that `tryHold` will succeed for so many bytes. False: there is no space at present. */
   tryExpect(size: number): boolean {
     if (this.#isOver) return false;
     if (size <= this.#spare || this.#tryTake(size - this.#spare)) return true;

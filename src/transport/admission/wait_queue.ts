@@ -1,13 +1,13 @@
 import { Amount, type Tally } from "../../base/tally.ts";
 
-/** Connections in a row that have no room, after which a pass over the queue ends. The next pass begins behind them. */
+/** Connections in a row that have no space, after which a pass over the queue ends. The next pass begins behind them. */
 const MISSES_MAX = 32;
 /** Fixed cells and counters of a tally before those of the queues. */
 const FIRST_CELL = 5, FIRST_COUNTER = 5;
 
 /** A reservation that waits for memory. */
 export interface Waiter {
-  /** Takes the memory if its client has room for it. */
+  /** Takes the memory if its client has space for it. */
   tryGrant(): boolean;
   /** Takes it regardless, as the overdraft of the queue. */
   grantOverdraft(): void;

@@ -125,7 +125,7 @@ function readAlternativeNames(extension: Extension | undefined): AlternativeName
   return names;
 }
 
-/** One character per byte: what is no ASCII stays visible and equals no name that anybody configures. */
+/** One character per byte: what is no ASCII stays visible and equals no name that an operator configures. */
 export function asciiOf(content: Uint8Array): string {
   return new TextDecoder("latin1").decode(content);
 }

@@ -13,7 +13,7 @@ export interface KeyPair {
   readonly own: Certificate;
 }
 
-/** Texts say what the operator can mend, in the words of Go where it has some. */
+/** Texts say what the operator can fix, in the words of Go where it has some. */
 export class PemError extends Error {
   constructor(message: string) {
     super(message);

@@ -40,7 +40,7 @@ export class ProviderKeys {
   }
 
   /**
-   * The keys, read again. Where that was tried a moment ago it gives those that are known, since anybody can make up tokens that
+   * The keys, read again. Where that was tried a moment ago it gives those that are known, since any client can make up tokens that
    * seem to need new keys.
    */
   refresh(): Promise<readonly VerificationKey[]> {

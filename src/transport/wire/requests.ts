@@ -6,7 +6,7 @@ import { WireError, WireReader } from "../../base/varint.ts";
 export { type RangeRequest, SortOrder, SortTarget } from "../../base/range_request.ts";
 
 /**
- * Levels of nested transactions that are decoded, well within the stack of every runtime. Deeper ones are answered "too
+ * Levels of nested transactions that are decoded, well within the stack of every runtime. Deeper ones are rejected with "too
  * many operations", which `--max-txn-ops` says far earlier.
  */
 export const TXN_DEPTH_MAX = 1000;

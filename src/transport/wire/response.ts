@@ -1,6 +1,6 @@
 /**
  * Responses as parts: runs of bytes already in wire form, and sources that copy large contents out of the store only when
- * there is room for them on the wire.
+ * there is space for them on the wire.
  */
 import type { Reservation } from "../admission/mod.ts";
 import { assert } from "../../base/assert.ts";

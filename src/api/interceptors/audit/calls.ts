@@ -114,7 +114,7 @@ function watched(call: AuditedUnaryCall | AuditedStreamCall, handle: () => void 
 }
 
 /**
- * A change is written down with what became of it, also where its client has left meanwhile: every handler of one answers in the
+ * A change is written down with what became of it, also where its client has left meanwhile: every handler of one responds in the
  * end, whether or not a client listens.
  */
 class AuditedUnaryCall extends ForwardedUnaryCall {

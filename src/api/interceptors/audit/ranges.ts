@@ -1,4 +1,4 @@
-/** Keys and ranges of a request as JSON: readable, and never longer than the log has room for. */
+/** Keys and ranges of a request as JSON: readable, and never longer than the log has space for. */
 
 import { utf8Text } from "../../../base/bytes.ts";
 
@@ -13,7 +13,7 @@ export type KeyUse = "put" | "delete" | "read" | "compare" | "watch" | "lock" | 
 /** `"keys":[{"do":"delete","key":"a","end":"b"}]` */
 export class RangeList {
   #text = "";
-  /** Ranges that had no room. */
+  /** Ranges that had no space. */
   #leftOut = 0;
 
   add(use: KeyUse, key: Uint8Array, end?: Uint8Array): void {

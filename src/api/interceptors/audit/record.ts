@@ -73,7 +73,7 @@ export class AuditRecord {
   }
 }
 
-/** Empty where the caller has not proved to be anybody. */
+/** Empty where the caller is not authenticated. */
 function usernameOf(caller: Caller): string {
   const requester = caller.identify();
   return typeof requester === "string" ? "" : requester.username;
@@ -83,7 +83,7 @@ const HEADER = wireTag(1, WIRE_BYTES);
 const REVISION = wireTag(3, WIRE_VARINT);
 const reader = new WireReader(new Uint8Array(0));
 
-/** The revision in the header that most answers begin with; 0 where there is none. */
+/** The revision in the header that most responses begin with; 0 where there is none. */
 export function revisionOf(answer: Uint8Array): number {
   if (answer.length < 2 || answer[0] !== HEADER) return 0;
   // A header is shorter than 128 bytes, so that its length takes one.

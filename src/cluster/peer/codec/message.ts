@@ -102,7 +102,7 @@ export function encodedEntrySize(entry: Entry): number {
   return 4 + varintSize(entry.term) + varintSize(entry.index) + (size === 0 ? 0 : 1 + varintSize(size) + size);
 }
 
-/** Writes `encodedEntrySize` bytes to `bytes[at...]`, where there is room, and returns the offset after them. */
+/** Writes `encodedEntrySize` bytes to `bytes[at...]`, where there is space, and returns the offset after them. */
 export function putEntry(bytes: Uint8Array, at: number, entry: Entry): number {
   const { data } = entry;
   bytes[at++] = 0x08;

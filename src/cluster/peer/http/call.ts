@@ -26,7 +26,7 @@ export interface HttpBodySource {
   /**
    * Fills `target` from `position` on and returns the number of bytes, at least 1 before the end. Calls come one at a
    * time, with positions that follow one another.
-   * A read may still run when the call is over, because a server may answer early.
+   * A read may still run when the call is over, because a server may respond early.
    * If it rejects, the call fails with that error and the connection is dropped, so that the server sees an incomplete
    * body.
    */

@@ -168,7 +168,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     if (end < 0) return bytes.length;
     const head = parseResponseHead(this.#headReader.text);
     if (head.status === SWITCHING_PROTOCOLS) throw new MalformedError("unexpected protocol upgrade");
-    // An interim answer such as "100 Continue": the real one follows.
+    // An interim response such as "100 Continue": the real one follows.
     if (head.status < 200) return end;
     const call = this.#call!;
     this.#isKeptAlive = head.isKeptAlive;

@@ -150,7 +150,7 @@ export class ServerExchange implements HttpExchange {
     return output.mayWriteOn;
   }
 
-  /** Requests are answered one after the other, so everything that waits on the connection belongs to this answer. */
+  /** Requests are served one after the other, so everything that waits on the connection belongs to this response. */
   get pendingSize(): number {
     return this.#isClosed ? 0 : this.#connection.output.pendingSize;
   }

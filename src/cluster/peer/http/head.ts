@@ -6,7 +6,7 @@
 import { latin1 } from "../../../base/bytes.ts";
 import type { HttpField } from "../../../io/net.ts";
 
-/** Header block of a request or a response, or trailers; a larger one is answered 431, or fails the call. */
+/** Header block of a request or a response, or trailers; a larger one is rejected with 431, or fails the call. */
 export const PEER_HTTP_HEAD_SIZE_MAX = 64 * 1024;
 
 /** The input is not HTTP/1.1, or not of the strict kind that we accept. `status` is the response. */

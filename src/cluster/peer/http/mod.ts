@@ -5,7 +5,7 @@
  * Invariants
  * 1. No input throws out of a connection. What two programs might read differently is refused: no client hides one request
  *    inside another.
- * 2. A server answers a connection's requests one after the other, in order, and reads the next when one is answered.
+ * 2. A server responds to a connection's requests one after the other, in order, and reads the next when one is served.
  * 3. All that a connection sends in one turn of the event loop leaves in one write, and as one chunk where it is chunked.
  * 4. A client sends a request again only if it is a GET that an idle connection lost before anything of a response came:
  *    what changes something is never sent twice.

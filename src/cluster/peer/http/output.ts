@@ -5,7 +5,7 @@
  *     ...             whatever was written meanwhile, each piece copied here and nowhere else
  *     CRLF
  *
- * A segment is one buffer given to the stream; a piece that finds no room begins another one.
+ * A segment is one buffer given to the stream; a piece that finds no space begins another one.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -169,7 +169,7 @@ export class Output {
     this.#scheduleFlush();
   }
 
-  /** Makes room in the segment at hand, or in a new one. */
+  /** Makes space in the segment at hand, or in a new one. */
   #reserve(size: number): void {
     assert(!this.#isEnding, "nothing is sent after the end");
     if (this.#buffer !== undefined && this.#size + size <= this.#buffer.length) return;

@@ -11,7 +11,7 @@ const PEER_HTTP_STALL_MS = 5000;
 export interface HttpServerOptions {
   readonly clock: Clock;
   /**
-   * Answers one request. It sets the exchange's listeners before it returns, or pauses it. A response without a
+   * Responds to one request. It sets the exchange's listeners before it returns, or pauses it. A response without a
    * "content-length" field is sent in chunks.
    */
   readonly handler: (exchange: HttpExchange) => void;
@@ -59,7 +59,7 @@ export class HttpServer implements ConnectionServer {
   }
 
   /**
-   * Ends idle connections at once, and the others when they have answered or after `deadlineMs`. Resolves when all are
+   * Ends idle connections at once, and the others when they have responded, or after `deadlineMs`. Resolves when all are
    * gone. Streams that come later are destroyed.
    */
   async stop(deadlineMs: number): Promise<void> {

@@ -1,4 +1,4 @@
-/** One connection of a server: its requests one after the other, each answered before the next is looked at. */
+/** One connection of a server: its requests one after the other, each completed before the next is looked at. */
 
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, ByteStreamListener, HttpExchange } from "../../../io/net.ts";
@@ -16,7 +16,7 @@ const PEER_HTTP_HEAD_TIMEOUT_MS = 30_000;
 const PEER_HTTP_IDLE_TIMEOUT_MS = 5 * 60 * 1000;
 /** Milliseconds between two reads of a request's body; then the connection is dropped. */
 const PEER_HTTP_BODY_TIMEOUT_MS = 60_000;
-/** Body bytes read on, for the connection's next request, of a request that was answered early; beyond, the connection ends. */
+/** Body bytes read on, for the connection's next request, of a request that got its response early; beyond, the connection ends. */
 export const PEER_HTTP_DISCARD_SIZE_MAX = 256 * 1024;
 /** How long a connection that a server ended waits for the client to end it too, so that it can read the last response. */
 const PEER_HTTP_LINGER_MS = 1000;
@@ -183,7 +183,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
     this.#exchange.deliverEnd();
   }
 
-  /** Answers with the status of the fault and ends the connection. */
+  /** Responds with the status of the fault and ends the connection. */
   #refuse({ status, message }: MalformedError): void {
     const exchange = this.#exchange;
     const hasAnswer = exchange?.isResponded ?? this.#state === "body";

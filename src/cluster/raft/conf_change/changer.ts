@@ -2,7 +2,7 @@ import { type ConfChange, ConfChangeTransition, ConfChangeType, type ConfChangeV
 import { type ChangeResult, Draft } from "./draft.ts";
 import { checkConfiguration } from "./invariants.ts";
 
-/** Carries out a change in the way it asks for: leaves a joint configuration, enters one, or does without. */
+/** Executes a change in the way it asks for: leaves a joint configuration, enters one, or does without. */
 export function changeConfiguration(current: ConfState, change: ConfChangeV2): ChangeResult {
   const { transition, changes } = change;
   if (transition === ConfChangeTransition.AUTO) {

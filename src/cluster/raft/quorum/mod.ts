@@ -1,6 +1,6 @@
 /**
  * Quorums: which index one has acknowledged, and whether a vote is won, for a majority and for two majorities that must
- * agree (joint consensus). Voters are slots, positions in the caller's arrays, so that a question for each message
+ * agree (joint consensus). Voters are slots, positions in the caller's arrays, so that a request for each message
  * needs no lookup and no memory. It knows nothing of terms, logs, progress or who the voters are.
  *
  * Invariants

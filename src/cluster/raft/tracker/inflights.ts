@@ -6,7 +6,7 @@ import { assert } from "../../../base/assert.ts";
  */
 export class Inflights {
   readonly countMax: number;
-  /** 0: without a bound. It is soft: the message that reaches it is still taken. */
+  /** 0: without a limit. It is soft: the message that reaches it is still taken. */
   readonly bytesMax: number;
   #indexes = new Float64Array(FIRST_CAPACITY);
   #sizes = new Float64Array(FIRST_CAPACITY);
@@ -31,7 +31,7 @@ export class Inflights {
     return this.#count === this.countMax || (this.bytesMax !== 0 && this.#bytes >= this.bytesMax);
   }
 
-  /** Takes in a message whose last entry is `index`, at least that of the message before it; there must be room. */
+  /** Takes in a message whose last entry is `index`, at least that of the message before it; there must be space. */
   add(index: number, bytes: number): void {
     assert(!this.isFull, "there is room for one more message in flight");
     const capacity = this.#indexes.length;

@@ -73,7 +73,7 @@ export class Progress {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // If there is no room for another message, the leader waits for an answer, as after a probe.
+      // If there is no space for another message, the leader waits for a response, as after a probe.
       this.isAppendPaused = this.inflights.isFull;
       return;
     }

@@ -13,7 +13,7 @@ import { Progress } from "./progress.ts";
 export interface TrackerOptions {
   /** Most appends on their way to one member. */
   readonly inflightsMax: number;
-  /** Most bytes of entries on their way to one member (soft, see `Inflights`); 0: without a bound. */
+  /** Most bytes of entries on their way to one member (soft, see `Inflights`); 0: without a limit. */
   readonly inflightBytesMax: number;
 }
 
@@ -38,7 +38,7 @@ export class ProgressTracker {
   #members: readonly Progress[] = [];
   #quorum: JointQuorum = EMPTY_QUORUM;
   readonly #votes = new Map<bigint, boolean>();
-  /** One number per slot, for questions to the quorum. */
+  /** One number per slot, for requests to the quorum. */
   #indexes = new Float64Array(0);
   #said: Vote[] = [];
 
@@ -161,7 +161,7 @@ export class ProgressTracker {
       isLearner,
       new Inflights(inflightsMax, inflightBytesMax),
     );
-    // Otherwise a quorum check could depose the leader before the new member had time to answer.
+    // Otherwise a quorum check could depose the leader before the new member had time to respond.
     progress.isRecentlyActive = true;
     return progress;
   }

@@ -134,7 +134,7 @@ export class CheckpointFile {
     this.#retained = undefined;
   }
 
-  /** Leaves in the file what compactions have removed since; a start carries them out again. */
+  /** Leaves in the file what compactions have removed since; a start executes them again. */
   async append(capture: Capture, pace: WritePace): Promise<Written> {
     const { database, replica, eviction } = this.#parts;
     const { state } = capture;

@@ -45,7 +45,7 @@ export class ProxyList {
     void this.#forever("failed to establish endpoint watch", () => this.#follow());
   }
 
-  /** What MemberList answers: names and addresses, as etcd's proxy has no ids either. */
+  /** What MemberList returns: names and addresses, as etcd's proxy has no ids either. */
   get method(): Method {
     return {
       kind: "unary",
@@ -126,7 +126,7 @@ function registrationText({ name, address }: ListedProxy): string {
   return JSON.stringify({ Op: 0, Addr: address, Metadata: JSON.stringify({ name }) });
 }
 
-/** Undefined for what is none: anybody may write there. */
+/** Undefined for what is none: any client may write there. */
 function readRegistration(text: string): ListedProxy | undefined {
   try {
     const { Addr: address, Metadata: metadata } = JSON.parse(text);

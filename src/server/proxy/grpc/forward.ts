@@ -9,7 +9,7 @@ import { Parts } from "../../../transport/wire/mod.ts";
 import { passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 
-/** What a call counts in the share of its client while the cluster answers it, beside its request. */
+/** What a call counts in the share of its client while the cluster responds to it, beside its request. */
 const PROXY_CALL_COST = 2 * 1024;
 
 const NO_ROOM = new RpcError(
@@ -31,11 +31,11 @@ export interface ForwardOptions {
   readonly translation?: Translation;
   /** As `UpstreamCall.isOld`. */
   isOld?(answer: Uint8Array): boolean;
-  /** Hears how the call ended, before its client does; with an answer, as the client gets it, unless it failed. */
+  /** Hears how the call ended, before its client does; with a response, as the client gets it, unless it failed. */
   onOutcome?(answer: Uint8Array | undefined): void;
 }
 
-/** Passes one call on, and its answer back. `request` is kept until then. */
+/** Passes one call on, and its response back. `request` is kept until then. */
 export function forwardCall(
   upstream: Upstream,
   call: UnaryCall,
@@ -56,7 +56,7 @@ export function forwardCall(
     isCancelled = true;
     cancel();
     held.end();
-    // The cluster may have carried it out.
+    // The cluster may have executed it.
     options.onOutcome?.(undefined);
   });
   if (isCancelled) return;
@@ -94,7 +94,7 @@ function reply(call: UnaryCall, answer: Uint8Array, held: Reservation): void {
   }
 }
 
-/** Answers a call after several questions to the cluster, one after the other. `answer` rejects with an RpcError. */
+/** Responds to a call after several requests to the cluster, one after the other. `answer` rejects with an RpcError. */
 export async function answerBy(
   upstream: Upstream,
   call: UnaryCall,
@@ -146,7 +146,7 @@ export function unaryMethod(upstream: Upstream, path: string, translation?: Tran
   };
 }
 
-/** One request, many answers. While the client does not read, the member holds back. */
+/** One request, many responses. While the client does not read, the member holds back. */
 export function streamingMethod(upstream: Upstream, path: string, translation: Translation = AS_IT_IS): Method {
   return {
     kind: "server_streaming",

@@ -1,11 +1,11 @@
-/** The header that every answer of etcd begins with. */
+/** The header that every response of etcd begins with. */
 
 import { WireReader, WireWriter } from "../../../base/varint.ts";
 
 /** Numbers of fields (frozen). */
 const HEADER = 1, REVISION = 3;
 
-/** The revision at which an answer was given; 0 without an answer. */
+/** The revision at which a response was given; 0 without a response. */
 export function revisionOf(answer: Uint8Array | undefined): number {
   if (answer === undefined) return 0;
   const reader = new WireReader(answer);
@@ -26,7 +26,7 @@ export function readRevision(header: Uint8Array): number {
   return 0;
 }
 
-/** An answer without a header, behind one in wire form; an empty one is left out. */
+/** A response without a header, behind one in wire form; an empty one is left out. */
 export function withHeader(header: Uint8Array, answer: Uint8Array): Uint8Array {
   const writer = new WireWriter(header.length + answer.length + 8);
   writer.messageField(HEADER, header);

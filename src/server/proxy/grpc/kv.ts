@@ -1,4 +1,4 @@
-/** etcd's KV service through the proxy: ranges come out of the cache where old answers will do. */
+/** etcd's KV service through the proxy: ranges come out of the cache where old responses will do. */
 
 import { decode } from "../../../api/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -29,7 +29,7 @@ export interface KvOptions {
   /** Its keys are those that clients name. */
   readonly cache: RangeCache;
   readonly translations: Readonly<Record<string, Translation>>;
-  /** No client is given an answer that is older than one that was given before, to anybody. */
+  /** No client is given a response that is older than one that was given before, to any client. */
   readonly isOrdered: boolean;
   /** Undefined: every linearizable read asks the cluster. */
   readonly leasing: Leasing | undefined;
@@ -86,7 +86,7 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
   return [...unary, streamingMethod(upstream, `${SERVICE}RangeStream`, translations[`${SERVICE}RangeStream`])];
 }
 
-/** Whichever branch was taken: nothing is lost but a cached answer. */
+/** Whichever branch was taken: nothing is lost but a cached response. */
 function forgetWritten(cache: RangeCache, { success, failure }: TxnRequest, revision: number): void {
   const forget = (operation: RequestOp) => {
     if (operation.kind === "put") cache.forget(operation.put.key, EMPTY_BYTES, revision);

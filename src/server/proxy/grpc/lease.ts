@@ -18,7 +18,7 @@ type Listener = (outcome: Uint8Array | EtcdError) => void;
 
 export class KeepAlives {
   readonly #upstream: Upstream;
-  /** By lease and asker: who waits for the answer. */
+  /** By lease and asker: who waits for the response. */
   readonly #underWay = new Map<string, Listener[]>();
 
   constructor(upstream: Upstream) {
@@ -45,7 +45,7 @@ export class KeepAlives {
           const { code, message } = refusalOf(outcome);
           return call.fail(code, message);
         }
-        // Further renewals wait until the client has read the answers.
+        // Further renewals wait until the client has read the responses.
         if (!call.send(outcome)) call.pause();
         if (isLast && waiting === 0) call.end();
       });
@@ -57,7 +57,7 @@ export class KeepAlives {
     });
   }
 
-  /** Not given up with the client that has asked first: others wait for the same answer. */
+  /** Not given up with the client that has asked first: others wait for the same response. */
   #renew(id: bigint, asker: string, headers: readonly HttpField[], listener: Listener): void {
     const key = `${id} ${asker}`;
     const others = this.#underWay.get(key);

@@ -1,8 +1,8 @@
 /**
  * Linearizable reads out of this proxy's memory: the protocol of etcd's `client/v3/leasing`, so that its proxies can take part.
  *
- * Whoever answers reads of a key by itself owns it, and says so by a leasing key, the prefix in front of the key, which hangs
- * on the owner's lease. Keys are written only while nobody else owns them, in one transaction with the look at that. If somebody
+ * A proxy that serves reads of a key by itself owns it, and says so by a leasing key, the prefix in front of the key, which hangs
+ * on the owner's lease. Keys are written only while no other proxy owns them, in one transaction with the look at that. If another
  * does, the writer puts "REVOKE" into the leasing key, and waits until the owner has forgotten the value and deleted it.
  *
  * All clients have to use the proxies of a prefix. A write that bypasses them, or the enabling of authentication, is noticed
@@ -44,15 +44,15 @@ import { passedHeaders } from "./passed_on.ts";
 import { CACHE_TTL_MS } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
 
-/** Keys that a proxy with --experimental-leasing-prefix answers reads of by itself. */
+/** Keys whose reads a proxy with --experimental-leasing-prefix serves by itself. */
 const PROXY_LEASED_KEYS_MAX = 16 * 1024;
-/** Seconds for which these stay its own after its end (etcd's figure). */
+/** Seconds for which these stay its own after its end (etcd's value). */
 const PROXY_LEASING_TTL = 60;
-/** Milliseconds for which it leaves a key to others after somebody has written it (etcd's figure). */
+/** Milliseconds for which it leaves a key to others after a client has written it (etcd's value). */
 const PROXY_LEASING_PAUSE_MS = 2000;
 /** Milliseconds after which a writer looks again whether a key is free, if it has not heard of it. */
 const PROXY_REVOKE_WAIT_MS = 500;
-/** Milliseconds in which the cluster must name its members (etcd's figure). */
+/** Milliseconds in which the cluster must name its members (etcd's value). */
 export const PROXY_SYNC_TIMEOUT_MS = 5000;
 
 /** What a writer puts into a leasing key (frozen: etcd's proxies look for it). */
@@ -64,7 +64,7 @@ const CREATE_REVISION = 1, LEASE = 4;
 interface Owned {
   /** At which the leasing key was made. */
   readonly revision: bigint;
-  /** What the cluster would answer to a plain read. */
+  /** What the cluster would return for a plain read. */
   answer: RangeResponse;
   /** Writes that are under way: what they make of the value is not known yet. */
   writeCount: number;
@@ -78,7 +78,7 @@ interface Written {
   readonly range_end: Uint8Array;
 }
 
-/** What a transaction of ours has answered for the client's own operation. */
+/** What a transaction of ours has returned for the client's own operation. */
 interface Answered {
   readonly header: ResponseHeader | undefined;
   readonly response: ResponseOp;
@@ -103,7 +103,7 @@ export class Leasing {
   readonly #owned = new Map<string, Owned>();
   /** Bytes of their keys and values. */
   #size = 0;
-  /** Keys that are being acquired, with the last revision at which somebody wanted them or their leasing keys went. */
+  /** Keys that are being acquired, with the last revision at which another proxy wanted them or their leasing keys went. */
   readonly #acquiring = new Map<string, bigint>();
   /** When a key was taken from us: others write it, so it is not worth owning for a while. */
   readonly #left = new Map<string, number>();
@@ -232,7 +232,7 @@ export class Leasing {
       this.#owned.size + this.#acquiring.size < PROXY_LEASED_KEYS_MAX;
   }
 
-  /** Reads a key, and owns it from then on if nobody else does. */
+  /** Reads a key, and owns it from then on if no other proxy does. */
   async #acquire(ask: Ask, range: RangeRequest, request: Uint8Array, options: ForwardOptions): Promise<Uint8Array> {
     const { key } = range;
     const id = latin1(key), leasingKey = this.#leasingKey(key), lease = this.#lease!;
@@ -240,7 +240,7 @@ export class Leasing {
     this.#acquiring.set(id, 0n);
     try {
       const { succeeded, responses, header } = await this.#txn(ask, {
-        // A key with a lease of its own may go without anybody who writes.
+        // A key with a lease of its own may expire without any write.
         compare: [
           { key: leasingKey, target: CREATE_REVISION, create_revision: 0n },
           { key, target: LEASE, lease: 0n },
@@ -257,7 +257,7 @@ export class Leasing {
       }
       if (succeeded) void this.#release(key, header!.revision);
     } catch (error) {
-      // A read may be made again; what the transaction has left is given back when somebody asks for it.
+      // A read may be made again; what the transaction has left is given back when another proxy asks for it.
       if ((error as RpcError).code !== Code.UNAVAILABLE) throw error;
     } finally {
       this.#acquiring.delete(id);
@@ -289,7 +289,7 @@ export class Leasing {
         if (owned !== undefined) this.#forget(id, owned);
         await gone.wait();
       } catch (error) {
-        // Nobody knows whether the value has changed.
+        // It is unknown whether the value has changed.
         const wasOurs = owned !== undefined && this.#forget(id, owned);
         if (wasOurs) await this.#release(key, owned.revision);
         // The leasing key has gone a moment ago, or the request itself asks for what is not there: it shows without us.
@@ -301,7 +301,7 @@ export class Leasing {
     }
   }
 
-  /** Changes whatever `operation` does, once nobody owns a key of `written`. */
+  /** Changes whatever `operation` does, once no proxy owns a key of `written`. */
   async #writeMany(ask: Ask, written: readonly Written[], operation: Init<RequestOp>): Promise<Answered> {
     const ranges = written.map(({ key, range_end: end }) => ({
       key: this.#leasingKey(key),
@@ -335,7 +335,7 @@ export class Leasing {
   #renew(key: Uint8Array, owned: Owned, answer: RangeResponse): void {
     if (answer.header!.revision <= owned.answer.header!.revision) return;
     if (!this.#forget(latin1(key), owned)) return;
-    // With a lease it may go without anybody who writes.
+    // With a lease it may expire without any write.
     if (answer.kvs.some(({ lease }) => lease !== 0n) || !this.#hasRoomFor(answer)) {
       return void this.#release(key, owned.revision);
     }

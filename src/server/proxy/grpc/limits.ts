@@ -1,13 +1,13 @@
 /** Limits shared by several files of this folder. */
 
-/** A larger answer, or event, is not copied for its client but read out of the one message that has come. */
+/** A larger response, or event, is not copied for its client but read out of the one message that has come. */
 export const PROXY_COPIED_SIZE_MAX = 16 * 1024;
-/** What a watcher counts there, beside its range, and a keep-alive that waits for its answer. */
+/** What a watcher counts there, beside its range, and a keep-alive that waits for its response. */
 export const PROXY_WATCHER_COST = 1024;
 export const PROXY_RENEWAL_COST = 512;
-/** Answers that are kept for clients that accept old ones (etcd's figure), their size together, and that of one. */
+/** Responses that are kept for clients that accept old ones (etcd's value), their size together, and that of one. */
 export const PROXY_CACHED_RANGES_MAX = 2048;
 export const PROXY_CACHE_SIZE_MAX = 64 * 1024 * 1024;
 export const PROXY_CACHED_RANGE_SIZE_MAX = 1024 * 1024;
-/** Milliseconds before a proxy that could not register itself tries again (etcd's figure). */
+/** Milliseconds before a proxy that could not register itself tries again (etcd's value). */
 export const PROXY_REGISTRATION_RETRY_MS = 1000;

@@ -1,15 +1,15 @@
 /**
  * etcd's gRPC proxy: serves all that a member serves, out of the cluster behind it, and spares that cluster work. Equal watches
- * are one watch there, keep-alives of one lease one keep-alive, and ranges for which an old answer will do are not asked
+ * are one watch there, keep-alives of one lease one keep-alive, and ranges for which an old response will do are not asked
  * twice.
  *
- * Knows nothing of flags, sockets or names: it is given the way to the members, and gives back `Method`s for the doors.
+ * Knows nothing of flags, sockets or names: it is given the way to the members, and gives back `Method`s for the protocol handlers.
  *
  * Invariants
- * 1. Nobody sees what they may not: whatever is shared is shared by those only whose calls carry the same token, and
+ * 1. No client sees what it may not: whatever is shared is shared by those only whose calls carry the same token, and
  *    nothing is served from memory for more than seconds after the cluster last allowed it.
  * 2. A watch delivers every event once and in order, as a member does, whatever becomes of members and connections.
- * 3. What is held for a client counts in the budget of its connection: requests, answers, watchers, keep-alives.
+ * 3. What is held for a client counts in the budget of its connection: requests, responses, watchers, keep-alives.
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
  *    revokes one deletes all keys on it.
  *

@@ -1,5 +1,5 @@
 /**
- * Keys with a prefix that clients do not see: each request gets it, each answer loses it. Nothing outside the prefix can be
+ * Keys with a prefix that clients do not see: each request gets it, each response loses it. Nothing outside the prefix can be
  * read, watched or changed, whatever range is asked for.
  */
 

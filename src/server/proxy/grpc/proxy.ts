@@ -42,7 +42,7 @@ export interface ProxyAddress {
   readonly hostName: string;
 }
 
-/** Figures of etcd's proxy, by its names for them. */
+/** Statistics of etcd's proxy, by its names for them. */
 export interface ProxyStatistics {
   readonly watchersCoalescing: number;
   readonly eventsCoalescing: number;
@@ -62,7 +62,7 @@ const NO_SNAPSHOT: Method = {
 };
 
 export class GrpcProxy {
-  /** Every service of a member, for the doors of `http`. */
+  /** Every service of a member, for the protocol handlers of `http`. */
   readonly methods: readonly Method[];
   readonly #cache = new RangeCache();
   readonly #watch: WatchService;

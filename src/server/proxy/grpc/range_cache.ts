@@ -29,7 +29,7 @@ export class RangeCache {
   /** What is cached of the present, by its keys. */
   readonly #present = new IntervalTree<Set<string>>();
   #size = 0;
-  /** Of the newest change that has passed: an answer from before it may lack it. */
+  /** Of the newest change that has passed: a response from before it may lack it. */
   #changeRevision = 0;
   hitCount = 0;
   missCount = 0;
@@ -79,7 +79,7 @@ export class RangeCache {
     }
   }
 
-  /** Keys have changed, at `revision` (0: nobody knows). What was read of them is forgotten. */
+  /** Keys have changed, at `revision` (0: unknown). What was read of them is forgotten. */
   forget(key: Uint8Array, rangeEnd: Uint8Array, revision: number): void {
     this.#changeRevision = Math.max(this.#changeRevision, revision);
     const touched: Set<string>[] = [];

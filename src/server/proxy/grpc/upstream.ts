@@ -9,9 +9,9 @@ import { Auth, Cluster, KV, Lease, Maintenance } from "../../../client/messages/
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
 
-/** Milliseconds for which a member that did not answer is asked only if no other one is left. */
+/** Milliseconds for which a member that did not respond is asked only if no other one is left. */
 const PROXY_MEMBER_REST_MS = 1000;
-/** Times that each member is asked for an answer that is not older than the last one (etcd's figure). */
+/** Times that each member is asked for a response that is not older than the last one (etcd's value). */
 const PROXY_OLD_ANSWERS_MAX = 5;
 
 /** Made twice, these do what they do once: the same methods as in Go's client. */
@@ -31,11 +31,11 @@ export interface UpstreamCall {
   /** Kept until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
-  /** Asked before memory is taken for an answer of that size. False ends the call with RESOURCE_EXHAUSTED. */
+  /** Asked before memory is taken for a response of that size. False ends the call with RESOURCE_EXHAUSTED. */
   admits?(size: number): boolean;
-  /** Whether another member may have a newer answer: the call is then made again. Default: never. */
+  /** Whether another member may have a newer response: the call is then made again. Default: never. */
   isOld?(answer: Uint8Array): boolean;
-  /** Called once, unless the call is cancelled before. The answer belongs to the listener. */
+  /** Called once, unless the call is cancelled before. The response belongs to the listener. */
   onDone(outcome: Uint8Array | EtcdError): void;
 }
 
@@ -88,20 +88,20 @@ export class Upstream {
     return false;
   }
 
-  /** The member did not answer: others are asked for a moment, if there are any. */
+  /** The member did not respond: others are asked for a moment, if there are any. */
   rest(transport: Transport): void {
     this.interruptedMs = this.clock.monotonicMs();
     this.#resting.set(transport, this.interruptedMs + PROXY_MEMBER_REST_MS);
   }
 
-  /** From now on other members are asked. What those that are gone still answer is waited for. */
+  /** From now on other members are asked. What those that are gone still send is waited for. */
   replace(transports: readonly Transport[]): void {
     this.#turn = -1;
     this.#resting.clear();
     this.#transports = transports;
   }
 
-  /** For a client that calls whoever answers at the moment. */
+  /** For a client that calls whichever member responds at the moment. */
   asTransport(): Transport {
     const open = (...[path, headers, listener]: Parameters<Transport["open"]>): TransportCall => {
       const transport = this.next();
@@ -133,7 +133,7 @@ export class Upstream {
   }
 }
 
-/** One call, made until it has an answer that is worth passing on. */
+/** One call, made until it has a response that is worth passing on. */
 class Attempts implements CallListener {
   readonly #upstream: Upstream;
   readonly #call: UpstreamCall;

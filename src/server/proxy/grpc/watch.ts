@@ -91,11 +91,11 @@ class WatchSession implements ProgressListener {
   readonly call: StreamCall;
   readonly #group: WatchGroup;
   readonly #watchers = new Map<bigint, ClientWatcher>();
-  /** Watchers whose events found no room: they go on when there is some. */
+  /** Watchers whose events found no space: they continue when there is some. */
   readonly #behind = new Set<ClientWatcher>();
   #nextId = 0n;
   #isBlocked = false;
-  /** Requests are not read while the client does not read either, since each is answered. */
+  /** Requests are not read while the client does not read either, since each gets a response. */
   #isPaused = false;
 
   constructor(call: StreamCall, group: WatchGroup, onEnd: () => void) {
@@ -148,7 +148,7 @@ class WatchSession implements ProgressListener {
     this.answer({ watch_id: NO_WATCHER, created: true, canceled: true, cancel_reason: reason });
   }
 
-  /** An unknown id gets no answer, as in etcd. */
+  /** An unknown id gets no response, as in etcd. */
   #cancel(id: bigint): void {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;

@@ -1,6 +1,6 @@
 /**
  * All watchers whose calls carry the same headers share one stream to the cluster, and on it equal watchers share one
- * watcher of the cluster, a feed. Each begins with a feed of its own, so that the cluster itself judges and answers it; once
+ * watcher of the cluster, a feed. Each begins with a feed of its own, so that the cluster itself judges and responds to it; once
  * it has been sent as much as an equal one, the two become one. A watcher of old revisions thus never holds up the others.
  */
 
@@ -15,7 +15,7 @@ import type { HttpField } from "../../../io/net.ts";
 import type { Upstream } from "./upstream.ts";
 import { readWatchMessage, SharedResponse, type WatchMessage } from "./watch_message.ts";
 
-/** Milliseconds between two questions whether all watches have been sent everything. */
+/** Milliseconds between two requests whether all watches have been sent everything. */
 const PROXY_PROGRESS_MS = 100;
 
 /** What is watched, and how: equal for watchers that are sent the same events. */
@@ -39,7 +39,7 @@ export interface ProxyWatcher {
   /** The cluster refuses it, or ends it. The group has forgotten it. */
   ended(message: WatchMessage): void;
   /**
-   * Events, or none: a sign of progress. False: its client has no room now. The group then forgets it, and it is to be added
+   * Events, or none: a sign of progress. False: its client has no space now. The group then forgets it, and it is to be added
    * again. That is not possible within a revision, where `isRest`.
    */
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean;
@@ -49,7 +49,7 @@ export interface ProxyWatcher {
 
 /** Waits for a revision up to which everything was sent. */
 export interface ProgressListener {
-  /** False: not everything was sent to its watchers; it goes on waiting. */
+  /** False: not everything was sent to its watchers; it keeps waiting. */
   progressed(message: WatchMessage): boolean;
 }
 
@@ -60,7 +60,7 @@ interface Feed {
   readonly watchers: Set<ProxyWatcher>;
   /** The first revision that the member has not sent all of. */
   next: number;
-  /** The member has answered its creation. */
+  /** The member has responded to its creation. */
   isCreated: boolean;
   /** The member has sent everything that there was. */
   isSynced: boolean;
@@ -90,7 +90,7 @@ export class WatchGroup implements CallListener {
   #transport: Transport | undefined;
   /** Undefined: there is no stream now. */
   #call: TransportCall | undefined;
-  /** A member answers creations in their order. */
+  /** A member confirms creations in their order. */
   #unanswered: Feed[] = [];
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
@@ -124,7 +124,7 @@ export class WatchGroup implements CallListener {
     if (feed === undefined) return;
     this.#feedOf.delete(watcher);
     feed.watchers.delete(watcher);
-    // The answer to a creation must find its feed.
+    // The response to a creation must find its feed.
     if (feed.watchers.size === 0 && (feed.isCreated || this.#call === undefined)) this.#drop(feed);
   }
 
@@ -297,7 +297,7 @@ export class WatchGroup implements CallListener {
 
   // --- Progress: the only way to learn that a quiet range has caught up.
 
-  /** Asks until every feed is synced and nobody waits: a member does not answer before all of them are. */
+  /** Asks until every feed is synced and no watcher waits: a member does not respond before all of them are. */
   #seekProgress(): void {
     if (this.#progress !== undefined || this.#feeds.size === 0) return;
     this.#send({ progress_request: {} });

@@ -15,7 +15,7 @@ export interface TcpGatewayOptions {
   readonly listenAt: ListenAddress;
   /** At least one. */
   readonly endpoints: readonly ServiceEndpoint[];
-  /** How long an endpoint that did not answer gets no connections; then it is tried again. */
+  /** How long an endpoint that did not respond gets no connections; then it is tried again. */
   readonly retryDelayMs: number;
   /** Connections of clients; more are closed as they come. */
   readonly connectionsMax: number;
@@ -51,7 +51,7 @@ export class TcpGateway implements StreamAcceptor {
     return this.#server!.address;
   }
 
-  /** Takes no more connections. Those that there are go on for as long as the process does. */
+  /** Takes no more connections. Those that there are continue for as long as the process does. */
   stop(): void {
     this.#server?.close();
     this.#monitor?.cancel();

@@ -66,12 +66,12 @@ export interface Call {
   readonly startMs?: number;
   /** Memory held for the call counts here: the share of the client's connection. */
   readonly budget: MemoryBudget;
-  /** True once the call was answered, cancelled, timed out or its connection went away. Answers to it are then dropped. */
+  /** True once the call got its response, cancelled, timed out or its connection went away. Replies to it are then dropped. */
   readonly isClosed: boolean;
   /**
-   * `listener` runs once, synchronously, if the call ends before the handler has answered it: CANCELED "context canceled"
+   * `listener` runs once, synchronously, if the call ends before the handler has responded to it: CANCELED "context canceled"
    * (client reset, connection lost), DEADLINE_EXCEEDED "context deadline exceeded", UNAVAILABLE (the server stops), or what
-   * a listener of a stream has thrown. The transport has then answered the client itself. Called at once if that already
+   * a listener of a stream has thrown. The transport has then responded to the client itself. Called at once if that already
    * happened.
    */
   onCancel(listener: (cause: RpcError) => void): void;
@@ -93,9 +93,9 @@ export interface MessageBody {
 }
 
 export interface UnaryCall extends Call {
-  /** Answers OK. `message` is copied before this returns: the caller may reuse its buffer. */
+  /** Responds OK. `message` is copied before this returns: the caller may reuse its buffer. */
   reply(message: Uint8Array): void;
-  /** Answers OK with a large message. */
+  /** Responds OK with a large message. */
   replyBody(body: MessageBody): void;
   fail(code: Code, message: string, details?: Uint8Array): void;
 }
@@ -132,7 +132,7 @@ export interface StreamCall extends Call {
 }
 
 /**
- * One RPC. A handler may answer synchronously, later from a callback, or be async: an exception or rejection that is an
+ * One RPC. A handler may respond synchronously, later from a callback, or be async: an exception or rejection that is an
  * RpcError becomes that status, any other becomes UNKNOWN with its text.
  */
 export type Method = MethodName & MethodHandler;

@@ -139,7 +139,7 @@ abstract class LocalCall implements Call {
   }
 
   /**
-   * The caller gives up, runs out of time or leaves. A call that was already answered only loses the part that was not
+   * The caller gives up, runs out of time or leaves. A call that already has its response only loses the part that was not
    * taken yet.
    */
   cancel(cause: RpcError): void {

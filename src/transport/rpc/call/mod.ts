@@ -3,7 +3,7 @@
  *
  * It knows nothing of HTTP or of etcd.
  *
- * Read: call, figures, retry_info, room, forward, local, tracing.
+ * Read: call, statistics, retry_info, space, forward, local, tracing.
  */
 
 export {

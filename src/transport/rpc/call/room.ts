@@ -1,4 +1,4 @@
-/** Calls that find no room in the budget. */
+/** Calls that find no space in the budget. */
 
 import type { Job } from "../../../base/steps.ts";
 import { Reservation, type TimeAccount, Use } from "../../admission/mod.ts";
@@ -26,7 +26,7 @@ interface Runner {
 }
 
 /**
- * Ends `refused`, which found no room, and calls `start` in the client's time with a reservation that has room for more. The
+ * Ends `refused`, which found no space, and calls `start` in the client's time with a reservation that has space for more. The
  * call holds no result meanwhile. `start` is never called if the call ends first. Returns false if no call may hold that much.
  */
 export function retryWithRoom(

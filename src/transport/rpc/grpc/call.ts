@@ -56,14 +56,14 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   /** The beginning of a message that is not complete. */
   #partial: Uint8Array = EMPTY_BYTES;
   #partialSize = 0;
-  /** Room for the message that is being received or handled, unless the cost of the stream covers it. */
+  /** Space for the message that is being received or handled, unless the cost of the stream covers it. */
   #room: Reservation | undefined = undefined;
-  /** The stream is paused for that room, and by the handler. */
+  /** The stream is paused for that space, and by the handler. */
   #isWaiting = false;
   #isPaused = false;
   /** Counted for as long as the call is open. */
   #keptSize = 0;
-  /** What its figures know the call by; negative: it has not started, and is not counted. */
+  /** What its statistics know the call by; negative: it has not started, and is not counted. */
   #begun = -1;
 
   #cancelListener: ((cause: RpcError) => void) | undefined = undefined;
@@ -173,7 +173,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   /**
-   * Takes room for the next message. False: the stream is paused until there is room. The size of a compressed message is
+   * Takes space for the next message. False: the stream is paused until there is space. The size of a compressed message is
    * known only once it has arrived; it then waits as `packed`.
    */
   #admit(size: number, packed?: Uint8Array): boolean {
@@ -273,7 +273,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.takeMessage(message);
   }
 
-  /** Counts memory that is kept until the call ends. Returns false if there is no room, and the call has ended. */
+  /** Counts memory that is kept until the call ends. Returns false if there is no space, and the call has ended. */
   protected keep(size: number): boolean {
     if (this.budget.tryReserve(size)) {
       this.#keptSize += size;
@@ -283,7 +283,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     return false;
   }
 
-  // --- Answering.
+  // --- Responding.
 
   protected sendMessage(message: Uint8Array): boolean | undefined {
     this.request.figures.sent(message.length);

@@ -4,7 +4,7 @@ import { goQuote, headerText } from "./go_quote.ts";
 import { corruptBase64At } from "./status.ts";
 import { parseTimeout } from "./timeout.ts";
 
-/** Content subtypes ("application/grpc+proto") that are echoed in responses; calls with further ones are answered without. */
+/** Content subtypes ("application/grpc+proto") that are echoed in responses; calls with further ones get a response without. */
 const GRPC_CONTENT_SUBTYPES_MAX = 16;
 
 const TIMEOUT = fieldKind("grpc-timeout");
@@ -60,7 +60,7 @@ export class RequestMetadata implements Metadata {
   }
 }
 
-/** A request that is answered without a handler. */
+/** A request that is served without a handler. */
 export interface Rejection {
   readonly httpStatus: number;
   readonly code: Code;
@@ -111,7 +111,7 @@ export class GrpcRequest {
   readonly timeoutMs: number;
   /** Messages with the compressed flag are gzip. */
   readonly isGzip: boolean;
-  /** Compressed requests are answered in kind, as grpc-go does, unless the client says that it cannot read that. */
+  /** Compressed requests are served in kind, as grpc-go does, unless the client says that it cannot read that. */
   readonly compressesReplies: boolean;
   readonly responseHeaders: HeaderTemplate;
 

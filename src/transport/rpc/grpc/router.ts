@@ -17,7 +17,7 @@ import { GrpcStreamCall } from "./stream_call.ts";
 import { GrpcUnaryCall } from "./unary_call.ts";
 
 export interface GrpcRouterOptions extends GrpcOptions {
-  /** Takes requests that are not gRPC. Without it they are answered 415, as grpc-go does, and so are those that only resemble gRPC. */
+  /** Takes requests that are not gRPC. Without it they are rejected with 415, as grpc-go does, and so are those that only resemble gRPC. */
   readonly onRequest?: OnExchange;
   /** While it is false, every call is refused in the way that lets clients repeat it elsewhere, writes too. Default: always true. */
   readonly isServing?: () => boolean;

@@ -18,7 +18,7 @@ import { type Http2Stream, StreamTable } from "./stream.ts";
 export const HTTP2_OUTPUT_BACKLOG_MAX = 256 * 1024;
 /** A connection without preface and SETTINGS after so long is dropped. */
 export const HTTP2_PREFACE_TIMEOUT_MS = 20_000;
-/** From the first GOAWAY of a drain to the second, if the client does not answer the ping between them. */
+/** From the first GOAWAY of a drain to the second, if the client does not respond to the ping between them. */
 const HTTP2_DRAIN_PING_TIMEOUT_MS = 1000;
 /**
  * How long a connection that we ended stays open for the client to read our last frames, unless the client ends it
@@ -295,7 +295,7 @@ export class Http2Connection implements ByteStreamListener {
     }
   }
 
-  /** Ends at once: calls are answered that the server stops, and the socket is closed behind these responses. */
+  /** Ends at once: calls are told that the server stops, and the socket is closed behind these responses. */
   stop(): void {
     this.#sendQueued();
     if (this.#state === ENDED) return;

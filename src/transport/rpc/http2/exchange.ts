@@ -7,7 +7,7 @@ import { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import { ErrorCode } from "../common/mod.ts";
 import type { AbortCause, Application, Http2Stream, StreamHandler } from "./stream.ts";
 
-/** Header block of an HTTP request that is no gRPC (etcd: 1 MiB); a larger one is answered 431. */
+/** Header block of an HTTP request that is no gRPC (etcd: 1 MiB); a larger one is rejected with 431. */
 export const HTTP_HEADER_SIZE_MAX = 64 * 1024;
 
 /** Takes a request that is not gRPC. What is held for it is counted in `budget`, the share of its connection. */
@@ -82,7 +82,7 @@ class Http2Exchange implements HttpExchange {
     return this.isEnded || this.#stream.isClosed;
   }
 
-  /** The application takes this much only once it has room for a large request. */
+  /** The application takes this much only once it has space for a large request. */
   take(chunk: Uint8Array): void {
     const wasSmall = this.#takenSize <= HTTP2_STREAM_WINDOW_SIZE;
     this.#takenSize += chunk.length;

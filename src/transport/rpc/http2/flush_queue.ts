@@ -1,6 +1,6 @@
 /**
  * Connections with output of the present event. They are flushed in a microtask, after all that the event settles, so that
- * each has one write however many answers there are.
+ * each has one write however many responses there are.
  */
 export class FlushQueue {
   #waiting: (() => void)[] = [];

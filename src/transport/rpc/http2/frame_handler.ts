@@ -22,7 +22,7 @@ import {
 import type { Shared } from "./shared.ts";
 import { Http2Stream, type StreamTable } from "./stream.ts";
 
-/** What an open stream counts in that budget beside its buffers (its header list's size, if that is more): bounds streams too. */
+/** What an open stream counts in that budget beside its buffers (its header list's size, if that is more): limits streams too. */
 export const HTTP2_STREAM_COST = 1024;
 /** What each header field counts that was made for this stream alone, and is in no header table: five short ones take 1 KB. */
 export const HTTP2_FIELD_COST = 224;
@@ -30,13 +30,13 @@ export const HTTP2_FIELD_COST = 224;
 const HTTP2_LATE_DATA_FREE_MIN = 1024;
 /** What a SETTINGS frame or an error costs of it; the others cost 1. */
 const HTTP2_CONTROL_COST_HIGH = 10;
-/** Streams that the client reset before any answer: credit and regain a second; without credit the connection ends (ENHANCE_YOUR_CALM). */
+/** Streams that the client reset before any response: credit and regain a second; without credit the connection ends (ENHANCE_YOUR_CALM). */
 export const HTTP2_RESET_CREDIT_MAX = 10_000;
 const HTTP2_RESET_CREDIT_PER_SECOND = 1000;
 
 /**
  * Handles each frame of a client (RFC 9113, section 6): checks it and passes it on to its stream, the windows or the
- * pings. Stream errors are answered here; connection errors are thrown.
+ * pings. Stream errors are handled here; connection errors are thrown.
  */
 export class FrameHandler {
   /** Whether the client has sent its first SETTINGS. */

@@ -198,7 +198,7 @@ export class FrameWriter {
 
   // --- The buffer and the socket.
 
-  /** The output buffer, with room for `size` more bytes at #outSize. */
+  /** The output buffer, with space for `size` more bytes at #outSize. */
   #reserve(size: number): Uint8Array {
     let out = this.#out;
     if (out !== undefined && this.#outSize + size <= out.length) return out;

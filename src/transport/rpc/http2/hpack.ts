@@ -177,7 +177,7 @@ export class HpackDecoder {
     this.#tableSize += field.size;
   }
 
-  /** Drops the oldest entries until `room` more bytes fit, or the table is empty. */
+  /** Drops the oldest entries until `space` more bytes fit, or the table is empty. */
   #evict(room: number): void {
     const mask = this.#entries.length - 1;
     while (this.#count > 0 && this.#tableSize + room > this.#tableSizeMax) {

@@ -2,7 +2,7 @@
 
 /**
  * Bytes that a client may send on a stream before the handler has taken them; then it waits for WINDOW_UPDATE. They arrive
- * whether or not there is room for their message, so the window is the protocol's default, as in grpc-go.
+ * whether or not there is space for their message, so the window is the protocol's default, as in grpc-go.
  */
 export const HTTP2_STREAM_WINDOW_SIZE = 65_535;
 /** The same once a large request has been admitted, and for new streams while many of their connection wait. */

@@ -1,6 +1,6 @@
 /**
  * The server side of HTTP/2 (RFC 9113) with HPACK (RFC 7541), on any ordered byte stream. It frames, checks, multiplexes
- * and bounds; what requests mean is the application's business. It knows nothing of gRPC, of etcd, of sockets or of
+ * and limits; what requests mean is the application's business. It knows nothing of gRPC, of etcd, of sockets or of
  * HTTP/1.1, and there is no client side (see `client/grpc`), no server push and no
  * priorities.
  *
@@ -11,7 +11,7 @@
  * 4. A socket has at most one write in flight; what is produced in one turn leaves in one write, up to a turn's share.
  * 5. Reading, and sending what streams have queued, run in the client's time (admission/scheduler); order is kept.
  * 6. Whatever is buffered for a stream is counted in the budget, and given back when the stream closes.
- *    A stream's window is wide only while there is room for its request, so flow control makes the others wait.
+ *    A stream's window is wide only while there is space for its request, so flow control makes the others wait.
  * 7. Bytes handed to a handler are valid until it returns; bytes handed to a stream are copied before the call returns.
  *
  * To read in this order: ../common, huffman, static_table, field, hpack, encoder; what is sent: block, flush_queue,

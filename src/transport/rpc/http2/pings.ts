@@ -8,8 +8,8 @@ export const HTTP2_PROBE_TICK_MS = 10;
 
 /**
  * The ping that grpc-go sends behind the first data of a round trip, to find out how large its windows should be (frozen:
- * grpc-go's). Answered at once it would double the writes of a watch, so the response goes with the next data; until it has
- * come the client sends no other probe. Every other ping is answered at once.
+ * grpc-go's). Acknowledged at once it would double the writes of a watch, so the response goes with the next data; until it has
+ * come the client sends no other probe. Every other ping is acknowledged at once.
  */
 const BANDWIDTH_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
 /** The ping between the two GOAWAYs of a drain; its response tells that the client has seen the first. */
@@ -28,7 +28,7 @@ export interface PingOptions {
   readonly pingIntervalMinMs: number;
 }
 
-/** Pings in both directions: the client's are answered, and judged as grpc-go does; ours find out whether it lives. */
+/** Pings in both directions: the client's are acknowledged, and judged as grpc-go does; ours find out whether it lives. */
 export class Pings {
   /** Set by whatever arrives. */
   hasRead = false;
@@ -54,7 +54,7 @@ export class Pings {
     this.#lastReadMs = clock.monotonicMs();
   }
 
-  /** Answers the client's ping in `bytes[start, start + 8)`. Pings are forgiven where a call was served since the last one. */
+  /** Responds to the client's ping in `bytes[start, start + 8)`. Pings are forgiven where a call got a response since the last one. */
   answer(bytes: Uint8Array, start: number): void {
     if (this.#isProbeHeld || !isSame(BANDWIDTH_PROBE, bytes, start)) {
       this.#writer.frame(FrameType.PING, Flag.ACK, 0, bytes.subarray(start, start + 8));
@@ -79,7 +79,7 @@ export class Pings {
     }
   }
 
-  /** Answers the probe that waits, if one does: something else is about to be sent. */
+  /** Responds to the probe that waits, if one does: something else is about to be sent. */
   answerProbe(): void {
     if (!this.#isProbeHeld) return;
     this.#isProbeHeld = false;
@@ -105,7 +105,7 @@ export class Pings {
     return isSame(DRAIN_PING, bytes, start);
   }
 
-  /** Once a second. False: the client is silent and has not answered a ping in time. */
+  /** Once a second. False: the client is silent and has not responded to a ping in time. */
   keepAlive(nowMs: number): boolean {
     if (this.hasRead) {
       this.hasRead = false;

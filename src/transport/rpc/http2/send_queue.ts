@@ -5,7 +5,7 @@ import { HTTP2_BLOCK_SIZE } from "./limits.ts";
 import type { MessageBody } from "../call/mod.ts";
 import { Block } from "./block.ts";
 
-/** A response up to this size is never refused: it takes no more than its stream, for which there was room. */
+/** A response up to this size is never refused: it takes no more than its stream, for which there was space. */
 const UNREFUSED_SIZE_MAX = 1024;
 
 /** A part of a queue: copied bytes, or a body read as it is sent. */
@@ -81,7 +81,7 @@ export abstract class SendQueue {
   abstract onBodyFailed(): void;
 
   /**
-   * Queues copies of both. False: the budget has no room for them, and nothing was taken. `isOwed`: they may exceed the
+   * Queues copies of both. False: the budget has no space for them, and nothing was taken. `isOwed`: they may exceed the
    * client's share.
    */
   protected enqueue(head: Uint8Array, body: Uint8Array, isOwed: boolean): boolean {

@@ -64,7 +64,7 @@ export class Http2Server {
 
   /**
    * Ends gracefully: tells every client to go elsewhere and resolves once what is in progress is done. After `deadlineMs`
-   * the rest is answered that the server stops, and dropped.
+   * the rest is told that the server stops, and dropped.
    */
   drain(deadlineMs: number): Promise<void> {
     this.#isDraining = true;

@@ -53,7 +53,7 @@ export interface StreamHandler {
 
 /** Decides who takes a request. */
 export interface Application {
-  /** Called for each well-formed header block: sets `stream.handler`, before it answers if it does so at once. */
+  /** Called for each well-formed header block: sets `stream.handler`, before it responds if it does so at once. */
   accept(stream: Http2Stream): void;
 }
 
@@ -196,7 +196,7 @@ export class Http2Stream extends SendQueue {
     this.#table.close(this, isAhead);
   }
 
-  /** For the turns: completes the stream, or tells the handler that there is room again. */
+  /** For the turns: completes the stream, or tells the handler that there is space again. */
   onSent(): void {
     if (this.isQueueEmpty && this.isEnding) {
       this.#finish();
@@ -233,7 +233,7 @@ export class Http2Stream extends SendQueue {
     if (!this.#isDelivering) this.#deliverHeld();
   }
 
-  /** There is room for a large request: the client need not wait for a round trip after every window. */
+  /** There is space for a large request: the client need not wait for a round trip after every window. */
   widen(): void {
     this.#windowSize = HTTP2_WIDE_WINDOW_SIZE;
     this.refillWindow();

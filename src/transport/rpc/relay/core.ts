@@ -49,7 +49,7 @@ export class CoreRelay {
   readonly link: Link;
   readonly scheduler: Scheduler;
   callCount = 0;
-  /** Lanes with streams that wait for room. */
+  /** Lanes with streams that wait for space. */
   readonly waiting = new RingBuffer<CoreLane>();
   readonly #lanes = new IdMap<CoreLane>();
 
@@ -93,7 +93,7 @@ class CoreLane extends Lane implements CallLane {
   nowMs = 0;
   readonly #relay: CoreRelay;
   readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody; readonly isCall: boolean }>();
-  /** Streams that wait for room in the ring. */
+  /** Streams that wait for space in the ring. */
   readonly #waiting = new RingBuffer<CoreStreamCall>();
   #hasTurn = false;
 

@@ -33,7 +33,7 @@ export abstract class Lane implements Sender {
     if (!this.#sendAtOnce(kind, id, number, bytes)) this.#keep(kind, id, number, bytes);
   }
 
-  /** As `send`. False, and nothing is sent, if the record has to wait and the client's share has no room for it. */
+  /** As `send`. False, and nothing is sent, if the record has to wait and the client's share has no space for it. */
   trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     if (this.#sendAtOnce(kind, id, number, bytes)) return true;
     if (!this.unsent.hasRoomFor(RECORD_HEAD_SIZE + bytes.length)) return false;

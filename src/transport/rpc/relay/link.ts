@@ -18,7 +18,7 @@ const RELAY_BATCH_SIZE = 64 * 1024;
 const RELAY_WAITING_LANES_MAX = 4;
 
 const FRAME_HEAD_SIZE = 8;
-/** Room below which a ring counts as full. Any address fits into it. */
+/** Space below which a ring counts as full. Any address fits into it. */
 const FRAME_SIZE_MIN = 128;
 const NO_LANE = -1;
 export const NO_ROOM = -1;
@@ -41,7 +41,7 @@ export function linkEnds(ringSize: number = RELAY_RING_SIZE): [LinkEnd, LinkEnd]
   ];
 }
 
-/** A lane that waits for room. */
+/** A lane that waits for space. */
 export interface Sender {
   /** Writes at most one frame, of at most `sizeMax` bytes. Returns whether it has more. */
   sendFrame(sizeMax: number): boolean;
@@ -69,7 +69,7 @@ export class Link {
   readonly #receivedView: DataView;
   readonly #waiting = new RingBuffer<Sender>();
   #batchSize = 0;
-  /** The ring had this room when it was last looked at. It has no less now. */
+  /** The ring had this space when it was last looked at. It has no less now. */
   #room: number;
   /** The last frame of the batch, which more bytes of its lane make longer. */
   #frameLaneId = NO_LANE;
@@ -88,7 +88,7 @@ export class Link {
     parts.waker.wait(parts.end.ownBell, 0, this.#onWake);
   }
 
-  /** So many lanes wait for room that further ones should not make their messages yet. */
+  /** So many lanes wait for space that further ones should not make their messages yet. */
   get isCrowded(): boolean {
     return this.#waiting.size >= RELAY_WAITING_LANES_MAX;
   }
@@ -103,7 +103,7 @@ export class Link {
     return this.#lengthenFrame(size);
   }
 
-  /** Gives a lane its place among those that wait for room. */
+  /** Gives a lane its place among those that wait for space. */
   wait(sender: Sender): void {
     this.#waiting.push(sender);
     this.#flushLater();

@@ -9,7 +9,7 @@
  * 3. No thread ever blocks. Where a ring is full, lanes keep their records and take turns. A lane that keeps too much holds
  *    its own client back: the front stops reading the socket, the core thread stops taking the lane's requests.
  * 4. A large response stays in the store. The front fetches it in pieces while the client reads.
- * 5. The front keeps the deadlines, and the core thread counts the figures of calls.
+ * 5. The front keeps the deadlines, and the core thread counts the statistics of calls.
  *
  * To read in this order: ring, link, byte_queue, records, lane; on a front: front, front_calls, front_body; on the core
  * thread: core, core_calls.

@@ -2,7 +2,7 @@
  * Bytes from one thread to another.
  *
  *     0         64        128                192
- *     written   read      is room awaited    the bytes, a power of two of them
+ *     written   read      is space awaited    the bytes, a power of two of them
  *
  * Both positions only grow, and wrap at 32 bits. Each has one writer and a cache line of its own. A thread stores its
  * position after it has copied the bytes, so the other one never sees half of them.
@@ -35,7 +35,7 @@ export class Ring {
     return this.size - (Atomics.load(this.#head, WRITTEN) - Atomics.load(this.#head, READ) | 0);
   }
 
-  /** Writes the first `size` bytes of `source`. There must be room for them. */
+  /** Writes the first `size` bytes of `source`. There must be space for them. */
   write(source: Uint8Array, size: number): void {
     assert(size <= this.room, "a ring has room for what is written");
     const written = this.#head[WRITTEN];
@@ -59,7 +59,7 @@ export class Ring {
     return size;
   }
 
-  /** The writer asks to be woken after the next read. It must look at `room` afterwards: the last read may just have been. */
+  /** The writer asks to be woken after the next read. It must look at `space` afterwards: the last read may just have been. */
   awaitRoom(): void {
     Atomics.store(this.#head, IS_ROOM_AWAITED, 1);
   }
