@@ -2,7 +2,7 @@ import type { AuditLog } from "../io/audit.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Crypto } from "../io/crypto.ts";
 import type { Logger } from "../io/log.ts";
-import { CallFigures, type Method, type Tracer } from "../transport/rpc/call/mod.ts";
+import { CallMetrics, type Method, type Tracer } from "../transport/rpc/call/mod.ts";
 import { ANYBODY, type Member } from "../member/mod.ts";
 import {
   withAccessChecks,
@@ -28,7 +28,7 @@ import {
   watchService,
 } from "./services/mod.ts";
 import { serviceDescriptors } from "./descriptors.ts";
-import { ApiFigures } from "./figures.ts";
+import { ApiMetrics } from "./api_metrics.ts";
 import { type ClusterEvents, type ConsoleSetting, inspectService, SlowCalls } from "./inspect/mod.ts";
 import type { ServiceMethod } from "./service.ts";
 
@@ -49,7 +49,7 @@ export interface ServiceOptions {
   /** Where changes and refusals are written down. Default: nowhere. */
   readonly audit?: AuditLog;
   /** Counters for the metrics. Default: private ones. */
-  readonly figures?: ApiFigures;
+  readonly figures?: ApiMetrics;
   /** What is served at /console/. Default: nothing. */
   readonly console?: () => ConsoleSetting;
   /** Listed by the overview. Default: none. */
@@ -61,19 +61,19 @@ export interface ServiceOptions {
 /** Every method that this member serves. */
 export function services(member: Member, options: ServiceOptions): Method[] {
   const { clock, log, warningUnaryMs: warningMs, tracer, audit, measuresCalls = false } = options;
-  const figures = options.figures ?? new ApiFigures();
+  const figures = options.figures ?? new ApiMetrics();
   const slowCalls = new SlowCalls(member.facade, clock);
   const limited = withClientLimits(serviceMethods(member, { ...options, figures, slowCalls }), clock);
   const audited = audit === undefined ? limited : withAudit(limited, { log: audit, clock });
   const checked = withMetadataChecks(audited, member, figures);
   return withSlowCallWarning(checked, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })
-    .map((method) => ({ ...method, figures: new CallFigures(measuresCalls ? clock : undefined) }));
+    .map((method) => ({ ...method, figures: new CallMetrics(measuresCalls ? clock : undefined) }));
 }
 
 /** The same with who may call them, before the checks that all calls go through. */
 export function serviceMethods(
   member: Member,
-  options: ServiceOptions & { readonly figures: ApiFigures; readonly slowCalls: SlowCalls },
+  options: ServiceOptions & { readonly figures: ApiMetrics; readonly slowCalls: SlowCalls },
 ): ServiceMethod[] {
   const { facade } = member;
   const { figures } = options;

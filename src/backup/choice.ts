@@ -1,6 +1,6 @@
 /** Finds the history that has a target. If there is none, or more than one, it refuses and says what is available. */
 
-import { timeText } from "../base/time_text.ts";
+import { timeText } from "../base/text/time_text.ts";
 import { successorOf } from "../cluster/membership/mod.ts";
 import { BackupError } from "./error.ts";
 import type { History, Span } from "./history.ts";

@@ -15,7 +15,7 @@
  * Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
-export { Archiver, type ArchiverFigures, type ArchiverOptions } from "./archiver/archiver.ts";
+export { Archiver, type ArchiverMetrics, type ArchiverOptions } from "./archiver/archiver.ts";
 export type { LoadParts } from "./database_file.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";

@@ -5,7 +5,7 @@
  * was noted as applied by then: never a later one. A target that cannot be reached exactly is refused.
  */
 
-import { timeText } from "../base/time_text.ts";
+import { timeText } from "../base/text/time_text.ts";
 import type { OfflineState } from "../member/mod.ts";
 import { chooseHistory } from "./choice.ts";
 import { loadBase, type LoadParts } from "./database_file.ts";

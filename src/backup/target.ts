@@ -1,7 +1,7 @@
 /** The moment that a restore asks for, and how users spell times. */
 
-import { parseDuration } from "../base/duration.ts";
-import { timeText } from "../base/time_text.ts";
+import { parseDuration } from "../base/text/duration.ts";
+import { timeText } from "../base/text/time_text.ts";
 import { BackupError } from "./error.ts";
 
 export type Target =

@@ -3,7 +3,7 @@
  * the log before it, and the log proves each base.
  */
 
-import { timeText } from "../base/time_text.ts";
+import { timeText } from "../base/text/time_text.ts";
 import { ObjectsError } from "../io/objects.ts";
 import type { OfflineState, StateDigest } from "../member/mod.ts";
 import { digestOf, loadBase, type LoadParts } from "./database_file.ts";

@@ -1,4 +1,4 @@
-import { keyText } from "../base/key_text.ts";
+import { keyText } from "../base/text/key_text.ts";
 
 const SLASH = 0x2f;
 

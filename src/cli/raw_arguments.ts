@@ -3,7 +3,7 @@
  * in /proc; they are returned as in `base/raw_text`.
  */
 
-import { rawText } from "../base/raw_text.ts";
+import { rawText } from "../base/text/raw_text.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

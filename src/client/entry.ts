@@ -1,5 +1,5 @@
 import { utf8Text } from "../base/bytes.ts";
-import { rawText } from "../base/raw_text.ts";
+import { rawText } from "../base/text/raw_text.ts";
 import type { KeyValue } from "./messages/mod.ts";
 
 /** An entry as it is printed and serialized. A key or value that is not UTF-8 is there in base64 instead. */

@@ -1,6 +1,6 @@
 /** What a client holds alone: a lock, or a leadership. */
 
-import { rawText } from "../base/raw_text.ts";
+import { rawText } from "../base/text/raw_text.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { grant, type Lease } from "./lease.ts";

@@ -3,7 +3,7 @@
  * that the caller expects an effect: a misspelled option, or an option of another etcd client.
  */
 
-import { isTypo } from "../base/typo.ts";
+import { isTypo } from "../base/text/typo.ts";
 import { isInteger, isRecord, wrongType } from "./arguments.ts";
 
 export type Rule = readonly [expected: string, accepts: (given: unknown) => boolean];

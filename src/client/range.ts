@@ -1,7 +1,7 @@
 /** Which keys are meant. */
 
 import { prefixEnd } from "../base/bytes.ts";
-import { rawBytes } from "../base/raw_text.ts";
+import { rawBytes } from "../base/text/raw_text.ts";
 import { isRecord, isUint8Array, notBytes, wrongType } from "./arguments.ts";
 import { ANY, OptionSet } from "./options.ts";
 

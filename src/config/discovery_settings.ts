@@ -18,7 +18,7 @@ export interface RegistrySettings {
   /** Files; empty: none. */
   readonly certificateFile: string;
   readonly keyFile: string;
-  readonly authoritiesFile: string;
+  readonly caFile: string;
   readonly user: string;
   readonly password: string;
 }
@@ -45,11 +45,11 @@ export function readDiscovery(settings: Settings): DiscoverySettings | undefined
 }
 
 function readRegistry(settings: Settings, token: string, endpoints: readonly string[]): RegistrySettings {
-  const [certificateFile, keyFile, authoritiesFile] = ["cert", "key", "cacert"].map((name) =>
+  const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) =>
     settings.string(`discovery-${name}`)
   );
   const skipsVerification = settings.boolean("discovery-insecure-skip-tls-verify");
-  const hasFiles = certificateFile !== "" || keyFile !== "" || authoritiesFile !== "";
+  const hasFiles = certificateFile !== "" || keyFile !== "" || caFile !== "";
   const [user, ...rest] = settings.string("discovery-user").split(":");
   return {
     token,
@@ -62,7 +62,7 @@ function readRegistry(settings: Settings, token: string, endpoints: readonly str
     skipsVerification,
     certificateFile,
     keyFile,
-    authoritiesFile,
+    caFile,
     user,
     password: settings.string("discovery-password") || rest.join(":"),
   };

@@ -8,7 +8,7 @@ export interface JoinSettings {
   /** Files, read when they are needed; empty: none. */
   readonly certificateFile: string;
   readonly keyFile: string;
-  readonly authoritiesFile: string;
+  readonly caFile: string;
   /** The cluster secret, which makes this member `root` there; empty: none. */
   readonly secretFile: string;
   /** TLS is spoken also where an endpoint does not say so. */
@@ -50,7 +50,7 @@ export function readJoin(settings: Settings): JoinSettings | undefined {
     isVoter: text("join-as") === "voter",
     certificateFile: shown?.certificateFile ?? "",
     keyFile: shown?.keyFile ?? "",
-    authoritiesFile: text("join-cacert") || text("trusted-ca-file"),
+    caFile: text("join-cacert") || text("trusted-ca-file"),
     secretFile: text("secret-file"),
     hasTls,
     user,

@@ -21,21 +21,21 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
   const ciphers = suites.length === 0 ? undefined : openSslCiphers(suites);
   const isNewest = settings.string("tls-min-version") === "TLS1.3" || ciphers === "";
   const file = settings.string("secret-file");
-  const authoritiesFile = settings.string(`${prefix}trusted-ca-file`);
+  const caFile = settings.string(`${prefix}trusted-ca-file`);
   const identity = {
     file,
     commonName: settings.string("name"),
     hosts: [...hosts, ...extraHosts(settings), ...LOOPBACK_HOSTS],
   };
   // A holder of the secret can sign for any address, so the check would only refuse members behind NAT or slow DNS.
-  const hasOnlySecret = file !== "" && authoritiesFile === "";
+  const hasOnlySecret = file !== "" && caFile === "";
   return {
     ...file !== "" && { secret: identity },
     certificateFile: settings.string(`${prefix}cert-file`),
     keyFile: settings.string(`${prefix}key-file`),
     clientCertificateFile: settings.string(`${prefix}client-cert-file`),
     clientKeyFile: settings.string(`${prefix}client-key-file`),
-    authoritiesFile,
+    caFile,
     requiresCertificate: settings.boolean(`${prefix}client-cert-auth`),
     revocationFile: settings.string(port === "client" ? "client-crl-file" : "peer-crl-file"),
     commonNames: settings.list(`${port}-cert-allowed-cn`),

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import type { Logger } from "../io/log.ts";
 import { systemClock } from "../io/system/mod.ts";
 import type { ProviderTokens } from "../io/tokens.ts";
-import { systemAuthorities, watchAuthorities } from "../transport/tls/mod.ts";
+import { systemCas, watchCaBundle } from "../transport/tls/mod.ts";
 import {
   discoverKeys,
   getDocument,
@@ -22,7 +22,7 @@ const NO_PREFIX = "-";
 export interface ProviderSettings extends ProviderRules {
   /** Where the keys are: a file, an https:// URL, or empty for what the issuer says. */
   readonly keys: string;
-  readonly authoritiesFile: string;
+  readonly caFile: string;
 }
 
 /** Undefined: there is none. */
@@ -38,7 +38,7 @@ export function readProvider(settings: Settings): ProviderSettings | undefined {
     groupsClaim: text("groups-claim"),
     groupsPrefix: prefix("groups-prefix"),
     keys: text("jwks"),
-    authoritiesFile: text("ca-file"),
+    caFile: text("ca-file"),
   };
 }
 
@@ -70,25 +70,25 @@ export function openProvider(provider: ProviderSettings, log: Logger): ProviderT
   return new IssuedTokens(provider, keys, systemClock, log);
 }
 
-function keyLoader({ issuer, keys, authoritiesFile }: ProviderSettings, log: Logger): () => Promise<string> {
+function keyLoader({ issuer, keys, caFile }: ProviderSettings, log: Logger): () => Promise<string> {
   if (keys !== "" && !isSecure(keys)) {
     const readFile = () => readFileSync(keys, "utf8");
     explained("jwks", () => readKeySet(readFile()));
     return () => Promise.resolve().then(readFile);
   }
-  const authorities = explained("ca-file", () => authoritiesIn(authoritiesFile, log));
+  const authorities = explained("ca-file", () => caBundleIn(caFile, log));
   return () => keys === "" ? discoverKeys(issuer, authorities()) : getDocument(keys, authorities());
 }
 
 /** As PEM; of this machine where no file is given. */
-function authoritiesIn(path: string, log: Logger): () => string {
+function caBundleIn(path: string, log: Logger): () => string {
   if (path !== "") {
-    const files = watchAuthorities(path, (_, error) => {
+    const files = watchCaBundle(path, (_, error) => {
       log.warn("cannot use a changed --auth-oidc-ca-file; keeping the previous CAs", { path, error });
     });
     return () => files.current.bundle;
   }
-  const bundle = systemAuthorities().join("\n");
+  const bundle = systemCas().join("\n");
   if (bundle === "") throw new Error("this machine has no trusted CAs: specify a CA bundle");
   return () => bundle;
 }

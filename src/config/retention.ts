@@ -1,6 +1,6 @@
 /** `--auto-compaction-retention` as its mode reads it. */
 
-import { durationProblem, parseDuration } from "../base/duration.ts";
+import { durationProblem, parseDuration } from "../base/text/duration.ts";
 import type { CompactionRetention } from "../member/mod.ts";
 import { DURATION_FORM } from "../terminal/command_line/mod.ts";
 

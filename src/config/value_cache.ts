@@ -1,6 +1,6 @@
 /** The size of the value cache: `--value-cache-bytes`, or else a share of the memory limit. */
 
-import { formatSize } from "../base/size.ts";
+import { formatSize } from "../base/text/size.ts";
 import { VALUE_CACHE_WARNING_RATIO } from "../base/thresholds.ts";
 import type { Logger } from "../io/log.ts";
 

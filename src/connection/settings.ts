@@ -1,4 +1,4 @@
-import { formatDuration } from "../base/duration.ts";
+import { formatDuration } from "../base/text/duration.ts";
 import { CommandError, type Console, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
 import { readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
@@ -111,8 +111,8 @@ async function discoverEndpoints(flags: FlagValues, console: Console): Promise<s
 /** A runtime trusts the CAs that it was built with, until it is told of the machine's. */
 async function trustThisMachine(): Promise<void> {
   const { setDefaultCACertificates } = await import("node:tls");
-  const { systemAuthorities } = await import("../transport/tls/mod.ts");
-  setDefaultCACertificates(systemAuthorities());
+  const { systemCas } = await import("../transport/tls/mod.ts");
+  setDefaultCACertificates(systemCas());
 }
 
 function printSettings(flags: FlagValues, secretFile: string, console: Console): void {

@@ -33,8 +33,8 @@ export function tlsOf(
   return {
     ca,
     async verify(certificates, host) {
-      const { systemAuthorities, verifyServer } = await import("../transport/tls/mod.ts");
-      verifyServer(ca ?? systemAuthorities().join("\n"), certificates, host);
+      const { systemCas, verifyServer } = await import("../transport/tls/mod.ts");
+      verifyServer(ca ?? systemCas().join("\n"), certificates, host);
     },
     cert: cert === "" ? undefined : readPem(cert),
     key: key === "" ? undefined : readPem(key),

@@ -6,13 +6,13 @@ import type { MemoryBudget } from "../transport/admission/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { Code, type Method, RpcError } from "../transport/rpc/call/mod.ts";
-import { createConnectDoor } from "./connect/mod.ts";
+import { createConnectHandler } from "./connect/mod.ts";
 import { AccessControl, type AccessOptions, foreignOriginText, type RequestOrigin } from "./access.ts";
-import { cleanPath, redirect, textError } from "./answers.ts";
+import { cleanPath, redirect, textError } from "./responses.ts";
 import type { Central } from "./central.ts";
-import { ConsoleDoor, type ConsoleOptions } from "./console/mod.ts";
+import { ConsoleHandler, type ConsoleOptions } from "./console/mod.ts";
 import { createGateway } from "./gateway/mod.ts";
-import { answerOnce } from "./seen_requests.ts";
+import { respondOnce } from "./seen_requests.ts";
 
 /** Path and query of an HTTP request; a longer one is rejected with 414. */
 const HTTP_PATH_SIZE_MAX = 16 * 1024;
@@ -61,10 +61,10 @@ type Environment = { Bindings: RequestInfo };
 
 export function createHttpApp(options: HttpAppOptions): HttpApp {
   const access = new AccessControl(options);
-  const door = createConnectDoor({ ...options, services: options.descriptors });
+  const door = createConnectHandler({ ...options, services: options.descriptors });
   const gateway = options.hasGateway ? createGateway({ ...options, services: options.descriptors }) : undefined;
   const { central, log } = options;
-  const console = options.console && new ConsoleDoor({ ...options, ...options.console, access });
+  const console = options.console && new ConsoleHandler({ ...options, ...options.console, access });
 
   const app = new Hono<Environment>({ getPath: pathOf });
 
@@ -115,7 +115,7 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   app.all("*", (context) => {
     const { path, raw } = context.req;
     if (!door.has(path)) return central.page(path, raw, context.env);
-    return answerOnce(raw, (key) => central.isRepeated(key, context.env), () => door.handle(path, raw, context.env));
+    return respondOnce(raw, (key) => central.isRepeated(key, context.env), () => door.handle(path, raw, context.env));
   });
   app.onError((error) => {
     // A front could not ask the core thread: the client has left, or holds too much already.

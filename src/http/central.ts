@@ -15,7 +15,7 @@ import {
   tryLater,
   type UnaryMethod,
 } from "../transport/rpc/call/mod.ts";
-import { notFound } from "./answers.ts";
+import { notFound } from "./responses.ts";
 import { type DebugOptions, debugResponse } from "./debug/mod.ts";
 import { versionResponse } from "./health.ts";
 import { clientAddress, LoginAttempts } from "../transport/admission/mod.ts";

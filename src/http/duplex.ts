@@ -6,7 +6,7 @@ import { HTTP_READ_SIZE } from "./connect/mod.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
 
 /** Milliseconds for a response to a client that has closed its half of such a connection. Then it counts as gone. */
-const HTTP_LAST_ANSWER_MS = 100;
+const HTTP_LAST_RESPONSE_MS = 100;
 
 /** Bytes given to the stream at once, so that the progress of a slow client through a large write can be seen. */
 const HTTP_WRITE_SIZE = 256 * 1024;
@@ -23,7 +23,7 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   /** The memory that this connection may hold, a part of its address's share. */
   readonly budget: BudgetShare;
   /** A request is being served, and nothing of its response has been written. */
-  isAnswerDue = false;
+  isResponseDue = false;
   /** The response has no known length, so it may be a watch, whose client may pause for as long as it likes. */
   mayStall = false;
   /** Bytes passed on to node so far. */
@@ -168,7 +168,7 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
     } else if (this.#hasEnded) {
       this.#hasEnded = false;
       // node drops the request at the end of its input, but a client such as `nc` still reads.
-      if (this.isAnswerDue) setTimeout(() => this.push(null), HTTP_LAST_ANSWER_MS);
+      if (this.isResponseDue) setTimeout(() => this.push(null), HTTP_LAST_RESPONSE_MS);
       else this.push(null);
     } else {
       this.#stream.resume();
@@ -183,7 +183,7 @@ export class StreamDuplex extends Duplex implements ByteStreamListener {
   }
 
   override _write(chunk: Uint8Array, _encoding: unknown, callback: Callback): void {
-    this.isAnswerDue = false;
+    this.isResponseDue = false;
     for (let rest = chunk; rest.length > 0;) {
       const piece = rest.length <= HTTP_WRITE_SIZE ? rest : rest.subarray(0, HTTP_WRITE_SIZE);
       rest = piece === rest ? EMPTY_BYTES : rest.subarray(HTTP_WRITE_SIZE);

@@ -56,9 +56,9 @@ export class EarlyConnections {
 /** Browsers wait too: the checks of origin and host are not in place yet. */
 function match(request: RegExp, head: Uint8Array): RegExpExecArray | null {
   const text = Buffer.from(head).toString("latin1");
-  const isAnswerable = text.endsWith("\r\n\r\n") &&
+  const isServable = text.endsWith("\r\n\r\n") &&
     !isFromBrowser((name) => new RegExp(`^${name}:[ \\t]*(.*)`, "im").exec(text)?.[1]);
-  return isAnswerable ? request.exec(text) : null;
+  return isServable ? request.exec(text) : null;
 }
 
 function respond(stream: ByteStream, status: string, text: string): void {

@@ -1,9 +1,9 @@
 /** /health, /livez, /readyz and /version, as etcd serves them. */
 
-import { formatDuration } from "../base/duration.ts";
+import { formatDuration } from "../base/text/duration.ts";
 import type { Logger } from "../io/log.ts";
-import type { OperationsFigures } from "./operations_figures.ts";
-import { methodNotAllowed, notFound, textError, textResponse } from "./answers.ts";
+import type { OperationsMetrics } from "./operations_metrics.ts";
+import { methodNotAllowed, notFound, textError, textResponse } from "./responses.ts";
 
 /** The state of the member that the operations endpoints report. */
 export interface ServerStatus {
@@ -32,7 +32,7 @@ export interface ServerStatus {
 /** What is looked at, and where that is counted and written down. */
 export interface HealthOptions {
   readonly status: ServerStatus;
-  readonly figures: OperationsFigures;
+  readonly figures: OperationsMetrics;
   readonly log: Logger;
 }
 
@@ -72,7 +72,7 @@ export function healthResponse(
   query: URLSearchParams,
   { status, figures, log }: HealthOptions,
 ): Promise<Response> {
-  return answerHealth(method, async () => {
+  return serveHealth(method, async () => {
     const problem = await healthProblem(query, status, log);
     if (problem === "") figures.healthyCount++;
     else figures.unhealthyCount++;
@@ -81,7 +81,7 @@ export function healthResponse(
 }
 
 /** Responds in the form of /health. `problem` says what is wrong, and is empty where nothing is. */
-export async function answerHealth(method: string, problem: () => Promise<string>, log: Logger): Promise<Response> {
+export async function serveHealth(method: string, problem: () => Promise<string>, log: Logger): Promise<Response> {
   if (method !== "GET") {
     log.warn("/health error", { "status-code": 405 });
     return methodNotAllowed();

@@ -95,7 +95,7 @@ export class Http1Server {
     server.on("request", (incoming: IncomingMessage, outgoing: ServerResponse) => {
       const socket = socketOf(incoming);
       this.#serveInTurn(socket, (connection) => {
-        socket.isAnswerDue = true;
+        socket.isResponseDue = true;
         connection.incoming = incoming;
         if (this.#isStopping) outgoing.setHeader("connection", "close");
         outgoing.on("close", () => {

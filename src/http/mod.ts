@@ -18,13 +18,13 @@
  */
 
 export { ConnectionLimit } from "./connection_limit.ts";
-export { methodNotAllowed, textError, textResponse } from "./answers.ts";
+export { methodNotAllowed, textError, textResponse } from "./responses.ts";
 export { type Page } from "./app.ts";
 export type { ConsoleFile, ConsoleFiles } from "./console/mod.ts";
 export type { DebugOptions } from "./debug/mod.ts";
-export { answerHealth, type ServerStatus } from "./health.ts";
+export { serveHealth, type ServerStatus } from "./health.ts";
 export type { OperationsOptions } from "./operations.ts";
-export { OperationsFigures } from "./operations_figures.ts";
+export { OperationsMetrics } from "./operations_metrics.ts";
 export { OperationsServer } from "./operations_server.ts";
 export { GATEWAY_ROUTES } from "./gateway/mod.ts";
 export { Listener, ListenError, type ListenUrl } from "./listener.ts";

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { checkResponse, healthResponse, type ServerStatus } from "./health.ts";
-import type { OperationsFigures } from "./operations_figures.ts";
+import type { OperationsMetrics } from "./operations_metrics.ts";
 
 export interface OperationsOptions {
   readonly clock: Clock;
@@ -15,7 +15,7 @@ export interface OperationsOptions {
   /** The same for `--listen-metrics-urls`, with what clients must not see. Default: `metrics`. */
   readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
   /** Counters of these pages, which the metrics show. */
-  readonly figures: OperationsFigures;
+  readonly figures: OperationsMetrics;
   readonly log: Logger;
 }
 

@@ -2,7 +2,7 @@
 
 import { Budget } from "../transport/admission/mod.ts";
 import type { Network } from "../io/net.ts";
-import { notFound } from "./answers.ts";
+import { notFound } from "./responses.ts";
 import { ConnectionLimit } from "./connection_limit.ts";
 import { Http1Server } from "./http1.ts";
 import type { Listener, ListenerSecurity, ListenUrl } from "./listener.ts";

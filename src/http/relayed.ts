@@ -91,9 +91,9 @@ function centralMethods(central: Central): Method[] {
   ];
 }
 
-function answering<Question>(
+function answering<PeerRequest>(
   path: string,
-  answer: (question: Question, call: UnaryCall) => Promise<Uint8Array>,
+  answer: (question: PeerRequest, call: UnaryCall) => Promise<Uint8Array>,
 ): Method {
   const handle = async (call: UnaryCall, request: Uint8Array) =>
     call.reply(await answer(JSON.parse(utf8Text(request)), call));

@@ -20,7 +20,7 @@ export class SeenRequests {
 }
 
 /** Responds to a request unless it has come before. */
-export async function answerOnce(
+export async function respondOnce(
   request: Request,
   isRepeated: (key: string) => Promise<boolean>,
   answer: () => Promise<Response>,

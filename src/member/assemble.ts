@@ -8,7 +8,7 @@
 import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import type { CompactionJob } from "../state/mvcc/mod.ts";
-import { assembleCluster, type ClusterSubsystem, PeerQuestions } from "./cluster/mod.ts";
+import { assembleCluster, type ClusterSubsystem, PeerClient } from "./cluster/mod.ts";
 import { assembleCore, type Core, NO_PROCESS_FIGURES, type OpenedState } from "./core/mod.ts";
 import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
@@ -17,7 +17,7 @@ import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.t
 import { Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { type Bootstrapped, Publication } from "./startup/mod.ts";
-import { Figures } from "./stats/mod.ts";
+import { MemberMetrics } from "./stats/mod.ts";
 
 export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "membership" | "statistics"> {
   readonly bootstrapped: Bootstrapped;
@@ -37,7 +37,7 @@ export interface Subsystems {
   readonly requests: Requests;
   readonly publication: Publication;
   readonly serving: FacadeSubsystem;
-  readonly figures: Figures;
+  readonly figures: MemberMetrics;
   readonly loop: Loop;
 }
 
@@ -79,7 +79,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
 
   const space = assembleSpace(core, { databaseSizes: database.sizes, onAwaited: () => checkpointer.hurry() });
 
-  const questions = new PeerQuestions({ transport: options.transport, memberId, requestTimeoutMs: core.timeoutMs });
+  const questions = new PeerClient({ transport: options.transport, memberId, requestTimeoutMs: core.timeoutMs });
 
   const integrity: IntegritySubsystem = assembleIntegrity(core, {
     checkpointer,
@@ -137,11 +137,11 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   });
   const { facade, appliedOperations } = serving;
 
-  const figures: Figures = new Figures({
+  const figures: MemberMetrics = new MemberMetrics({
     ...core,
     isDamaged: () => integrity.hasKnownDamage(),
     diskError: () => database.space.error,
-    host: options.processFigures ?? (() => NO_PROCESS_FIGURES),
+    host: options.processStatistics ?? (() => NO_PROCESS_FIGURES),
     sources: () => ({
       usage: facade.usage,
       statistics: core.statistics,

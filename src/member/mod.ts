@@ -36,7 +36,7 @@
  */
 export {
   type AccessOptions,
-  type BackupFigures,
+  type BackupMetrics,
   type ClusterOrigin,
   type CompactionRetention,
   type CorruptionOptions,
@@ -45,7 +45,7 @@ export {
   type MemberError,
   type MemberOptions,
   type OperationTimes,
-  type ProcessFigures,
+  type ProcessStatistics,
   ProgressLog,
   READ_ONLY_TXN,
 } from "./core/mod.ts";

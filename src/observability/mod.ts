@@ -11,5 +11,5 @@ export { auditMetrics, type AuditSettings, type AuditTrail, HandshakeAudit, open
 export { CertificateWatch } from "./certificate_watch.ts";
 export { logMetrics } from "./log_metrics.ts";
 export { allMetrics, MetricsPage, namespaceMetrics, ProcessMetrics } from "./metrics/mod.ts";
-export { processFigures } from "./process_figures.ts";
+export { processStatistics } from "./process_statistics.ts";
 export { startTracing, type Tracing, type TracingOptions } from "./tracing.ts";

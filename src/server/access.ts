@@ -1,6 +1,6 @@
 /** How users prove who they are, made of the flags `--auth-*`, `--bcrypt-cost` and `--client-cert-auth`. */
 
-import { durationProblem, parseDuration } from "../base/duration.ts";
+import { durationProblem, parseDuration } from "../base/text/duration.ts";
 import type { Logger } from "../io/log.ts";
 import { systemClock, systemPasswords } from "../io/system/mod.ts";
 import type { AccessOptions } from "../member/mod.ts";

@@ -1,6 +1,6 @@
 /** What an operator would do next about a member that is not well. */
 
-import { formatSize } from "../base/size.ts";
+import { formatSize } from "../base/text/size.ts";
 import type { Member } from "../member/mod.ts";
 import { type ClusterMember, DISK_SPACE_REMEDY, idText, lostQuorumText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import { formatDuration } from "../base/duration.ts";
-import { hasRawBytes, rawText } from "../base/raw_text.ts";
+import { formatDuration } from "../base/text/duration.ts";
+import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
   checkBackupFiles,
@@ -42,8 +42,8 @@ export async function run(argv: readonly string[], environment: Environment): Pr
   const forgetFaults = endOnFault((fault) => print(2, `${faultText(fault)}\n`));
   const args = withoutOverriddenDefaults(argv.slice(1), environment);
 
-  const isQuestion = args[0] === "config";
-  if (isQuestion) args.shift();
+  const isRequest = args[0] === "config";
+  if (isRequest) args.shift();
   const settings = new Settings();
   const parsed = parseArguments(args[0] === "help" ? ["--help"] : args, settings);
   if (parsed.kind === "help") {
@@ -65,13 +65,13 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       return 0;
     }
     read = readSettings(settings, environment);
-    if (!isQuestion) {
+    if (!isRequest) {
       defaultToDataVolume(read.settings, environment);
       const warn = (reason: string) => openEarlyLog("warn", read.settings).warn("autopilot is waiting", { reason });
       await awaitPlacement(read.settings, warn);
     }
     start = await configure(read, environment);
-    if (isQuestion) {
+    if (isRequest) {
       const log = openEarlyLog("warn", start.settings);
       for (const note of start.notes) log[note.level](note.message, note.fields);
       print(1, configText(start.settings));

@@ -1,10 +1,10 @@
 /** What the pages for operators show of a running member: metrics, health, and what to do where it is bad. */
 
-import type { ApiFigures } from "../api/mod.ts";
+import type { ApiMetrics } from "../api/mod.ts";
 import { type Config, gateStage } from "../config/mod.ts";
 import type { Budget } from "../transport/admission/mod.ts";
 import { ETCD_VERSION } from "../base/version.ts";
-import { type DebugOptions, OperationsFigures, type OperationsOptions, type ServerStatus } from "../http/mod.ts";
+import { type DebugOptions, OperationsMetrics, type OperationsOptions, type ServerStatus } from "../http/mod.ts";
 import type { Method } from "../transport/rpc/call/mod.ts";
 import { systemClock } from "../io/system/mod.ts";
 import { type Member, MEMBER_ERROR_TEXTS } from "../member/mod.ts";
@@ -40,12 +40,12 @@ export interface OperationsParts {
   readonly fronts: Fronts | undefined;
   readonly budget: Budget;
   readonly methods: readonly Method[];
-  readonly api: ApiFigures;
+  readonly api: ApiMetrics;
 }
 
 export function operationsOptions(parts: OperationsParts): OperationsOptions {
   const { config, log, certificates, audit, backup, pilot, authentication, fronts } = parts;
-  const figures = new OperationsFigures();
+  const figures = new OperationsMetrics();
   const sources = {
     ...parts,
     operations: figures,

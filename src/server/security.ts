@@ -167,9 +167,9 @@ export async function ownCertificate(
 
 /** No CA has signed what members make for themselves: they could never reach each other. etcd drops the same, and is silent. */
 function withoutDemands(options: PortSecurity, log: ProcessLogger): PortSecurity {
-  const { requiresCertificate, authoritiesFile, revocationFile, commonNames, hostNames } = options;
+  const { requiresCertificate, caFile, revocationFile, commonNames, hostNames } = options;
   const hasNames = commonNames.length > 0 || hostNames.length > 0;
-  if (!requiresCertificate && authoritiesFile === "" && revocationFile === "" && !hasNames) return options;
+  if (!requiresCertificate && caFile === "" && revocationFile === "" && !hasNames) return options;
   log.warn(
     "--peer-auto-tls: peers are not authenticated, so any host that reaches the peer port can act as a member; " +
       "ignoring --peer-client-cert-auth, --peer-trusted-ca-file, --peer-crl-file and --peer-cert-allowed-*",
@@ -177,7 +177,7 @@ function withoutDemands(options: PortSecurity, log: ProcessLogger): PortSecurity
   return {
     ...options,
     requiresCertificate: false,
-    authoritiesFile: "",
+    caFile: "",
     revocationFile: "",
     commonNames: [],
     hostNames: [],

@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import process from "node:process";
-import { ApiFigures, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
+import { ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import { ClientServer, type DebugOptions, type OperationsOptions, OperationsServer, OwnCentral } from "../http/mod.ts";
@@ -18,7 +18,7 @@ import {
   systemEntropy,
   systemNetwork,
 } from "../io/system/mod.ts";
-import { type ClusterOrigin, Member, type ProcessFigures } from "../member/mod.ts";
+import { type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import { type Transport, urlAsker } from "../cluster/peer/mod.ts";
 import { accessOptions } from "./access.ts";
@@ -28,7 +28,7 @@ import {
   CertificateWatch,
   HandshakeAudit,
   openAuditTrail,
-  processFigures,
+  processStatistics,
   startTracing,
   type Tracing,
 } from "../observability/mod.ts";
@@ -86,7 +86,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   let front: ClientPort | undefined;
   let monitoring: OperationsServer | undefined;
   let member: Member | undefined;
-  let doors: Doors | undefined;
+  let handlers: Handlers | undefined;
   let backup: BackupProcess | undefined;
   let pilot: Pilot | undefined;
   /** After a failed start, too. Calls in progress get `drainMs`, and the member's last checkpoint may last until `endMs`. */
@@ -133,8 +133,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       config,
       piloted,
       figures: () =>
-        processFigures({
-          methods: doors?.methods ?? [],
+        processStatistics({
+          methods: handlers?.methods ?? [],
           budget,
           expiries: expiries(),
           backup: backup?.figures,
@@ -154,8 +154,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     const certificates = new CertificateWatch({ clock: tasks, log, expiries });
     if (config.backup !== undefined) backup = await backUp(config, config.backup, member, log);
     const served = { config, live, log, member, front, peers, certificates, events, tracing, audit, backup };
-    doors = makeDoors({ ...served, pilot, authentication });
-    monitoring.start(doors.operations);
+    handlers = makeHandlers({ ...served, pilot, authentication });
+    monitoring.start(handlers.operations);
     for (const address of monitoring.addresses) log.info("serving metrics", { address });
     // As in etcd, clients wait until this member takes part in its cluster.
     const ready = Promise.race([
@@ -165,7 +165,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     const watched = { clock: systemClock, log, member, peers: peers.transport.statistics };
     await awaitQuorum(watched, ready, (reason) => front!.reportWaiting(reason, pilot && waitingPage(reason)));
     if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
-    serve(served, doors);
+    serve(served, handlers);
     log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });
     // Also after a restart: a member that was to have a vote may have been interrupted before it had one.
     if (config.join?.isVoter && member.isLearner) await startPromotion(config.join, { tasks, log, member });
@@ -248,7 +248,7 @@ interface MemberStart {
   readonly security: Security;
   readonly log: ProcessLogger;
   readonly transport: Transport;
-  readonly figures: () => ProcessFigures;
+  readonly figures: () => ProcessStatistics;
   readonly onFatal: (reason: Error) => void;
   /** Throws if this member must not found a cluster. */
   readonly checkFounding: () => void;
@@ -312,7 +312,7 @@ function startMember(start: MemberStart): Promise<Member> {
     keepsOldValues: valueCacheSize === Infinity,
     valueCacheSize,
     memoryLimit: memorySize,
-    processFigures: figures,
+    processStatistics: figures,
     onFatal,
   });
 }
@@ -320,7 +320,7 @@ function startMember(start: MemberStart): Promise<Member> {
 function originOf(config: Config, security: Security, log: ProcessLogger): Promise<ClusterOrigin> {
   const { discovery, peerSecurity } = config;
   // The owner of the domain's DNS could name any host; with CAs of their own the operators have said whom they trust.
-  if (discovery?.kind === "records" && peerSecurity.authoritiesFile === "") security.expectServerName(discovery.domain);
+  if (discovery?.kind === "records" && peerSecurity.caFile === "") security.expectServerName(discovery.domain);
   return clusterOrigin(config, {
     clock: systemClock,
     crypto: systemCrypto,
@@ -332,15 +332,15 @@ function originOf(config: Config, security: Security, log: ProcessLogger): Promi
 }
 
 /** What the protocol handlers serve. */
-interface Doors {
+interface Handlers {
   readonly methods: readonly Method[];
   readonly operations: OperationsOptions;
   readonly debug: DebugOptions;
 }
 
-function makeDoors(parts: Running & Pick<OperationsParts, "pilot" | "authentication">): Doors {
+function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authentication">): Handlers {
   const { config, live, log, member, front, peers, tracing, audit } = parts;
-  const api = new ApiFigures();
+  const api = new ApiMetrics();
   const methods = services(member, {
     txnOperationsMax: config.maxTxnOps,
     requestSizeMax: config.maxRequestBytes,
@@ -362,7 +362,7 @@ function makeDoors(parts: Running & Pick<OperationsParts, "pilot" | "authenticat
 }
 
 /** Starts to serve clients. */
-function serve({ config, log, member, front }: Running, { methods, operations, debug }: Doors): void {
+function serve({ config, log, member, front }: Running, { methods, operations, debug }: Handlers): void {
   log.info("ready to serve client requests");
   member.onQuarantine(() => front.sendAway());
   front.start({

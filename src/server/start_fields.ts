@@ -1,6 +1,6 @@
 /** The settings that a server starts with, by the names that etcd logs them under: tools search for them. */
 import { arch, availableParallelism, platform } from "node:os";
-import { formatDuration } from "../base/duration.ts";
+import { formatDuration } from "../base/text/duration.ts";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
 import type { LogFields } from "../io/log.ts";
 import { QUOTA_SIZE_DEFAULT } from "../state/keyspace/mod.ts";

@@ -5,7 +5,7 @@
  * snapshot and the index file leave it. A rewrite may use it, because it gives back more.
  */
 
-import { formatSize } from "../base/size.ts";
+import { formatSize } from "../base/text/size.ts";
 import { DISK_SIZE_FACTOR } from "../base/thresholds.ts";
 import { type Disk, DiskError, type DiskSpace, type File } from "../io/disk.ts";
 import { SEGMENT_SIZE } from "./wal/mod.ts";

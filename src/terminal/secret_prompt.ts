@@ -1,7 +1,7 @@
 /** Passwords: typed without being shown, or the next line of standard input where that is no terminal. */
 
 import process from "node:process";
-import { hasRawBytes, rawBytes, rawText } from "../base/raw_text.ts";
+import { hasRawBytes, rawBytes, rawText } from "../base/text/raw_text.ts";
 import { CommandError, ExitCode } from "./command_line/mod.ts";
 
 /**

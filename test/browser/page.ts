@@ -225,9 +225,9 @@ const BLIND_WRITES: Readonly<Record<string, () => Promise<unknown>>> = {
     [field.name, field.value] = blindPut("form").split("=", 2).map((part, index) => index === 0 ? part : `=${part}"}`);
     form.append(field);
     document.body.append(frame, form);
-    const isAnswered = new Promise((resolve) => frame.addEventListener("load", resolve));
+    const hasResponded = new Promise((resolve) => frame.addEventListener("load", resolve));
     form.submit();
-    await isAnswered;
+    await hasResponded;
   },
 };
 

@@ -262,7 +262,7 @@ test("a member joins by itself with its own certificate, or with that of somebod
     isVoter: true,
     certificateFile: "own.crt",
     keyFile: "own.key",
-    authoritiesFile: "ca.crt",
+    caFile: "ca.crt",
     secretFile: "",
     hasTls: false,
     user: "",

@@ -1,7 +1,7 @@
 /** What other members answer, by URL, to one that asks before it takes part in a cluster. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { type ClusterMember, membersJson } from "../../src/cluster/membership/mod.ts";
-import type { Answer, AskUrl } from "../../src/cluster/peer/mod.ts";
+import type { AskUrl, PeerResponse } from "../../src/cluster/peer/mod.ts";
 
 /** A member that runs: whom it knows, and which version the cluster agreed on. */
 export interface RunningMember {
@@ -22,7 +22,7 @@ export function askThese(running: Readonly<Record<string, RunningMember>>): AskU
       "/version": JSON.stringify({ etcdserver: "3.7.1", etcdcluster: clusterVersion, storage: clusterVersion }),
       "/downgrade/enabled": String(isDowngrading),
     };
-    const answer: Answer = { status: 200, contentType: "", body: utf8(bodies[path] ?? ""), clusterId };
+    const answer: PeerResponse = { status: 200, contentType: "", body: utf8(bodies[path] ?? ""), clusterId };
     return Promise.resolve(answer);
   };
 }

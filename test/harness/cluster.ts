@@ -3,7 +3,13 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { LeaseGrantRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { ANYBODY, Member, type MemberOptions } from "../../src/member/mod.ts";
-import type { Answer, Question, SnapshotView, Transport, TransportHandler } from "../../src/cluster/peer/mod.ts";
+import type {
+  PeerRequest,
+  PeerResponse,
+  SnapshotView,
+  Transport,
+  TransportHandler,
+} from "../../src/cluster/peer/mod.ts";
 import type { Message } from "../../src/cluster/raft/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { MEMBER_DEFAULTS, seededEntropy } from "./member.ts";
@@ -118,7 +124,7 @@ class MemoryTransport implements Transport {
     }
   }
 
-  ask(to: bigint, question: Question, timeoutMs: number): Promise<Answer | undefined> {
+  ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const { endpoints, clock } = this.#network;
     if (!this.#network.isOpen(this.#id, to)) return Promise.resolve(undefined);
     return new Promise((resolve) => {
@@ -276,7 +282,7 @@ export class Cluster {
   }
 
   /** Puts a question to a machine, as whoever reaches its peer port. */
-  ask(machine: ClusterMember, question: Partial<Question> & Pick<Question, "path">): Promise<Answer> {
+  ask(machine: ClusterMember, question: Partial<PeerRequest> & Pick<PeerRequest, "path">): Promise<PeerResponse> {
     const { handler } = this.network.endpoints.get(machine.running.id)!;
     return this.wait(handler.answer({ method: "GET", contentType: "", body: EMPTY_BYTES, ...question }));
   }

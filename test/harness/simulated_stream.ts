@@ -342,10 +342,10 @@ export class SimulatedStream implements ByteStream {
     this.#keepAliveTimer = world.after(failureCount === 0 ? TCP_KEEP_ALIVE_MS : KEEP_ALIVE_RETRY_MS, () => {
       const there = world.link(this.process.name, this.remoteMachine);
       const back = world.link(this.remoteMachine, this.process.name);
-      const isAnswered = !there.isCut && !back.isCut && world.isPowered(this.remoteMachine);
-      if (!isAnswered && failureCount === KEEP_ALIVE_TRIES) this.process.run(0, () => this.fail("ETIMEDOUT"));
-      else if (isAnswered && this.#other!.#isForgotten) this.process.run(0, () => this.fail("ECONNRESET"));
-      else this.#keepAlive(isAnswered ? 0 : failureCount + 1);
+      const hasResponded = !there.isCut && !back.isCut && world.isPowered(this.remoteMachine);
+      if (!hasResponded && failureCount === KEEP_ALIVE_TRIES) this.process.run(0, () => this.fail("ETIMEDOUT"));
+      else if (hasResponded && this.#other!.#isForgotten) this.process.run(0, () => this.fail("ECONNRESET"));
+      else this.#keepAlive(hasResponded ? 0 : failureCount + 1);
     });
   }
 

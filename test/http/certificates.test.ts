@@ -45,7 +45,7 @@ beforeAll(async () => {
       keyFile: file("server.key", server.key),
       clientCertificateFile: "",
       clientKeyFile: "",
-      authoritiesFile: file("ca.crt", authority.certificate),
+      caFile: file("ca.crt", authority.certificate),
       requiresCertificate: true,
       revocationFile: file("crl", await authority.revoke(revoked)),
       commonNames: [],

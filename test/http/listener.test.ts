@@ -147,16 +147,16 @@ test("connections beyond the bound are closed as they come, until others have go
     const connection = new RawConnection(server.port);
     connection.send(GET);
     const text = await connection.until((received) => received.includes("etcdserver"));
-    return { connection, isAnswered: text.includes("etcdserver") };
+    return { connection, hasResponded: text.includes("etcdserver") };
   };
   const first = await answers();
   const second = await answers();
-  expect([first.isAnswered, second.isAnswered]).toEqual([true, true]);
-  expect((await answers()).isAnswered).toBe(false);
+  expect([first.hasResponded, second.hasResponded]).toEqual([true, true]);
+  expect((await answers()).hasResponded).toBe(false);
   expect(refused).toBe(1);
   first.connection.socket.destroy();
-  let isAnswered = false;
-  while (!isAnswered) isAnswered = (await answers()).isAnswered;
+  let hasResponded = false;
+  while (!hasResponded) hasResponded = (await answers()).hasResponded;
   await server.stop();
 });
 

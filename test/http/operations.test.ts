@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { gunzipSync } from "node:zlib";
-import { OperationsFigures, OperationsServer, type ServerStatus } from "../../src/http/mod.ts";
+import { OperationsMetrics, OperationsServer, type ServerStatus } from "../../src/http/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import { systemClock, systemNetwork } from "../../src/io/system/mod.ts";
 import { ask, startDoors, tcpUrl, type TestServer } from "./support.ts";
@@ -14,7 +14,7 @@ let isInQuarantine = false;
 let isDiskFull = false;
 let readProblem: Error | undefined;
 let quorumProblem: Error | undefined;
-const figures = new OperationsFigures();
+const figures = new OperationsMetrics();
 
 const status: ServerStatus = {
   alarms: () => alarms,
@@ -184,7 +184,7 @@ test("looks at health and metrics are counted", async () => {
 test("metrics and health have ports of their own, on which nothing else is served", async () => {
   const monitoring = await OperationsServer.open({ network: systemNetwork, urls: [tcpUrl(0)] });
   const metrics = () => Promise.resolve(new TextEncoder().encode("keelson_test 1\n"));
-  monitoring.start({ status, figures: new OperationsFigures(), log: silentLogger, metrics, clock: systemClock });
+  monitoring.start({ status, figures: new OperationsMetrics(), log: silentLogger, metrics, clock: systemClock });
   const url = `http://${monitoring.addresses[0]}`;
   expect((await ask(url, "/metrics")).body).toBe("keelson_test 1\n");
   expect((await ask(url, "/health")).body).toBe('{"health":"true","reason":""}');

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { Budget } from "../../src/transport/admission/budget.ts";
 import { type ConsoleSetting, serviceDescriptors, services, withoutChanges } from "../../src/api/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
-import { ClientServer, type ClientServerOptions, type ListenUrl, OperationsFigures } from "../../src/http/mod.ts";
+import { ClientServer, type ClientServerOptions, type ListenUrl, OperationsMetrics } from "../../src/http/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { callUnary, type UnaryMethod } from "../../src/transport/rpc/call/local.ts";
@@ -57,7 +57,7 @@ export async function startDoors(
     ownHosts: [],
     log: silentLogger,
     metrics: () => Promise.resolve(new TextEncoder().encode("keelson_test 1\n")),
-    figures: new OperationsFigures(),
+    figures: new OperationsMetrics(),
     debug: { vars: () => ({ cmdline: ["keelson"], limit: 3 }), hasProfiles: true, log: silentLogger },
     status: {
       alarms: () => [],

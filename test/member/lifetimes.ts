@@ -312,11 +312,11 @@ async function live(
 
 /** After a failure nothing more may be acknowledged, whatever time passes. Throws the failure. */
 async function giveUp(server: TestMember, calls: Promise<unknown>, clock: SimulatedClock): Promise<never> {
-  let isAnswered = false;
+  let hasResponded = false;
   const late = server.startCall(KV.method.put, { key: keyOf(0) }).response;
-  for (const promise of [calls, late]) promise.then(() => isAnswered = true, () => isAnswered = true);
+  for (const promise of [calls, late]) promise.then(() => hasResponded = true, () => hasResponded = true);
   for (let turns = 0; turns < 20; turns++) await new Promise<void>((resolve) => clock.defer(resolve));
-  require(!isAnswered, () => "a call was answered after the member had given up");
+  require(!hasResponded, () => "a call was answered after the member had given up");
   require(server.fatal.length === 1, () => `the member gave up ${server.fatal.length} times`);
   throw server.fatal[0];
 }

@@ -234,7 +234,7 @@ function healthOf(seen: readonly Seen[], alarms: ClusterHealth["alarms"]): Clust
 }
 
 /** Zero in a field means that it was not measured, as by a member of an earlier release. */
-function measurementsOf(state: MemberState, askedMs: number, answeredMs: number): Measurements {
+function measurementsOf(state: MemberState, askedMs: number, respondedMs: number): Measurements {
   const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup, autopilot } = state;
   return {
     autopilotRefusal: autopilot?.refusal || undefined,
@@ -242,7 +242,7 @@ function measurementsOf(state: MemberState, askedMs: number, answeredMs: number)
     backup: backup && { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n },
     fsyncP99Ms: syncP99Ms || undefined,
     peerRoundTrips: peerLatencies.map(({ memberId, p99Ms }) => ({ id: memberId, p99Ms })),
-    clockOffsetMs: nowMs === 0n ? undefined : clockOffsetOf(Number(nowMs), 1, askedMs, answeredMs),
-    certificateRemainingMs: certificateEndMs === 0n ? undefined : Number(certificateEndMs) - answeredMs,
+    clockOffsetMs: nowMs === 0n ? undefined : clockOffsetOf(Number(nowMs), 1, askedMs, respondedMs),
+    certificateRemainingMs: certificateEndMs === 0n ? undefined : Number(certificateEndMs) - respondedMs,
   };
 }

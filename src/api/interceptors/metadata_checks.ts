@@ -3,7 +3,7 @@ import type { Call, Method, StreamCall, UnaryCall } from "../../transport/rpc/ca
 import { ANYBODY, type Caller, type Member } from "../../member/mod.ts";
 import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
-import type { ApiFigures, VersionCounts } from "../figures.ts";
+import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenStreams } from "./open_streams.ts";
 import { decode } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
@@ -27,7 +27,7 @@ const QUARANTINE_METHODS: ReadonlySet<string> = new Set([
  * The same methods as the transports call them. Calls that etcd refuses for what this member is, or for their metadata, are refused
  * in its order, before the request is looked at; the others are told who asks.
  */
-export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, figures: ApiFigures): Method[] {
+export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, figures: ApiMetrics): Method[] {
   const streams = new Streams(member);
   return methods.map((method): Method => {
     // One case per shape of a call: their handlers differ in type.
@@ -120,7 +120,7 @@ function checkLearnerUnary(path: string, request: Uint8Array): void {
   throw ApiError.LEARNER_UNSUPPORTED;
 }
 
-function checkStream(call: StreamCall, member: Member, streams: Streams, figures: ApiFigures): void {
+function checkStream(call: StreamCall, member: Member, streams: Streams, figures: ApiMetrics): void {
   checkQuarantine(call, member);
   if (member.isLearner && call.path !== LEARNER_STREAM && !call.path.startsWith(INSPECT)) {
     throw ApiError.LEARNER_UNSUPPORTED;

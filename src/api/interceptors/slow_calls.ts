@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import {
@@ -38,7 +38,7 @@ export function withSlowCallWarning(methods: readonly Method[], options: SlowCal
 type Phases = readonly (readonly [name: string, ms: number])[];
 
 /** When a large response was ready to be sent, and where the time had gone until then. */
-interface ReadyAnswer {
+interface ReadyResponse {
   readonly atMs: number;
   readonly phases: ReturnType<SlowCallOptions["phases"]>;
 }
@@ -93,7 +93,7 @@ class TimedCall extends ForwardedUnaryCall {
     if (!isClosed) this.#answered(code, 0);
   }
 
-  #answered(code: Code, responseSize: number, ready?: ReadyAnswer): void {
+  #answered(code: Code, responseSize: number, ready?: ReadyResponse): void {
     const { clock, warningMs, slowCalls } = this.#options;
     const head = this.#head;
     const nowMs = clock.monotonicMs();
@@ -113,7 +113,7 @@ class TimedCall extends ForwardedUnaryCall {
   }
 
   /** A small response is handed to its connection at once. */
-  #phases(nowMs: number, ready: ReadyAnswer | undefined): Phases {
+  #phases(nowMs: number, ready: ReadyResponse | undefined): Phases {
     if (ready !== undefined) {
       return Object.entries({ ...ready.phases ?? { apply: ready.atMs - this.#startMs }, sending: nowMs - ready.atMs });
     }

@@ -71,9 +71,9 @@ function memberPromote(member: Member, call: UnaryCall, bytes: Uint8Array): void
 
 function memberList(member: Member, call: UnaryCall, bytes: Uint8Array): void {
   const { linearizable } = decodeMessage(MemberListRequestSchema, bytes);
-  if (!linearizable) return answerMembers(member, call, member.members);
+  if (!linearizable) return serveMembers(member, call, member.members);
   member.linearizableRead((error) => {
-    if (error === undefined) answerMembers(member, call, member.members);
+    if (error === undefined) serveMembers(member, call, member.members);
     else fail(call, fromMember(error));
   });
 }
@@ -82,12 +82,12 @@ function memberList(member: Member, call: UnaryCall, bytes: Uint8Array): void {
 function answering(member: Member, call: UnaryCall): ReconfigurationSettle {
   return (members, error) => {
     if (error !== undefined) fail(call, fromReconfiguration(error));
-    else answerMembers(member, call, members!);
+    else serveMembers(member, call, members!);
   };
 }
 
 /** The responses of this service but one are the same message. */
-function answerMembers(member: Member, call: UnaryCall, members: readonly ClusterMember[]): void {
+function serveMembers(member: Member, call: UnaryCall, members: readonly ClusterMember[]): void {
   const writer = beginResponse(member);
   writeMembers(writer, 2, members);
   call.reply(writer.view());

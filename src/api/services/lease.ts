@@ -29,7 +29,7 @@ import {
 } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { fromApply, fromMember, fromRead } from "../errors.ts";
-import type { ApiFigures } from "../figures.ts";
+import type { ApiMetrics } from "../api_metrics.ts";
 import { replyWithHeader } from "../header.ts";
 import { propose, refuseForSpace } from "./kv.ts";
 import { fromRefusal } from "./namespaces.ts";
@@ -41,7 +41,7 @@ export const LEASE_RENEWALS_MAX = 1024;
 
 const SERVICE = "/etcdserverpb.Lease/";
 
-export function leaseService(facade: StateFacade, figures: ApiFigures): ServiceMethod[] {
+export function leaseService(facade: StateFacade, figures: ApiMetrics): ServiceMethod[] {
   return [
     {
       kind: "unary",
@@ -99,11 +99,11 @@ function timeToLive(facade: StateFacade, caller: Caller, call: UnaryCall, bytes:
   const { ID, keys } = decodeMessage(LeaseTimeToLiveRequestSchema, bytes);
   facade.leases.findStatus(ID, (status, error) => {
     if (error !== undefined) fail(call, fromMember(error));
-    else answerTimeToLive(facade, caller, call, ID, keys, status);
+    else serveTimeToLive(facade, caller, call, ID, keys, status);
   });
 }
 
-function answerTimeToLive(
+function serveTimeToLive(
   facade: StateFacade,
   caller: Caller,
   call: UnaryCall,
@@ -120,8 +120,8 @@ function answerTimeToLive(
     return replyWithHeader(call, facade, 0, [writer.finish()]);
   }
   const nextKeys = facade.leases.keys(caller, id);
-  const again = (room: Reservation): void => answerTimeToLive(facade, caller, call, id, wantsKeys, status, room);
-  answerInSteps(facade, call, writer, { granted, again }, () => {
+  const again = (room: Reservation): void => serveTimeToLive(facade, caller, call, id, wantsKeys, status, room);
+  respondInSteps(facade, call, writer, { granted, again }, () => {
     const keys = nextKeys(LEASE_KEYS_PER_STEP);
     if (typeof keys === "string") return fromApply(keys);
     for (const key of keys) writer.messageField(5, key);
@@ -137,18 +137,18 @@ function leases(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uin
 function list(facade: StateFacade, caller: Caller, call: UnaryCall, granted: Reservation | undefined): void {
   const again = (room: Reservation): void => list(facade, caller, call, room);
   facade.leases.list(caller, (listing, error) => {
-    if (listing !== undefined) return answerLeases(facade, call, listing, { granted, again });
+    if (listing !== undefined) return serveLeases(facade, call, listing, { granted, again });
     granted?.end();
     fail(call, fromApply(error!));
   });
 }
 
-function answerLeases(facade: StateFacade, call: UnaryCall, listing: LeaseListing, attempt: Attempt): void {
+function serveLeases(facade: StateFacade, call: UnaryCall, listing: LeaseListing, attempt: Attempt): void {
   const writer = new WireWriter();
   const lease = new WireWriter(16);
   let isListed = false;
   let written = 0;
-  answerInSteps(facade, call, writer, attempt, () => {
+  respondInSteps(facade, call, writer, attempt, () => {
     isListed ||= listing.step(JOB_STEP_BUDGET);
     if (!isListed) return true;
     const end = Math.min(listing.count, written + LEASES_PER_STEP);
@@ -171,7 +171,7 @@ interface Attempt {
  * Responds with a list that may be long: `write` adds a portion to `writer` and returns whether there is more, or why there is no
  * response. What has been written counts as it grows.
  */
-function answerInSteps(
+function respondInSteps(
   facade: StateFacade,
   call: UnaryCall,
   writer: WireWriter,
@@ -205,7 +205,7 @@ function answerInSteps(
  * a revision at which the lease was already revoked. Requests are not read while too many of them wait for a response, or
  * while the client does not read the responses it has.
  */
-function keepAlive(facade: StateFacade, caller: Caller, figures: ApiFigures, call: StreamCall): void {
+function keepAlive(facade: StateFacade, caller: Caller, figures: ApiMetrics, call: StreamCall): void {
   let waiting = 0;
   let isBlocked = false;
   let isPaused = false;

@@ -173,8 +173,8 @@ function downgrade(member: Member, call: UnaryCall, bytes: Uint8Array): void {
 
 function alarm(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint8Array): void {
   const request = decodeMessage(AlarmRequestSchema, bytes);
-  const isQuestion = request.action === AlarmRequest_AlarmAction.GET;
-  const denied = isQuestion ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
+  const isRequest = request.action === AlarmRequest_AlarmAction.GET;
+  const denied = isRequest ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
   if (denied !== undefined) return fail(call, fromApply(denied));
   propose(facade, caller, call, RaftOperation.ALARM, toBinary(AlarmRequestSchema, request));
 }

@@ -90,12 +90,12 @@ class Registry {
   answer({ messageRequest }: ServerReflectionRequest, sent: Set<DescFile>): Answer {
     switch (messageRequest.case) {
       case "fileByFilename":
-        return this.#fileAnswer(this.#files.get(messageRequest.value), sent);
+        return this.#fileResponse(this.#files.get(messageRequest.value), sent);
       case "fileContainingSymbol":
-        return this.#fileAnswer(this.#symbols.get(messageRequest.value), sent);
+        return this.#fileResponse(this.#symbols.get(messageRequest.value), sent);
       case "fileContainingExtension": {
         const { containingType, extensionNumber } = messageRequest.value;
-        return this.#fileAnswer(this.#extensions.get(containingType)?.get(extensionNumber), sent);
+        return this.#fileResponse(this.#extensions.get(containingType)?.get(extensionNumber), sent);
       }
       case "allExtensionNumbersOfType": {
         const baseTypeName = messageRequest.value;
@@ -119,7 +119,7 @@ class Registry {
     return bytes;
   }
 
-  #fileAnswer(file: DescFile | undefined, sent: Set<DescFile>): Answer {
+  #fileResponse(file: DescFile | undefined, sent: Set<DescFile>): Answer {
     if (file === undefined) return notFound();
     const fileDescriptorProto: Uint8Array[] = [];
     const add = (each: DescFile, isAsked: boolean) => {

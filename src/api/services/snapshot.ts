@@ -9,8 +9,8 @@
  */
 
 import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";
-import { formatDuration } from "../../base/duration.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatDuration } from "../../base/text/duration.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { WireWriter } from "../../base/varint.ts";
 import { SnapshotRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";

@@ -15,7 +15,7 @@ import {
   type WatchStream,
 } from "../../member/mod.ts";
 import { denialText, fromApply } from "../errors.ts";
-import type { ApiFigures } from "../figures.ts";
+import type { ApiMetrics } from "../api_metrics.ts";
 import { decodeStreamed } from "../request.ts";
 import { fromRefusal } from "./namespaces.ts";
 import type { ServiceMethod } from "../service.ts";
@@ -42,7 +42,7 @@ export interface WatchOptions {
   /** `--watch-progress-notify-interval` in milliseconds. */
   readonly watchProgressIntervalMs: number;
   readonly clock: Clock;
-  readonly figures: ApiFigures;
+  readonly figures: ApiMetrics;
 }
 
 export function watchService(facade: StateFacade, options: WatchOptions): ServiceMethod[] {

@@ -9,7 +9,7 @@
  */
 
 import { hex } from "../../base/bytes.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
@@ -57,7 +57,7 @@ export interface ArchiverOptions extends ArchiveParts, ObserverParts {
 }
 
 /** What operators see. Times are in milliseconds since 1970; 0 means never. */
-export interface ArchiverFigures {
+export interface ArchiverMetrics {
   /** Whether this archiver does the work. */
   readonly isOnDuty: boolean;
   /** The ID of the timeline that it writes; empty if there is none. */
@@ -113,7 +113,7 @@ export class Archiver {
     this.#standby = this.#newStandby();
   }
 
-  get figures(): ArchiverFigures {
+  get figures(): ArchiverMetrics {
     const end = this.#isOnDuty ? (this.#writer ?? this.#previous)?.end : undefined;
     const run = this.#observer.last?.run;
     return {

@@ -4,7 +4,7 @@
  * short, all links are released: the backup then has a gap, and the member is unharmed.
  */
 
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { retentionReserve } from "../../storage/free_space.ts";

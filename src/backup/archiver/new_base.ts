@@ -1,6 +1,6 @@
 /** Copies the member's database to a local file, ties it to its place in the WAL, and uploads it. */
 
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
 import type { Manifest, Origin } from "../format.ts";

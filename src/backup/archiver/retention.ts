@@ -1,6 +1,6 @@
 /** Removes what no moment since a cutoff needs: the beginning of the live timeline, and timelines that have ended. */
 
-import { timeText } from "../../base/time_text.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import type { StoredObject } from "../../io/objects.ts";
 import type { Archive } from "../archive.ts";
 import { readTimeline } from "../history.ts";

@@ -1,7 +1,7 @@
 /** Runs an archiver until it is stopped, whatever fails meanwhile. */
 
 import type { Archiver } from "../../backup/mod.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAST_ROUND_MS, BACKUP_POLL_MS, BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX } from "../../base/limits.ts";
 import type { Logger } from "../../io/log.ts";
 

@@ -10,7 +10,7 @@ import {
   summarizeTimelines,
   type TimelineSummary,
 } from "../../backup/mod.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { asCommandError, historiesIn, openArchive } from "./clusters.ts";
 

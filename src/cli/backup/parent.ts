@@ -1,13 +1,13 @@
 /** The member that has started this archiver. */
 
 import process from "node:process";
-import type { ArchiverFigures, BackupSource } from "../../backup/mod.ts";
+import type { ArchiverMetrics, BackupSource } from "../../backup/mod.ts";
 import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
-import { type MemberAnswer, receive, send, type ToArchiver } from "../../server/backup/mod.ts";
+import { type MemberResponse, receive, send, type ToArchiver } from "../../server/backup/mod.ts";
 
 export class ParentMember implements BackupSource {
   readonly log: Logger;
-  readonly #waiting = new Map<number, PromiseWithResolvers<MemberAnswer | undefined>>();
+  readonly #waiting = new Map<number, PromiseWithResolvers<MemberResponse | undefined>>();
   #lastId = 0;
 
   /** `onStop` is called when the member asks for the end. When it is gone, this process ends. */
@@ -34,13 +34,13 @@ export class ParentMember implements BackupSource {
     await this.#ask((id) => send(process.stdout, { kind: "database", id, path }));
   }
 
-  tell(figures: ArchiverFigures, failureCount: number): void {
+  tell(figures: ArchiverMetrics, failureCount: number): void {
     send(process.stdout, { kind: "figures", figures, failureCount });
   }
 
-  #ask(question: (id: number) => void): Promise<MemberAnswer | undefined> {
+  #ask(question: (id: number) => void): Promise<MemberResponse | undefined> {
     const id = ++this.#lastId;
-    const waiting = Promise.withResolvers<MemberAnswer | undefined>();
+    const waiting = Promise.withResolvers<MemberResponse | undefined>();
     this.#waiting.set(id, waiting);
     question(id);
     return waiting.promise;

@@ -3,7 +3,7 @@
  * with the object that failed, so that a restore does not lose what it has loaded.
  */
 
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../../io/objects.ts";
 import { CommandError, type Console } from "../../terminal/command_line/mod.ts";
 import { pause } from "./keeper.ts";

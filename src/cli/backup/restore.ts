@@ -11,8 +11,8 @@ import {
   stateAt,
   type Target,
 } from "../../backup/mod.ts";
-import { formatDuration } from "../../base/duration.ts";
-import { timeText } from "../../base/time_text.ts";
+import { formatDuration } from "../../base/text/duration.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";

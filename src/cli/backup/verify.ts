@@ -1,7 +1,7 @@
 /** `backup verify`: restores everything, and compares it with itself. */
 
 import { type Finding, verifyHistory } from "../../backup/mod.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { asCommandError, loadParts, selectedHistories } from "./clusters.ts";

@@ -1,7 +1,7 @@
 /** Keys, leases, members, namespaces, users and roles, as a member knows them. */
 
 import { utf8 } from "../../base/bytes.ts";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { type Caller, EtcdError, prefixEnd } from "../../client/mod.ts";
 import { Auth, Cluster, KV, Lease, Namespaces } from "../../client/messages/mod.ts";
 import { CommandError, type Console } from "../../terminal/command_line/mod.ts";

@@ -1,6 +1,6 @@
 /** `auth`, `user` and `role`. */
 
-import { hasRawBytes, rawBytes, rawText } from "../../base/raw_text.ts";
+import { hasRawBytes, rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { EtcdError, prefixEnd } from "../../client/mod.ts";
 import { Auth, type HeaderResponse, type Init, type Method } from "../../client/messages/mod.ts";
 import { type Console, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";

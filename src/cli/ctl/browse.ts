@@ -1,9 +1,9 @@
 /** `ls` and `history`. */
 
 import { concatBytes, latin1 } from "../../base/bytes.ts";
-import { keyText } from "../../base/key_text.ts";
-import { rawBytes } from "../../base/raw_text.ts";
-import { formatSize } from "../../base/size.ts";
+import { keyText } from "../../base/text/key_text.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { type Change, Inspect, type Item, KV } from "../../client/messages/mod.ts";
 import { Entry, EtcdError } from "../../client/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";

@@ -1,6 +1,6 @@
 /** `defrag` of members that run. */
 
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { endpointsOf } from "./endpoints.ts";

@@ -1,6 +1,6 @@
 /** `endpoint`, and what else asks members one by one. */
 
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Init, KV, Maintenance, type Method } from "../../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";

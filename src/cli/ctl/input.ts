@@ -1,5 +1,5 @@
 import { concatBytes } from "../../base/bytes.ts";
-import { rawText } from "../../base/raw_text.ts";
+import { rawText } from "../../base/text/raw_text.ts";
 
 export async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];

@@ -1,6 +1,6 @@
 /** `get`, `put`, `del` and `compaction`; the requests of the first three serve `txn`, too. */
 
-import { rawBytes } from "../../base/raw_text.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
 import { prefixRange } from "../../client/mod.ts";
 import {
   type DeleteRangeRequest,

@@ -1,6 +1,6 @@
 /** `lease`. */
 
-import { parseDuration } from "../../base/duration.ts";
+import { parseDuration } from "../../base/text/duration.ts";
 import { renew } from "../../client/mod.ts";
 import { Lease } from "../../client/messages/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";

@@ -41,7 +41,7 @@ export class Measured {
 export async function runLoad(
   { clientCount, rate, requestCount = Infinity, durationMs = Infinity, signal }: LoadPlan,
   request: (client: number) => Promise<unknown>,
-  onAnswer: (measured: Measured) => void,
+  onResponse: (measured: Measured) => void,
 ): Promise<Measured> {
   const measured = new Measured();
   const untilMs = performance.now() + durationMs;
@@ -63,7 +63,7 @@ export async function runLoad(
         if (!(error instanceof EtcdError)) throw error;
         measured.errors.set(error.message, (measured.errors.get(error.message) ?? 0) + 1);
       }
-      onAnswer(measured);
+      onResponse(measured);
     }
   };
   await Promise.all(Array.from({ length: clientCount }, (_, client) => runClient(client)));

@@ -1,6 +1,6 @@
 /** `lock` and `elect`. */
 
-import { rawBytes, rawText } from "../../base/raw_text.ts";
+import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { Candidacy, EtcdError, grant, observeLeader } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";

@@ -1,7 +1,7 @@
 /** `make-mirror`: the keys of one cluster in another, first as they are, then every change in its order. */
 
 import { concatBytes } from "../../base/bytes.ts";
-import { rawBytes } from "../../base/raw_text.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
 import { type Caller, EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
 import { type Init, type KeyValue, KV, type RequestOp } from "../../client/messages/mod.ts";
 import {

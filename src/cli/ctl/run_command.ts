@@ -3,7 +3,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { hasRawBytes } from "../../base/raw_text.ts";
+import { hasRawBytes } from "../../base/text/raw_text.ts";
 
 /** Milliseconds between SIGTERM and SIGKILL. Short, since the next holder of a lock may already be at work. */
 const STOP_GRACE_MS = 2000;

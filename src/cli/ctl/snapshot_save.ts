@@ -1,7 +1,7 @@
 /** `snapshot save`: the database of a member, as it is now, into a file of this machine. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatDuration } from "../../base/text/duration.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { EtcdError } from "../../client/mod.ts";

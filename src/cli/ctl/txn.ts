@@ -1,6 +1,6 @@
 /** `txn`: conditions and requests, line by line from standard input. */
 
-import { rawBytes } from "../../base/raw_text.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
 import { type Compare, type Init, KV, type RequestOp } from "../../client/messages/mod.ts";
 import {
   type Command,

@@ -1,6 +1,6 @@
 /** `watch`, with commands to run for each event, and several watches from one terminal. */
 
-import { rawBytes } from "../../base/raw_text.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
 import { prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Init, WatchCreateRequest, WatchResponse } from "../../client/messages/mod.ts";
 import {

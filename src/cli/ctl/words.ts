@@ -1,6 +1,6 @@
 /** Lines as `txn` and `watch -i` read them: words, some of them quoted. */
 
-import { rawBytes, rawText } from "../../base/raw_text.ts";
+import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 
 /** As in Go, only ASCII spaces separate words. */
 const WORDS = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;

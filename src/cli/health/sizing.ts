@@ -2,7 +2,7 @@
 
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { MEMORY_WARNING_RATIO, QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import type { Finding } from "../overview/mod.ts";
 

@@ -34,7 +34,7 @@ export function reportJson(survey: Survey): string {
         isLearner: member.isLearner,
         ...answer === undefined ? {} : {
           version: answer.status.version,
-          answerMs: answer.tookMs,
+          responseMs: answer.tookMs,
           revision: Number(answer.status.header!.revision),
           raftAppliedIndex: Number(answer.status.raftAppliedIndex),
           dataBytes: Number(answer.status.dbSizeInUse),

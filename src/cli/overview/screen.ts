@@ -1,7 +1,7 @@
 /** A cluster on one screen of 80 columns. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatDuration } from "../../base/text/duration.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { type Finding, findingsOf, summaryOf } from "./findings.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
 

@@ -5,7 +5,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { utf8 } from "../../base/bytes.ts";
 import { STATUS_INTERVAL_MS } from "../limits.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
 import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";

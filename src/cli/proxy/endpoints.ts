@@ -6,7 +6,7 @@ import { isWildcardHost } from "../../base/addresses.ts";
 import type { Logger } from "../../io/log.ts";
 import type { ChainRequest, TlsClient } from "../../io/net.ts";
 import { systemNetwork } from "../../io/system/mod.ts";
-import { systemAuthorities, TrustAnchors } from "../../transport/tls/mod.ts";
+import { systemCas, TrustAnchors } from "../../transport/tls/mod.ts";
 import type { FlagValues } from "../../terminal/command_line/mod.ts";
 import { discover, type Location, locationUrl } from "../../config/discovery/mod.ts";
 import type { Address } from "./listen_address.ts";
@@ -19,28 +19,28 @@ export interface EndpointQuery {
   readonly suffix: string;
   readonly acceptsInsecure: boolean;
   /** CA bundle that verifies the members; empty: this machine's CAs. */
-  readonly authoritiesFile: string;
+  readonly caFile: string;
 }
 
-export function endpointQuery(flags: FlagValues, authoritiesFlag: string): EndpointQuery {
+export function endpointQuery(flags: FlagValues, caFlag: string): EndpointQuery {
   return {
     domain: flags.string("discovery-srv"),
     suffix: flags.string("discovery-srv-name"),
     acceptsInsecure: flags.boolean("insecure-discovery"),
-    authoritiesFile: flags.string(authoritiesFlag),
+    caFile: flags.string(caFlag),
   };
 }
 
 /** Empty without a domain, or if DNS names no usable endpoint. Rejects with an Error for the operator. */
 export async function discoverMembers(query: EndpointQuery, log: Logger): Promise<readonly Location[]> {
-  const { domain, suffix, acceptsInsecure, authoritiesFile } = query;
+  const { domain, suffix, acceptsInsecure, caFile } = query;
   if (domain === "") return [];
   const found = await discover({ service: "etcd-client", domain, suffix });
   const fields = (locations: readonly Location[]) => ({ "srv-server": domain, endpoints: locations.map(locationUrl) });
   log.info("discovered cluster from SRV", fields(found));
   if (acceptsInsecure) return found;
   log.info("validating discovered SRV endpoints", fields(found));
-  const tls = tlsFor(domain, authoritiesFile);
+  const tls = tlsFor(domain, caFile);
   const problems = await Promise.all(found.map((location) => problemOf(location, tls)));
   const valid = found.filter((_, i) => problems[i] === undefined);
   if (valid.length === found.length) log.info("using validated discovered SRV endpoints", fields(valid));
@@ -52,8 +52,8 @@ export async function discoverMembers(query: EndpointQuery, log: Logger): Promis
 }
 
 /** The owner of the domain's DNS could name any host: its certificate must be for the domain itself. */
-function tlsFor(domain: string, authoritiesFile: string): TlsClient {
-  const authorities = authoritiesFile === "" ? systemAuthorities().join("\n") : readFileSync(authoritiesFile, "utf8");
+function tlsFor(domain: string, caFile: string): TlsClient {
+  const authorities = caFile === "" ? systemCas().join("\n") : readFileSync(caFile, "utf8");
   const anchors = new TrustAnchors(authorities);
   const verify = (request: ChainRequest): void => anchors.verify(request, Date.now());
   const settings = { authorities, verify, versionMin: "1.2", versionMax: "1.3" } as const;

@@ -6,7 +6,7 @@ import { utf8 } from "../../base/bytes.ts";
 import { serviceDescriptors } from "../../api/mod.ts";
 import { Client, type Transport } from "../../client/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
-import { ClientServer, ListenError, type ListenUrl, OperationsFigures, OwnCentral } from "../../http/mod.ts";
+import { ClientServer, ListenError, type ListenUrl, OperationsMetrics, OwnCentral } from "../../http/mod.ts";
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { GrpcProxy, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
 import type { Security } from "../../transport/tls/mod.ts";
@@ -90,7 +90,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     clock: systemClock,
     status: PROXY_STATUS,
     metrics: () => Promise.resolve(new Uint8Array(0)),
-    figures: new OperationsFigures(),
+    figures: new OperationsMetrics(),
   };
   const debug = flags.boolean("enable-pprof") ? { log, hasProfiles: true, vars: processVars } : undefined;
   const shared = {

@@ -12,7 +12,7 @@ const NOTHING: SecurityOptions = {
   keyFile: "",
   clientCertificateFile: "",
   clientKeyFile: "",
-  authoritiesFile: "",
+  caFile: "",
   requiresCertificate: false,
   revocationFile: "",
   commonNames: [],
@@ -31,8 +31,8 @@ export async function clientSecurity(
   log: ProcessLogger,
 ): Promise<Security | undefined> {
   let files = { certificateFile: flags.string("cert-file"), keyFile: flags.string("key-file") };
-  const authoritiesFile = flags.string("trusted-ca-file");
-  if (files.certificateFile === "" && files.keyFile === "" && authoritiesFile === "") {
+  const caFile = flags.string("trusted-ca-file");
+  if (files.certificateFile === "" && files.keyFile === "" && caFile === "") {
     if (!flags.boolean("auto-tls")) return undefined;
     const directory = resolve(flags.string("data-dir"), "fixtures", "proxy");
     files = await ownCertificate(directory, hosts, Number(flags.integer("self-signed-cert-validity")), log);
@@ -46,7 +46,7 @@ export async function clientSecurity(
     {
       ...NOTHING,
       ...files,
-      authoritiesFile,
+      caFile,
       revocationFile: flags.string("client-crl-file"),
       versionMin: flags.string("tls-min-version") === "TLS1.3" || ciphers === "" ? "1.3" : "1.2",
       versionMax: flags.string("tls-max-version") === "TLS1.2" ? "1.2" : "1.3",
@@ -68,8 +68,8 @@ export interface MemberSecurity {
 /** Throws an Error for the operator. */
 export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSecurity {
   const skipsVerification = flags.boolean("insecure-skip-tls-verify");
-  const [certificateFile, keyFile, authoritiesFile] = ["cert", "key", "cacert"].map((name) => flags.string(name));
-  const files = { certificateFile, keyFile, authoritiesFile };
+  const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => flags.string(name));
+  const files = { certificateFile, keyFile, caFile };
   const security = new Security({ ...NOTHING, ...files, isSelfSigned: skipsVerification }, log, "peer");
   if (skipsVerification) {
     log.warn(
@@ -97,6 +97,6 @@ export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSec
       verify: (certificates, host) =>
         client.settings().verify!({ certificates, host, usage: "server", isTrustedByRuntime: false }),
     },
-    isAsked: skipsVerification || certificateFile !== "" || authoritiesFile !== "",
+    isAsked: skipsVerification || certificateFile !== "" || caFile !== "",
   };
 }

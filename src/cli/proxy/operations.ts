@@ -5,9 +5,9 @@ import { ETCD_VERSION } from "../../base/version.ts";
 import { type Client, EtcdError } from "../../client/mod.ts";
 import { KV, Watch } from "../../client/messages/mod.ts";
 import {
-  answerHealth,
   methodNotAllowed,
   type Page,
+  serveHealth,
   type ServerStatus,
   textError,
   textResponse,
@@ -57,8 +57,8 @@ export interface OperationsOptions {
 export function operationsPages({ proxy, client, upstream, tls, log }: OperationsOptions): Record<string, Page> {
   const ask = urlAsker({ network: systemNetwork, clock: systemClock, tls });
   return {
-    "/health": (method) => answerHealth(method, () => clusterProblem(client), log),
-    "/proxy/health": (method) => answerHealth(method, () => proxyProblem(proxy.methods), log),
+    "/health": (method) => serveHealth(method, () => clusterProblem(client), log),
+    "/proxy/health": (method) => serveHealth(method, () => proxyProblem(proxy.methods), log),
     "/proxy/metrics": (method) => pageOf(method, () => Promise.resolve(metricsText(metricsOf(proxy)))),
     "/metrics": (method) =>
       pageOf(method, async () => {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { completeLog, type End } from "../../backup/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
-import { timeText } from "../../base/time_text.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { HistoryFile, type OfflineState } from "../../member/mod.ts";

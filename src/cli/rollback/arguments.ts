@@ -1,7 +1,7 @@
 /** Reads the flags that the commands share, and writes command lines for the user to run next. */
 
 import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
-import { keyBytes, keyText, shellWord } from "../../base/key_text.ts";
+import { keyBytes, keyText, shellWord } from "../../base/text/key_text.ts";
 import type { LeasePolicy } from "../../client/rollback/mod.ts";
 import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";

@@ -1,6 +1,6 @@
 /** Turns failures into errors that say what to do next. */
 
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { RollbackError, type RollbackErrorKind } from "../../client/rollback/mod.ts";

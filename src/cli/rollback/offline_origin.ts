@@ -2,7 +2,7 @@
 
 import { caveatOf, stateAt, type Target } from "../../backup/mod.ts";
 import { successor } from "../../base/bytes.ts";
-import { timeText } from "../../base/time_text.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
 import { RangeResponse } from "../../client/messages/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";

@@ -1,7 +1,7 @@
 /** What `rollback` and `import` share: plan, check, ask, write, report. */
 
 import { utf8Text } from "../../base/bytes.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import {
   applyPlan,
   checkPlan,

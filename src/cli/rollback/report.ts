@@ -1,8 +1,8 @@
 /** The texts of a preview and of a result. */
 
 import { equalBytes } from "../../base/bytes.ts";
-import { keyText } from "../../base/key_text.ts";
-import { formatSize } from "../../base/size.ts";
+import { keyText } from "../../base/text/key_text.ts";
+import { formatSize } from "../../base/text/size.ts";
 import {
   type Change,
   type Conflict,

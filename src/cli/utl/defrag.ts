@@ -1,7 +1,7 @@
 /** `defrag --data-dir`: rewrites the database of a stopped member without its unused pages and compacted rows. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatDuration } from "../../base/text/duration.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { databasePath, replaceDatabase } from "./data_directory.ts";

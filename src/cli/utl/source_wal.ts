@@ -8,7 +8,7 @@
 
 import * as fs from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { timeText } from "../../base/time_text.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { DAMAGED_VALUE, type Disk, DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { MetaKey, type OfflineState, OldRequestError } from "../../member/mod.ts";

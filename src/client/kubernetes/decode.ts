@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { WireError, WireReader } from "../../base/varint.ts";
 import { KUBERNETES_TYPES } from "./table.ts";

@@ -1,6 +1,6 @@
 /** The revision of a time, from the times that Keelson members record. */
 
-import { timeText } from "../../base/time_text.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { EtcdError } from "../mod.ts";
 import { Inspect } from "../messages/mod.ts";
 import { RollbackError } from "./error.ts";

@@ -1,7 +1,7 @@
 /** What a preview says besides its counts, in the same words on the command line and in the console. */
 
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import type { LeasePolicy } from "./leases.ts";
 import type { Summary } from "./plan.ts";
 

@@ -1,9 +1,9 @@
 /** What would stop a plan halfway, and what looks like a mistake: found before the first write, without writing. */
 
 import { latin1 } from "../../base/bytes.ts";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { MAINTENANCE_QUOTA_RATIO, SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { Maintenance, Namespaces } from "../messages/mod.ts";
 import { EtcdError } from "../mod.ts";
 import type { Change } from "./difference.ts";

@@ -4,8 +4,8 @@
  */
 
 import { successor } from "../../base/bytes.ts";
-import { keyText } from "../../base/key_text.ts";
-import { formatSize } from "../../base/size.ts";
+import { keyText } from "../../base/text/key_text.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { type Init, KV, type RequestOp } from "../messages/mod.ts";
 import { EtcdError } from "../mod.ts";
 import { type Change, copyOf } from "./difference.ts";

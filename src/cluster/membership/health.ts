@@ -2,9 +2,9 @@
  * What the state of its members means for a cluster: in a sentence, and finding by finding with what to do. The console
  * shows these, and `keelson status` and `doctor` print them.
  */
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { quorumOf } from "./strict_check.ts";
 
@@ -84,7 +84,7 @@ export interface Summary {
 
 /** From here on a member is behind, and slow to respond. */
 const ENTRIES_BEHIND_MAX = 5000;
-const ANSWER_MS_MAX = 250;
+const RESPONSE_MS_MAX = 250;
 /** A tenth of the default election timeout. */
 const ROUND_TRIP_MS_MAX = 100;
 /** HTTP responses tell the time to the second. */
@@ -268,7 +268,7 @@ function memberFindings(member: MemberHealth, summary: Summary, newest: number, 
     });
   }
   if (behind > ENTRIES_BEHIND_MAX) warn(`is ${behind} entries behind`, "its disk or network may be too slow");
-  if (tookMs > ANSWER_MS_MAX) {
+  if (tookMs > RESPONSE_MS_MAX) {
     warn(`takes ${formatDuration(Math.round(tookMs))} to respond`, "check its CPU load and the network latency");
   }
   if (quotaSize > 0 && dataSize >= quotaSize * QUOTA_WARNING_RATIO) {

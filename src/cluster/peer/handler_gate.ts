@@ -1,5 +1,5 @@
 import type { Message } from "../raft/mod.ts";
-import type { Answer, Question, TransportHandler } from "./transport.ts";
+import type { PeerRequest, PeerResponse, TransportHandler } from "./transport.ts";
 
 /** Passes calls on to the member until it is closed, so that a stopped member hears nothing more. */
 export class HandlerGate implements TransportHandler {
@@ -32,7 +32,7 @@ export class HandlerGate implements TransportHandler {
     }
   }
 
-  answer(question: Question): Promise<Answer> {
+  answer(question: PeerRequest): Promise<PeerResponse> {
     if (!this.#isClosed) return this.#handler.answer(question);
     return Promise.resolve({ status: 503, contentType: "text/plain; charset=utf-8", body: new Uint8Array(0) });
   }

@@ -24,7 +24,7 @@
  * snapshot_intake and snapshot_pieces; question_call; reports; peer_transport.
  */
 export { PeerTransport, type PeerTransportParts } from "./peer_transport.ts";
-export { PeerFigures, PeerStatistics } from "./peer_statistics.ts";
-export { urlAsker } from "./question_call.ts";
+export { PeerMetrics, PeerStatistics } from "./peer_statistics.ts";
+export { urlAsker } from "./request_call.ts";
 export { ReportClient } from "./reports.ts";
-export type { Answer, AskUrl, Question, SnapshotView, Transport, TransportHandler } from "./transport.ts";
+export type { AskUrl, PeerRequest, PeerResponse, SnapshotView, Transport, TransportHandler } from "./transport.ts";

@@ -3,7 +3,7 @@ import { idText } from "../membership/mod.ts";
 import { type Message, MessageType } from "../raft/mod.ts";
 import type { PeerContext } from "./context.ts";
 import type { PeerUrl } from "./http/mod.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 import { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
@@ -18,7 +18,7 @@ import { UrlPicker } from "./url_picker.ts";
 export class Peer {
   readonly #context: PeerContext;
   readonly #id: bigint;
-  readonly #figures: PeerFigures;
+  readonly #figures: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly status: PeerStatus;
   readonly #messageWriter: StreamWriter;

@@ -6,7 +6,7 @@ import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 const PEER_FIGURES_MAX = 1024;
 
 /** Counters of one peer since this process started. */
-export class PeerFigures {
+export class PeerMetrics {
   /** Bytes of raft messages and of snapshots that arrived. */
   sentBytes = 0;
   receivedBytes = 0;
@@ -39,21 +39,21 @@ const SNAPSHOT_SECONDS = exponentialBounds(0.1, 2, 10);
 const ROUND_TRIP_SECONDS = exponentialBounds(0.0001, 2, 16);
 
 export class PeerStatistics {
-  readonly #figures = new Map<bigint, PeerFigures>();
+  readonly #figures = new Map<bigint, PeerMetrics>();
   /** Counters of all peers beyond the limit together. */
-  readonly #others = new PeerFigures();
+  readonly #others = new PeerMetrics();
 
   /** Returns the counters of a peer, and creates them if they are new. */
-  of(id: bigint): PeerFigures {
+  of(id: bigint): PeerMetrics {
     let figures = this.#figures.get(id);
     if (figures !== undefined) return figures;
     if (this.#figures.size >= PEER_FIGURES_MAX) return this.#others;
-    this.#figures.set(id, figures = new PeerFigures());
+    this.#figures.set(id, figures = new PeerMetrics());
     return figures;
   }
 
   /** All peers in the order in which they became known. Removed peers stay, because a counter must not go backwards. */
-  entries(): IterableIterator<[id: bigint, figures: PeerFigures]> {
+  entries(): IterableIterator<[id: bigint, figures: PeerMetrics]> {
     return this.#figures.entries();
   }
 }

@@ -1,19 +1,19 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../membership/mod.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 
 /** Whether a peer can be reached, since when, and what it says it is. */
 export class PeerStatus {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #id: bigint;
-  readonly #figures: PeerFigures;
+  readonly #figures: PeerMetrics;
   #sinceMs: number | undefined;
   #version: string | undefined;
   #streamCount = 0;
 
-  constructor(clock: Clock, log: Logger, id: bigint, figures: PeerFigures) {
+  constructor(clock: Clock, log: Logger, id: bigint, figures: PeerMetrics) {
     this.#clock = clock;
     this.#log = log;
     this.#id = id;

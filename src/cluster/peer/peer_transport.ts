@@ -13,12 +13,12 @@ import { HttpClient, HttpServer } from "./http/mod.ts";
 import { identityFields } from "./identity.ts";
 import { Peer } from "./peer.ts";
 import { PeerStatistics } from "./peer_statistics.ts";
-import { callQuestion } from "./question_call.ts";
+import { callRequest } from "./request_call.ts";
 import { Remotes } from "./remotes.ts";
 import { replyText } from "./reply.ts";
-import { answerReport, type ReportSource } from "./reports.ts";
+import { type ReportSource, serveReport } from "./reports.ts";
 import { Routes } from "./routes.ts";
-import type { Answer, Question, SnapshotView, Transport, TransportHandler } from "./transport.ts";
+import type { PeerRequest, PeerResponse, SnapshotView, Transport, TransportHandler } from "./transport.ts";
 
 /** Milliseconds that connections have for their last responses when the transport stops. */
 const PEER_STOP_MS = 300;
@@ -165,12 +165,12 @@ export class PeerTransport implements Transport {
     return peer === undefined ? Promise.resolve(false) : peer.sendSnapshot(message, view);
   }
 
-  ask(to: bigint, question: Question, timeoutMs: number): Promise<Answer | undefined> {
+  ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const peer = this.#peers.get(to);
     if (peer === undefined || this.#running === undefined) return Promise.resolve(undefined);
     const { fields } = this.#running.context;
     const { clock } = this.#parts;
-    return callQuestion({ client: this.#client, clock, urls: peer.urls, question, fields, timeoutMs });
+    return callRequest({ client: this.#client, clock, urls: peer.urls, question, fields, timeoutMs });
   }
 
   activeSinceMs(id: bigint): number | undefined {
@@ -182,7 +182,7 @@ export class PeerTransport implements Transport {
   }
 
   #handle(exchange: HttpExchange): void {
-    if (this.#reports !== undefined && answerReport(exchange, this.#reports)) return;
+    if (this.#reports !== undefined && serveReport(exchange, this.#reports)) return;
     const running = this.#running;
     if (running === undefined) replyText(exchange, 503, "the member is not running");
     else running.routes.handle(exchange);

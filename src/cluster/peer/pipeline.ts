@@ -1,7 +1,7 @@
 import type { Message } from "../raft/mod.ts";
 import { writeMessage } from "./codec/mod.ts";
 import { emptyWriter, type PeerContext } from "./context.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import { post } from "./post.ts";
 import type { UrlPicker } from "./url_picker.ts";
@@ -19,7 +19,7 @@ export class Pipeline {
   readonly #context: PeerContext;
   readonly #peerId: bigint;
   readonly #status: PeerStatus;
-  readonly #figures: PeerFigures;
+  readonly #figures: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly #queue: Message[] = [];
   #postCount = 0;
@@ -29,7 +29,7 @@ export class Pipeline {
     context: PeerContext,
     peerId: bigint,
     status: PeerStatus,
-    figures: PeerFigures,
+    figures: PeerMetrics,
     picker: UrlPicker,
   ) {
     this.#context = context;
@@ -71,7 +71,7 @@ export class Pipeline {
       body,
       patience: {
         connectMs: connectTimeoutMs,
-        answerMs: readTimeoutMs,
+        responseMs: readTimeoutMs,
         idleMs: readTimeoutMs,
         stallMs: writeTimeoutMs,
       },

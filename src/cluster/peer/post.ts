@@ -5,7 +5,7 @@ import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
 import type { HttpField } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { PeerContext } from "./context.ts";
-import { fieldValue, type HttpAnswer, type HttpBody, HttpError, type HttpPatience } from "./http/mod.ts";
+import { fieldValue, type HttpBody, HttpError, type HttpPatience, type HttpResponse } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD } from "./identity.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { UrlPicker } from "./url_picker.ts";
@@ -63,7 +63,7 @@ export async function post(context: PeerContext, post: Post): Promise<boolean> {
   return false;
 }
 
-function reasonOf(context: PeerContext, peerId: bigint, from: bigint, { status, headers, body }: HttpAnswer): string {
+function reasonOf(context: PeerContext, peerId: bigint, from: bigint, { status, headers, body }: HttpResponse): string {
   const { identity, complaints, handler } = context;
   const clusterId = fieldValue(headers, CLUSTER_ID_FIELD);
   const text = utf8Text(body).trimEnd();

@@ -3,7 +3,7 @@ import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
 import type { Timer } from "../../io/clock.ts";
 import { idText } from "../membership/mod.ts";
 import type { PeerContext } from "./context.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 import { msFromTimestamp } from "./timestamp.ts";
 import type { UrlPicker } from "./url_picker.ts";
 
@@ -21,7 +21,7 @@ const ROUND_TRIPPER = "ROUND_TRIPPER_RAFT_MESSAGE";
 export class Prober {
   readonly #context: PeerContext;
   readonly #peerId: bigint;
-  readonly #figures: PeerFigures;
+  readonly #figures: PeerMetrics;
   readonly #picker: UrlPicker;
   #timer: Timer | undefined;
   #isProbing = false;
@@ -31,7 +31,7 @@ export class Prober {
   #isHealthy = true;
   #isDrifting = false;
 
-  constructor(context: PeerContext, peerId: bigint, figures: PeerFigures, picker: UrlPicker) {
+  constructor(context: PeerContext, peerId: bigint, figures: PeerMetrics, picker: UrlPicker) {
     this.#context = context;
     this.#peerId = peerId;
     this.#figures = figures;
@@ -76,7 +76,7 @@ export class Prober {
     const { client, connectTimeoutMs, readTimeoutMs } = this.#context;
     const patience = {
       connectMs: connectTimeoutMs,
-      answerMs: readTimeoutMs,
+      responseMs: readTimeoutMs,
       idleMs: readTimeoutMs,
       stallMs: readTimeoutMs,
     };

@@ -13,7 +13,7 @@ const REPORT_SIZE_MAX = 256 * 1024;
 export type ReportSource = (askerId: string) => string;
 
 /** False: the request is for something else. Browsers are left to the routes, which refuse them. */
-export function answerReport(exchange: HttpExchange, source: ReportSource): boolean {
+export function serveReport(exchange: HttpExchange, source: ReportSource): boolean {
   const { method, path, headers } = exchange;
   if (method !== "GET" || !path.startsWith(REPORT_PATH) || fieldValue(headers, "origin") !== undefined) return false;
   reply(exchange, 200, "application/json", utf8(source(path.slice(REPORT_PATH.length))), []);
@@ -33,7 +33,7 @@ export class ReportClient {
   async get(peerUrl: string, askerId: string, timeoutMs: number): Promise<ReportResponse> {
     const url = parsePeerUrl(peerUrl);
     if (url === undefined) return { failure: "not a peer URL" };
-    const patience = { connectMs: timeoutMs, answerMs: timeoutMs, idleMs: timeoutMs, stallMs: timeoutMs };
+    const patience = { connectMs: timeoutMs, responseMs: timeoutMs, idleMs: timeoutMs, stallMs: timeoutMs };
     const request = { method: "GET", path: REPORT_PATH + askerId, headers: [], patience, body: undefined } as const;
     try {
       const { status, body } = await this.#client.collect(url, request, REPORT_SIZE_MAX);

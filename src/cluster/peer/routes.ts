@@ -6,7 +6,7 @@ import type { BackgroundCompression } from "../../io/compression.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";
 import { idFromText, idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { answerQuestion } from "./answering.ts";
+import { serveRequest } from "./request_server.ts";
 import { Bodies } from "./bodies.ts";
 import { decodeMessage } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
@@ -72,7 +72,7 @@ export class Routes {
     else if (path === PROBING_PATH) this.#tellTime(exchange);
     else if (path === "*") replyText(exchange, exchange.method === "OPTIONS" ? 200 : 400, "");
     else if (path.startsWith("/raft/")) replyText(exchange, 404, "404 page not found");
-    else answerQuestion(this.#context, exchange, this.#bodies, this.#fields);
+    else serveRequest(this.#context, exchange, this.#bodies, this.#fields);
   }
 
   #tellTime(exchange: HttpExchange): void {

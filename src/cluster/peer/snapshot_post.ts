@@ -5,7 +5,7 @@ import { writeSnapshotHead } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { fieldValue, type HttpBodySource, HttpError } from "./http/mod.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import { post } from "./post.ts";
 import { PROBING_PATH } from "./prober.ts";
@@ -22,13 +22,13 @@ import type { UrlPicker } from "./url_picker.ts";
 /** Milliseconds in which a peer takes nothing of a snapshot; then it has failed. */
 const PEER_SNAPSHOT_STALL_MS = 30_000;
 /** Milliseconds for a peer to bring the last of a snapshot to its disk and respond; then it has failed. */
-const PEER_SNAPSHOT_ANSWER_MS = 2 * 60_000;
+const PEER_SNAPSHOT_RESPONSE_MS = 2 * 60_000;
 
 export interface SnapshotPost {
   readonly peerId: bigint;
   readonly picker: UrlPicker;
   readonly status: PeerStatus;
-  readonly figures: PeerFigures;
+  readonly figures: PeerMetrics;
   readonly message: Message;
   readonly view: SnapshotView;
 }
@@ -63,7 +63,7 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
     body,
     patience: {
       connectMs: connectTimeoutMs,
-      answerMs: PEER_SNAPSHOT_ANSWER_MS,
+      responseMs: PEER_SNAPSHOT_RESPONSE_MS,
       idleMs: readTimeoutMs,
       stallMs: PEER_SNAPSHOT_STALL_MS,
     },
@@ -86,7 +86,7 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
 async function decompresses(context: PeerContext, { picked }: UrlPicker): Promise<boolean> {
   if (picked === undefined) return false;
   const { client, connectTimeoutMs: connectMs, readTimeoutMs: waitMs } = context;
-  const patience = { connectMs, answerMs: waitMs, idleMs: waitMs, stallMs: waitMs };
+  const patience = { connectMs, responseMs: waitMs, idleMs: waitMs, stallMs: waitMs };
   const headers = [[SNAPSHOT_ENCODING_FIELD, SNAPSHOT_ENCODING]] as const;
   try {
     const answer = await client.collect(

@@ -8,7 +8,7 @@ import { CodecError } from "./codec/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { fieldValue, type HttpCall, type HttpCallListener, type HttpError, type PeerUrl } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD, hasStreams, isCredible, SERVER_VERSION_FIELD } from "./identity.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { StreamDecoder, StreamKind } from "./stream_kind.ts";
 import type { UrlPicker } from "./url_picker.ts";
@@ -22,7 +22,7 @@ export class StreamReader implements HttpCallListener {
   readonly #kind: StreamKind;
   readonly #peerId: bigint;
   readonly #status: PeerStatus;
-  readonly #figures: PeerFigures;
+  readonly #figures: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly #receive = (message: Message): void => this.#take(message);
   #isStopped = false;
@@ -42,7 +42,7 @@ export class StreamReader implements HttpCallListener {
     kind: StreamKind,
     peerId: bigint,
     status: PeerStatus,
-    figures: PeerFigures,
+    figures: PeerMetrics,
     picker: UrlPicker,
   ) {
     this.#context = context;
@@ -74,7 +74,7 @@ export class StreamReader implements HttpCallListener {
       headers: [...fields, ["X-Raft-To", idText(this.#peerId)]],
       patience: {
         connectMs: connectTimeoutMs,
-        answerMs: readTimeoutMs,
+        responseMs: readTimeoutMs,
         idleMs: readTimeoutMs,
         stallMs: writeTimeoutMs,
       },

@@ -3,7 +3,7 @@ import type { HttpExchange } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import { emptyWriter, type PeerContext } from "./context.ts";
-import type { PeerFigures } from "./peer_statistics.ts";
+import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
 
@@ -23,12 +23,12 @@ export class StreamWriter {
   readonly #kind: StreamKind;
   readonly #peerId: bigint;
   readonly #status: PeerStatus;
-  readonly #figures: PeerFigures;
+  readonly #figures: PeerMetrics;
   #exchange: HttpExchange | undefined;
   #encoder: StreamEncoder;
   #heartbeat: Timer | undefined;
 
-  constructor(context: PeerContext, kind: StreamKind, peerId: bigint, status: PeerStatus, figures: PeerFigures) {
+  constructor(context: PeerContext, kind: StreamKind, peerId: bigint, status: PeerStatus, figures: PeerMetrics) {
     this.#context = context;
     this.#kind = kind;
     this.#peerId = peerId;

@@ -10,7 +10,7 @@ export interface SnapshotView {
 }
 
 /** A request from one member to another outside of raft, in the form of an HTTP request. */
-export interface Question {
+export interface PeerRequest {
   readonly method: "GET" | "POST";
   /** Path and query: "/members/promote/10276657743932975437". */
   readonly path: string;
@@ -23,7 +23,7 @@ export interface Question {
 }
 
 /** The response to a request, in the form of an HTTP response. */
-export interface Answer {
+export interface PeerResponse {
   readonly status: number;
   readonly contentType: string;
   readonly body: Uint8Array;
@@ -32,7 +32,7 @@ export interface Answer {
 }
 
 /** Asks the member at a peer URL, as `Transport.ask` asks a peer. It works before this member belongs to a cluster. */
-export type AskUrl = (peerUrl: string, question: Question, timeoutMs: number) => Promise<Answer | undefined>;
+export type AskUrl = (peerUrl: string, question: PeerRequest, timeoutMs: number) => Promise<PeerResponse | undefined>;
 
 /**
  * How a member reaches the others. Messages may be lost, doubled and reordered, but arrive unchanged or not at all, and
@@ -63,7 +63,7 @@ export interface Transport {
    * Carries a request to a peer and brings the response back. Returns undefined if none came within `timeoutMs`; the
    * peer may have received the request all the same. Never rejects.
    */
-  ask(to: bigint, question: Question, timeoutMs: number): Promise<Answer | undefined>;
+  ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined>;
 
   /**
    * The monotonic time since which the peer could be reached without a break; undefined if it cannot be reached now.
@@ -87,7 +87,7 @@ export interface TransportHandler {
    */
   receiveSnapshot(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void>;
   /** Responds to a request of a peer, or of a stranger on the peer port. Never rejects. */
-  answer(question: Question): Promise<Answer>;
+  answer(question: PeerRequest): Promise<PeerResponse>;
   /** Something sent to this peer may have been lost. */
   reportUnreachable(id: bigint): void;
   /**

@@ -11,7 +11,7 @@ export function isForThisTerm(state: State, message: Message): boolean {
   // Term 0: proposals and reads that were passed on, and what the driver asks for.
   if (term === 0 || term === state.term || isFromStorage(message)) return true;
   if (term < state.term) {
-    answerEarlierTerm(state, message);
+    respondToEarlierTerm(state, message);
     return false;
   }
   if (isVoteRequest(message) && hasLease(state) && !isTransfer(message)) return false;
@@ -33,7 +33,7 @@ function startsTerm({ type, reject }: Message): boolean {
   return type !== MessageType.PRE_VOTE && (type !== MessageType.PRE_VOTE_RESPONSE || reject);
 }
 
-function answerEarlierTerm(state: State, { type, from }: Message): void {
+function respondToEarlierTerm(state: State, { type, from }: Message): void {
   const { checkQuorum, preVote } = state.settings;
   if (type === MessageType.PRE_VOTE) {
     const response = newMessage(MessageType.PRE_VOTE_RESPONSE, from);

@@ -4,7 +4,7 @@
  */
 
 import { Backoff } from "../../base/backoff.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { type Client, prefixRange } from "../../client/mod.ts";
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";

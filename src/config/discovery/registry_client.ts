@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { Client } from "../../client/mod.ts";
 import { GrpcTransport, type TlsOptions } from "../../client/grpc/mod.ts";
-import { systemAuthorities, verifyServer } from "../../transport/tls/mod.ts";
+import { systemCas, verifyServer } from "../../transport/tls/mod.ts";
 import type { RegistrySettings } from "../mod.ts";
 
 /** Throws an Error that names the file that cannot be read. */
@@ -14,12 +14,12 @@ export function registryClient(settings: RegistrySettings): Client {
   return new Client(transports, { connectTimeoutMs: dialTimeoutMs, ...user === "" ? {} : { user, password } });
 }
 
-function tlsOf({ certificateFile, keyFile, authoritiesFile, skipsVerification }: RegistrySettings): TlsOptions {
+function tlsOf({ certificateFile, keyFile, caFile, skipsVerification }: RegistrySettings): TlsOptions {
   if ((certificateFile === "") !== (keyFile === "")) {
     throw new Error(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certificateFile}]`);
   }
   const textOf = (path: string) => path === "" ? undefined : readFileSync(path, "utf8");
-  const ca = textOf(authoritiesFile) ?? systemAuthorities().join("\n");
+  const ca = textOf(caFile) ?? systemCas().join("\n");
   return {
     ca,
     verify: (certificates, host) => verifyServer(ca, certificates, host),

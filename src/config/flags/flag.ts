@@ -1,7 +1,7 @@
 /** What a row of the table declares, and how the text of each kind of flag is read. */
 
 import type * as v from "valibot";
-import { parseSize } from "../../base/size.ts";
+import { parseSize } from "../../base/text/size.ts";
 import { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
 import {
   readBool,

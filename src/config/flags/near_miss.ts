@@ -3,7 +3,7 @@
  * serve without the protection that the operator has asked for, so it does not start.
  */
 
-import { isTypo } from "../../base/typo.ts";
+import { isTypo } from "../../base/text/typo.ts";
 import { FLAGS } from "./table.ts";
 
 /** Shorter names are one letter away from ordinary words. */

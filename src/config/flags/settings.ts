@@ -1,6 +1,6 @@
 /** The operator's settings from flags, environment variables or a file, over the defaults of the table. */
 
-import { hasRawBytes } from "../../base/raw_text.ts";
+import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { NOT_UTF8 } from "../../terminal/command_line/mod.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import { findFlag } from "./table.ts";

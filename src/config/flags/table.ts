@@ -7,7 +7,7 @@
 
 import process from "node:process";
 import * as v from "valibot";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import type { LogLevel } from "../../io/log.ts";
 import { etcd, type Flag, group, own } from "./flag.ts";
 

@@ -3,7 +3,7 @@
  * `ValueError` with Go's text.
  */
 
-import { parseDuration } from "../../base/duration.ts";
+import { parseDuration } from "../../base/text/duration.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
 
 /** Why a value was refused, as Go words it: "parse error", "value out of range", ... */

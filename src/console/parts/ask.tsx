@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { explain } from "../session.ts";
 import { Dialog } from "./dialog.tsx";
 
-export interface Question {
+export interface PeerRequest {
   readonly title: string;
   /** What will happen, and whether it can be taken back. */
   readonly text: string;
@@ -20,18 +20,18 @@ export interface Question {
   readonly run: () => Promise<unknown>;
 }
 
-const asked = signal<Question | undefined>(undefined);
+const asked = signal<PeerRequest | undefined>(undefined);
 
-export function ask(question: Question): void {
+export function ask(question: PeerRequest): void {
   asked.value = question;
 }
 
-export function AskedQuestion() {
+export function ReceivedRequest() {
   const question = asked.value;
   return question === undefined ? null : <Form key={question} question={question} />;
 }
 
-function Form({ question }: { readonly question: Question }) {
+function Form({ question }: { readonly question: PeerRequest }) {
   const { title, text, action, confirmation, isHarmless = false, prefersCancel = false, run } = question;
   const [typed, setTyped] = useState("");
   const [problem, setProblem] = useState("");

@@ -1,8 +1,8 @@
 /** Values as people read them. */
 
 import { utf8Text } from "../../base/bytes.ts";
-import { hexRows } from "../../base/hex_dump.ts";
-import { indentedJson } from "../../base/json_text.ts";
+import { hexRows } from "../../base/text/hex_dump.ts";
+import { indentedJson } from "../../base/text/json_text.ts";
 import { kubernetesText } from "../../client/kubernetes/mod.ts";
 
 export type Format = "Kubernetes" | "JSON" | "YAML" | "Text" | "Hex";

@@ -1,7 +1,7 @@
 /** A value as an editor shows it, and back, without changing a byte that the user did not change. */
 
 import { diffArrays } from "diff";
-import { indentedJson } from "../../base/json_text.ts";
+import { indentedJson } from "../../base/text/json_text.ts";
 
 /** Milliseconds that may be spent on matching the lines of a value with mixed line endings. */
 const MATCH_MS_MAX = 1000;

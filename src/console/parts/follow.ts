@@ -14,7 +14,7 @@ export async function follow<Request, Response>(
   method: Method<Request, Response>,
   request: Init<Request>,
   signal: AbortSignal,
-  onAnswer: (answer: Response) => void,
+  onResponse: (answer: Response) => void,
   onProblem: (text: string, error: unknown) => void,
   silenceMs?: number,
 ): Promise<void> {
@@ -31,7 +31,7 @@ export async function follow<Request, Response>(
         const answer of etcd.stream(method, request, { signal: AbortSignal.any([signal, silence.signal]) })
       ) {
         expect();
-        onAnswer(answer);
+        onResponse(answer);
       }
     } catch (error) {
       if (signal.aborted) return;

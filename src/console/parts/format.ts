@@ -1,6 +1,6 @@
 /** Numbers, sizes and times as all screens write them. */
 
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 

@@ -1,7 +1,7 @@
 /** Rolls one prefix back from the cluster's history: choose a state, see the difference, confirm. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import {
   applyPlan,
   type Conflict,

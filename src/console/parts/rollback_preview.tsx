@@ -1,7 +1,7 @@
 /** The difference that a rollback would write. */
 
 import { useState } from "preact/hooks";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import {
   type Change,
   checkPlan,

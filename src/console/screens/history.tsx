@@ -5,7 +5,7 @@ import { base64, type Commands, inspect, typescript, word } from "../parts/comma
 import { Diff } from "../parts/diff.tsx";
 import { takeFocus } from "../parts/focus.ts";
 import { ago, count, size, time } from "../parts/format.ts";
-import { keyBytes } from "../../base/key_text.ts";
+import { keyBytes } from "../../base/text/key_text.ts";
 import { notify } from "../parts/notice.tsx";
 import { Rows } from "../parts/rows.tsx";
 import { Empty, Head, Problem } from "../parts/screen.tsx";

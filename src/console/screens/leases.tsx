@@ -5,7 +5,7 @@ import { ask } from "../parts/ask.tsx";
 import { restore } from "../parts/changes.ts";
 import { base64, type Commands, gateway, typescript, word } from "../parts/command.tsx";
 import { count, counted, duration, id } from "../parts/format.ts";
-import { keyBytes, keyText } from "../../base/key_text.ts";
+import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { notify } from "../parts/notice.tsx";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Inspect, type SeriesResponse } from "../../client/messages/mod.ts";
 import { overview } from "../cluster.ts";
-import type { ChartLine } from "../parts/chart.ts";
+import type { ChartLine } from "../parts/charts/chart.ts";
 import { type Commands, inspect, typescript } from "../parts/command.tsx";
 import { count, id, ms, size, time } from "../parts/format.ts";
 import { Choice, Empty, Head, Problem } from "../parts/screen.tsx";
@@ -123,7 +123,7 @@ function Chart({ plan, series, cursor, onCursor }: ChartProps) {
   useEffect(() => {
     let close = () => {}, isClosed = false;
     const drawn: ChartLine[] = lines.map(({ name, values }) => ({ label: plan.lines[name], values }));
-    import("../parts/chart.ts").then(({ drawChart }) => {
+    import("../parts/charts/chart.ts").then(({ drawChart }) => {
       if (isClosed) return;
       const [startMs, stepMs] = [Number(series.start_ms), Number(series.step_ms)];
       close = drawChart(host.current!, { startMs, stepMs, lines: drawn, format, onCursor });

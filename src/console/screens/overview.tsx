@@ -12,7 +12,7 @@ import { groupFindings } from "./findings.ts";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Head, Meter } from "../parts/screen.tsx";
-import { Spark } from "../parts/spark.tsx";
+import { Spark } from "../parts/charts/spark.tsx";
 import { useEvery, useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
 import { etcd, who } from "../session.ts";

@@ -5,7 +5,7 @@ import { prefixEnd, STATUS_NAMES } from "../../client/mod.ts";
 import { type Commands, inspect, typescript } from "../parts/command.tsx";
 import { follow } from "../parts/follow.ts";
 import { counted, ms, shortTime, size, time } from "../parts/format.ts";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";

@@ -6,7 +6,7 @@ import { ask } from "../parts/ask.tsx";
 import { base64, type Commands, inspect, typescript } from "../parts/command.tsx";
 import { count, size } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
-import { keyBytes, keyText } from "../../base/key_text.ts";
+import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { notify } from "../parts/notice.tsx";
 import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
@@ -116,13 +116,13 @@ function askToCompact(): void {
 }
 
 function Largest({ prefix }: { readonly prefix: string }) {
-  const [answer, setAnswer] = useState<SpaceResponse>();
+  const [answer, setResponse] = useState<SpaceResponse>();
   const [problem, setProblem] = useState("");
   useRunning(async (signal) => {
     try {
       const request = { prefix: keyBytes(prefix), limit: ROWS_MAX };
       for await (const next of etcd.stream(Inspect.space, request, { signal })) {
-        setAnswer(next);
+        setResponse(next);
         if (next.is_done && prefix === "") total.value = next.total;
       }
     } catch (error) {

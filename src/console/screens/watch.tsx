@@ -4,7 +4,7 @@ import { base64, type Commands, gateway, typescript, word } from "../parts/comma
 import { excerptOf } from "../parts/decode_value.ts";
 import { Diff } from "../parts/diff.tsx";
 import { count, counted, shortTime, time } from "../parts/format.ts";
-import { keyBytes, keyText } from "../../base/key_text.ts";
+import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { Recent } from "../parts/recent.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Empty, Head, Problem } from "../parts/screen.tsx";

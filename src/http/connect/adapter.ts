@@ -23,13 +23,13 @@ import {
   startUnary,
   statusOf,
 } from "../../transport/rpc/call/mod.ts";
-import { binaryAnswer, type CallInput, jsonAnswer } from "./raw_messages.ts";
+import { binaryResponse, type CallInput, jsonResponse } from "./raw_messages.ts";
 import { CANCELED, type ConversionRoom, type RequestRoom } from "./room.ts";
 
 /** Bytes that the library's chain of generators takes for each direction of an open stream. */
 const CONNECT_STREAM_COST = 56 * 1024;
 /** Responses of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
-export const WHOLE_ANSWER_SIZE_MAX = 256 * 1024;
+export const WHOLE_RESPONSE_SIZE_MAX = 256 * 1024;
 
 /** Facts about a call that Connect does not pass on to the handler. */
 export interface CallInfo {
@@ -68,10 +68,10 @@ export function implementationOf(
         if (!(message instanceof Uint8Array) && goesInPieces(message, context)) {
           await info.conversionRoom.holdPieces(message);
           info.largeAnswer = message;
-          return await answerOf(output, EMPTY_BYTES, info);
+          return await responseOf(output, EMPTY_BYTES, info);
         }
         await info.conversionRoom.holdWhole(message);
-        return await answerOf(output, message, info);
+        return await responseOf(output, message, info);
       } catch (reason) {
         throw connectErrorOf(reason);
       } finally {
@@ -114,15 +114,15 @@ function requestOf(input: DescMethod["input"], parsed: Message, info: CallInfo):
   throw new ConnectError(text, ConnectCode.ResourceExhausted);
 }
 
-async function answerOf(output: DescMethod["output"], message: LocalMessage, info: CallInfo): Promise<Message> {
+async function responseOf(output: DescMethod["output"], message: LocalMessage, info: CallInfo): Promise<Message> {
   const bytes = await gatherMessage(message);
-  return info.input.isJson ? await jsonAnswer(output, bytes, info.input.pacing) : binaryAnswer(bytes);
+  return info.input.isJson ? await jsonResponse(output, bytes, info.input.pacing) : binaryResponse(bytes);
 }
 
 /** gRPC-Web sends the size of a message before its JSON, so that JSON has to be complete first. */
 function goesInPieces(message: MessageBody, context: HandlerContext): boolean {
   const type = context.requestHeader.get("content-type") ?? "";
-  return message.size > WHOLE_ANSWER_SIZE_MAX && !type.startsWith("application/grpc-web+json");
+  return message.size > WHOLE_RESPONSE_SIZE_MAX && !type.startsWith("application/grpc-web+json");
 }
 
 async function forward(
@@ -161,7 +161,7 @@ async function* responses(
       try {
         // The promises of many streams interleave, so all could pass `pace` before any of them has been charged.
         await (size > JSON_AT_ONCE_SIZE ? info.input.pacing.wait() : info.input.pacing.pace());
-        yield await answerOf(output, message, info);
+        yield await responseOf(output, message, info);
       } finally {
         info.conversionRoom.give(held);
       }

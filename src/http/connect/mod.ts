@@ -16,10 +16,10 @@
  * round the library), `json_bounds`, `json_writer`, `json_output`.
  */
 
-export { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "./router.ts";
-export { answerStream, pacedJson } from "./answer_stream.ts";
+export { type ConnectHandler, createConnectHandler, type HandlerInfo, type HandlerRequest } from "./router.ts";
+export { pacedJson, responseStream } from "./response_stream.ts";
 export { type JsonLimits, jsonLimits, tooManyValues } from "./json_bounds.ts";
 export { htmlEscaped, jsonPieces } from "./json_writer.ts";
-export { WHOLE_ANSWER_SIZE_MAX } from "./adapter.ts";
+export { WHOLE_RESPONSE_SIZE_MAX } from "./adapter.ts";
 export { CANCELED, ConversionRoom, RequestRoom } from "./room.ts";
 export { HTTP_READ_SIZE } from "./raw_messages.ts";

@@ -24,7 +24,7 @@ import { assert } from "../../base/assert.ts";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { JSON_AT_ONCE_SIZE } from "./limits.ts";
 import { WireReader } from "../../base/varint.ts";
-import { pacedJson } from "./answer_stream.ts";
+import { pacedJson } from "./response_stream.ts";
 import { checkJsonBounds, type JsonLimits } from "./json_bounds.ts";
 
 /** Bytes of an HTTP/1.1 connection that are parsed at once; a request after the one being served is the last for now. */
@@ -49,7 +49,7 @@ export const JSON_OPTIONS = {
 } as ConnectRouterOptions["jsonOptions"];
 
 /** The method as the library is to see it. */
-export function withRawAnswers(descriptor: DescMethod): DescMethod {
+export function withRawResponses(descriptor: DescMethod): DescMethod {
   return { ...descriptor, output: StringValueSchema };
 }
 
@@ -59,7 +59,7 @@ export function isJson(headers: Headers): boolean {
 }
 
 /** What the library sends as these very bytes. */
-export function binaryAnswer(bytes: Uint8Array): Message {
+export function binaryResponse(bytes: Uint8Array): Message {
   const answer = create(StringValueSchema);
   if (bytes.length === 0) return answer;
   const reader = new WireReader(bytes), tag = reader.nextTag();
@@ -68,7 +68,7 @@ export function binaryAnswer(bytes: Uint8Array): Message {
 }
 
 /** What the library sends as the JSON of these bytes. Our own writer knows no maps, which only small messages have. */
-export async function jsonAnswer(output: DescMessage, bytes: Uint8Array, pacing: Pacing): Promise<Message> {
+export async function jsonResponse(output: DescMessage, bytes: Uint8Array, pacing: Pacing): Promise<Message> {
   const isSmall = bytes.length <= JSON_AT_ONCE_SIZE;
   const json = isSmall
     ? utf8(toJsonString(output, fromBinary(output, bytes)))

@@ -2,7 +2,7 @@
 
 import { BudgetShare, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
 import { Code, type LocalMessage, RESULT_TOO_LARGE, RpcError } from "../../transport/rpc/call/mod.ts";
-import { PIECED_ANSWER_COST } from "./limits.ts";
+import { PIECED_RESPONSE_COST } from "./limits.ts";
 
 /** How many times a message counts while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
@@ -74,7 +74,7 @@ export class ConversionRoom extends Reservation {
 
   /** The same for a message that is converted in pieces while the client reads. */
   holdPieces(message: LocalMessage): Promise<void> {
-    return this.#hold(message, PIECED_ANSWER_COST);
+    return this.#hold(message, PIECED_RESPONSE_COST);
   }
 
   async #hold(message: LocalMessage, size: number): Promise<void> {

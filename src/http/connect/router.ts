@@ -9,15 +9,15 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Method, NO_BUFFER_SPACE } from "../../transport/rpc/call/mod.ts";
 import { type CallInfo, connectErrorOf, implementationOf } from "./adapter.ts";
-import { largeResponse } from "./large_answer.ts";
-import { type CallInput, isJson, JSON_OPTIONS, libraryBody, withRawAnswers } from "./raw_messages.ts";
+import { largeResponse } from "./large_response.ts";
+import { type CallInput, isJson, JSON_OPTIONS, libraryBody, withRawResponses } from "./raw_messages.ts";
 import { type JsonLimits, jsonLimits } from "./json_bounds.ts";
 import { ConversionRoom, RequestRoom } from "./room.ts";
 
 /** Smaller pieces of a request to Connect are joined to blocks of this size: kept by itself, each takes far more than its bytes. */
 const CONNECT_REQUEST_BLOCK_SIZE = 4 * 1024;
 
-export interface ConnectDoorOptions {
+export interface ConnectHandlerOptions {
   readonly clock: Clock;
   readonly methods: readonly Method[];
   /** Descriptors of the services the methods belong to. */
@@ -31,7 +31,7 @@ export interface ConnectDoorOptions {
 }
 
 /** Facts about the connection of a request. */
-export interface DoorInfo {
+export interface HandlerInfo {
   /** As `Call.peer`. */
   readonly peer: string;
   /** "1.1" or "2". Bidirectional streams are refused on the first. */
@@ -41,18 +41,18 @@ export interface DoorInfo {
 }
 
 /** The parts of a Request that count here. */
-export type DoorRequest = Pick<Request, "method" | "url" | "headers" | "body" | "signal">;
+export type HandlerRequest = Pick<Request, "method" | "url" | "headers" | "body" | "signal">;
 
-export interface ConnectDoor {
+export interface ConnectHandler {
   /** True for the path of a method, "/etcdserverpb.KV/Put". */
   has(path: string): boolean;
-  handle(path: string, request: DoorRequest, info: DoorInfo): Promise<Response>;
+  handle(path: string, request: HandlerRequest, info: HandlerInfo): Promise<Response>;
 }
 
 const CALL_INFO = createContextKey<CallInfo | undefined>(undefined, { description: "peer and budget of a call" });
 
 /** Throws if a method has no descriptor: its service was then built without its definition. */
-export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
+export function createConnectHandler(options: ConnectHandlerOptions): ConnectHandler {
   const descriptors = new Map<string, DescMethod>();
   for (const service of options.services) {
     for (const method of service.methods) descriptors.set(`/${service.typeName}/${method.name}`, method);
@@ -72,7 +72,7 @@ export function createConnectDoor(options: ConnectDoorOptions): ConnectDoor {
     const descriptor = descriptors.get(method.path);
     if (descriptor === undefined) throw new Error(`no descriptor for ${method.path}`);
     const implementation = implementationOf(method, descriptor, (context) => context.values.get(CALL_INFO)!);
-    router.rpc(withRawAnswers(descriptor), implementation as never);
+    router.rpc(withRawResponses(descriptor), implementation as never);
   }
   const scheduler = Scheduler.of(options.clock);
   const handlers = new Map<string, UniversalHandler>();

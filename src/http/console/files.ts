@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
-import { methodNotAllowed, notFound, textError } from "../answers.ts";
+import { methodNotAllowed, notFound, textError } from "../responses.ts";
 
 /** A file of the page, as the build makes it. */
 export interface ConsoleFile {

@@ -10,5 +10,5 @@
  *
  * Read: files (the page), session (the cookie), door (all of it).
  */
-export { ConsoleDoor, type ConsoleOptions } from "./door.ts";
+export { ConsoleHandler, type ConsoleOptions } from "./handler.ts";
 export type { ConsoleFile, ConsoleFiles } from "./files.ts";

@@ -1,5 +1,5 @@
 import type { Logger } from "../../io/log.ts";
-import { methodNotAllowed, notFound, textError, textResponse } from "../answers.ts";
+import { methodNotAllowed, notFound, textError, textResponse } from "../responses.ts";
 import { recordHeap, recordProcessor } from "./recording.ts";
 
 /** The longest recording of a CPU profile, in seconds. */

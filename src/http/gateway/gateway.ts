@@ -3,7 +3,6 @@
 import { create, type DescMethod, type DescService, type Message, toBinary } from "@bufbuild/protobuf";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
 import {
-  answerStream,
   CANCELED,
   ConversionRoom,
   htmlEscaped,
@@ -11,7 +10,8 @@ import {
   jsonPieces,
   pacedJson,
   RequestRoom,
-  WHOLE_ANSWER_SIZE_MAX,
+  responseStream,
+  WHOLE_RESPONSE_SIZE_MAX,
 } from "../connect/mod.ts";
 import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
 import { type Pacing, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
@@ -41,7 +41,7 @@ import {
   NOT_FOUND,
   statusJson,
   tooLarge,
-} from "./answers.ts";
+} from "./responses.ts";
 import { JsonMessageError, messageFromJson } from "./json_reader.ts";
 import { JsonSyntaxError, JsonValues } from "./json_values.ts";
 import { type GatewayContext, gatewayContext } from "./metadata.ts";
@@ -139,7 +139,7 @@ async function unary(
     if (method.mayBlock) requestRoom.end();
     const response = await call.response;
     requestRoom.end();
-    if (!(response instanceof Uint8Array) && response.size > WHOLE_ANSWER_SIZE_MAX) {
+    if (!(response instanceof Uint8Array) && response.size > WHOLE_RESPONSE_SIZE_MAX) {
       await room.holdPieces(response);
       return largeResponse(descriptor, response, room, pacing);
     }
@@ -349,21 +349,21 @@ async function wholeRequest(
   return bytes;
 }
 
-const ANSWER_HEADERS = { "content-type": JSON_TYPE, "grpc-metadata-content-type": "application/grpc" };
+const RESPONSE_HEADERS = { "content-type": JSON_TYPE, "grpc-metadata-content-type": "application/grpc" };
 
 /** A body that holds its reservation until the client has taken it. */
 function bodyResponse(bytes: Uint8Array, reservation: Reservation, pacing: Pacing): Response {
-  const stream = answerStream([bytes].values(), pacing, () => reservation.end());
-  return new Response(stream, { headers: { ...ANSWER_HEADERS, "content-length": String(bytes.length) } });
+  const stream = responseStream([bytes].values(), pacing, () => reservation.end());
+  return new Response(stream, { headers: { ...RESPONSE_HEADERS, "content-length": String(bytes.length) } });
 }
 
 /** A large response. It is read and converted only as fast as the client takes it. */
 function largeResponse(descriptor: DescMethod, body: MessageBody, reservation: Reservation, pacing: Pacing): Response {
-  const stream = answerStream(jsonPieces(descriptor.output, body, "proto"), pacing, () => {
+  const stream = responseStream(jsonPieces(descriptor.output, body, "proto"), pacing, () => {
     body.close();
     reservation.end();
   });
-  return new Response(stream, { headers: ANSWER_HEADERS });
+  return new Response(stream, { headers: RESPONSE_HEADERS });
 }
 
 function callOptions(context: GatewayContext, { peer, budget }: GatewayClient): LocalCallOptions {

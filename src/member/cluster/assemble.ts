@@ -5,8 +5,8 @@ import type { Core } from "../core/mod.ts";
 import { type Checkpointer, storageVersionOf } from "../database/mod.ts";
 import { hashStore, type IntegritySubsystem, positioned } from "../integrity/mod.ts";
 import { OwnMembership, type OwnMembershipParts } from "./own_membership.ts";
-import { PeerAnswers, type PeerAnswersParts } from "./peer_answers.ts";
-import type { PeerQuestions } from "./peer_questions.ts";
+import { PeerService, type PeerServiceParts } from "./peer_service.ts";
+import type { PeerClient } from "./peer_client.ts";
 import { Peers, type PeersParts } from "./peers.ts";
 import { Promotions } from "./promotions.ts";
 import { Reconfiguration, type ReconfigurationParts } from "./reconfiguration.ts";
@@ -16,15 +16,15 @@ export interface ClusterLinks
   extends
     Pick<PeersParts, "onGone">,
     Pick<ReconfigurationParts, "learnerProgress">,
-    Pick<PeerAnswersParts, "renewLease" | "isAdministrator" | "state" | "series" | "revisionAt">,
+    Pick<PeerServiceParts, "renewLease" | "isAdministrator" | "state" | "series" | "revisionAt">,
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
   readonly checkpointer: Checkpointer;
   readonly integrity: IntegritySubsystem;
-  readonly questions: PeerQuestions;
+  readonly questions: PeerClient;
 }
 
 export interface ClusterSubsystem {
-  readonly questions: PeerQuestions;
+  readonly questions: PeerClient;
   readonly peers: Peers;
   readonly reconfiguration: Reconfiguration;
   readonly promotions: Promotions;
@@ -66,7 +66,7 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     promote: (id, settle) => reconfiguration.promote(id, settle),
     ask: (to, id, token, timeoutMs) => questions.promote(to, id, token, timeoutMs),
   });
-  const answers = new PeerAnswers({
+  const answers = new PeerService({
     ...core,
     ...links,
     promote: (id, token, settle) => promotions.begin(id, token, settle),

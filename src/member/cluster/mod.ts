@@ -11,10 +11,10 @@
 export { learnersProblem } from "./learners_limit.ts";
 export type { LogHold } from "./log_holds.ts";
 export { MemberRemovedError } from "./own_membership.ts";
-export { LEASE_KEYS_PER_STEP } from "./peer_answers.ts";
+export { LEASE_KEYS_PER_STEP } from "./peer_service.ts";
 export { Peers } from "./peers.ts";
 export { Reconfiguration, type ReconfigurationSettle } from "./reconfiguration.ts";
 export type { LearnerProgress, ReconfigurationError } from "./reconfiguration_checks.ts";
 export { type DowngradeError, type DowngradeSettle, shortVersion, Versions } from "./versions.ts";
 export { assembleCluster, type ClusterSubsystem } from "./assemble.ts";
-export { PeerQuestions } from "./peer_questions.ts";
+export { PeerClient } from "./peer_client.ts";

@@ -6,9 +6,9 @@
  *     {"header":{"revision":4},"hash":535221974,"compact_revision":-1,"hash_revision":3}
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import type { Answer, Question } from "../../cluster/peer/mod.ts";
+import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHash, KvHashError, KvHashSettle, PeerHashError } from "../integrity/mod.ts";
-import { textAnswer } from "./peer_texts.ts";
+import { textResponse } from "./peer_texts.ts";
 import { parseObject } from "../integrity/mod.ts";
 
 export const HASH_KV_PATH = "/members/hashkv";
@@ -25,13 +25,13 @@ const MISMATCH_TEXT = "cluster ID mismatch";
 const INT64_MAX = 2 ** 63;
 
 /** `path`: also that of our own request, which has the same form. */
-export function hashKvQuestion(revision: number, path: string = HASH_KV_PATH): Question {
+export function hashKvRequest(revision: number, path: string = HASH_KV_PATH): PeerRequest {
   const body = utf8(JSON.stringify({ revision }));
   return { method: "GET", path, contentType: "application/json", body };
 }
 
 /** Reads another member's response; undefined if it makes no sense. */
-export function readHashKv(answer: Answer | undefined): KvHash | PeerHashError {
+export function readHashKv(answer: PeerResponse | undefined): KvHash | PeerHashError {
   if (answer === undefined) return undefined;
   const text = utf8Text(answer.body);
   if (answer.status === 400) {
@@ -47,15 +47,15 @@ export function readHashKv(answer: Answer | undefined): KvHash | PeerHashError {
   return Object.values(numbers).every(Number.isSafeInteger) ? numbers as KvHash : undefined;
 }
 
-export function answerHashKv(
-  { body }: Question,
+export function serveHashKv(
+  { body }: PeerRequest,
   hashKv: (revision: number, settle: KvHashSettle) => void,
-): Promise<Answer> {
+): Promise<PeerResponse> {
   const revision = requestedRevision(utf8Text(body));
-  if (revision === undefined) return Promise.resolve(textAnswer(400, "error unmarshalling request"));
+  if (revision === undefined) return Promise.resolve(textResponse(400, "error unmarshalling request"));
   return new Promise((resolve) =>
     hashKv(revision, (result, storeRevision, error) => {
-      if (result === undefined) return resolve(textAnswer(400, ERROR_TEXTS[error!]));
+      if (result === undefined) return resolve(textResponse(400, ERROR_TEXTS[error!]));
       const { hash, compactRevision } = result;
       const text = JSON.stringify({
         header: { revision: storeRevision },

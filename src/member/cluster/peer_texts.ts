@@ -3,7 +3,7 @@
  * member tells some errors apart by their texts). Source: etcd 3.7.1.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import type { Answer } from "../../cluster/peer/mod.ts";
+import type { PeerResponse } from "../../cluster/peer/mod.ts";
 
 export const LEASES_PATH = "/leases";
 export const LEASES_INTERNAL_PATH = "/leases/internal";
@@ -40,6 +40,6 @@ export const LEASE_TEXTS = {
 } as const;
 
 /** As Go's http.Error writes it. */
-export function textAnswer(status: number, text: string): Answer {
+export function textResponse(status: number, text: string): PeerResponse {
   return { status, contentType: "text/plain; charset=utf-8", body: text === "" ? EMPTY_BYTES : utf8(`${text}\n`) };
 }

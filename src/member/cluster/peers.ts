@@ -1,13 +1,13 @@
 import type { Logger } from "../../io/log.ts";
 import { type ClusterMember, idText, isMemberId, type Membership, quorumOf } from "../../cluster/membership/mod.ts";
-import type { Answer, Question, Transport, TransportHandler } from "../../cluster/peer/mod.ts";
+import type { PeerRequest, PeerResponse, Transport, TransportHandler } from "../../cluster/peer/mod.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import type { Inbox, Statistics } from "../core/mod.ts";
 import { type LogHold, LogHolds, type LogHoldsParts } from "./log_holds.ts";
-import { textAnswer } from "./peer_texts.ts";
+import { textResponse } from "./peer_texts.ts";
 import { ProposalChecks } from "./proposal_checks.ts";
 import { SnapshotReceiver } from "./snapshot_receiver.ts";
 import { SnapshotSender } from "./snapshot_sender.ts";
@@ -33,7 +33,7 @@ export interface PeersParts extends LogHoldsParts {
   /** A peer's address refuses connections. */
   readonly onGone: (id: bigint) => void;
   /** See TransportHandler. */
-  readonly answer: (question: Question) => Promise<Answer>;
+  readonly answer: (question: PeerRequest) => Promise<PeerResponse>;
   /** Asks for a turn. */
   readonly wake: () => void;
   readonly runJob: (job: Job) => void;
@@ -194,8 +194,8 @@ export class Peers implements TransportHandler {
     this.#parts.wake();
   }
 
-  answer(question: Question): Promise<Answer> {
-    return this.#isRunning ? this.#parts.answer(question) : Promise.resolve(textAnswer(503, "the member is stopped"));
+  answer(question: PeerRequest): Promise<PeerResponse> {
+    return this.#isRunning ? this.#parts.answer(question) : Promise.resolve(textResponse(503, "the member is stopped"));
   }
 
   isRemoved(id: bigint): boolean {

@@ -1,7 +1,7 @@
 import type { TaskGroup } from "../../io/tasks.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
-import type { PromotionAnswer } from "./peer_questions.ts";
+import type { PromotionResponse } from "./peer_client.ts";
 import { PROMOTION_TEXTS } from "./peer_texts.ts";
 import type { Statistics } from "../core/mod.ts";
 
@@ -18,7 +18,7 @@ export interface PromotionParts {
     id: bigint,
     token: string | undefined,
     timeoutMs: number,
-  ) => Promise<PromotionAnswer | undefined>;
+  ) => Promise<PromotionResponse | undefined>;
   readonly timeoutMs: number;
   readonly statistics: Statistics;
 }

@@ -1,5 +1,5 @@
 import { equalBytes, utf8 } from "../../base/bytes.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { File } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";

@@ -1,4 +1,4 @@
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";

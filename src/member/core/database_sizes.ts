@@ -1,4 +1,4 @@
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { LogFields } from "../../io/log.ts";
 import type { Quota } from "../../state/keyspace/mod.ts";
 

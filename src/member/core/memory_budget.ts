@@ -8,7 +8,7 @@
  * must not stop the others.
  */
 
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { MEMORY_WARNING_RATIO } from "../../base/thresholds.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { MemberOptions } from "./options.ts";

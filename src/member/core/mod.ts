@@ -29,7 +29,7 @@ export type {
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError, Proposals, type Settle } from "./pending_proposals.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
-export { type BackupFigures, NO_PROCESS_FIGURES, type ProcessFigures } from "./process_figures.ts";
+export { type BackupMetrics, NO_PROCESS_FIGURES, type ProcessStatistics } from "./process_statistics.ts";
 export { ProgressLog } from "./progress_log.ts";
 export { ReplayedState } from "./replayed_state.ts";
 export { Replica, StateBroken, StateReplaced } from "./replica.ts";

@@ -8,7 +8,7 @@ import type { ProviderTokens, SignedTokens } from "../../io/tokens.ts";
 import type { ClusterMember, OpenedData } from "../../cluster/membership/mod.ts";
 import type { ValueDamage } from "../../state/mvcc/mod.ts";
 import type { Transport } from "../../cluster/peer/mod.ts";
-import type { ProcessFigures } from "./process_figures.ts";
+import type { ProcessStatistics } from "./process_statistics.ts";
 
 /** How much history is kept. */
 export type CompactionRetention =
@@ -143,7 +143,7 @@ export interface MemberOptions extends AccessOptions {
   readonly downgradeCheckMs?: number;
 
   /** What people are shown of the process. Default: nothing is known of it. */
-  readonly processFigures?: () => ProcessFigures;
+  readonly processStatistics?: () => ProcessStatistics;
 
   /** The member cannot continue (a failed append, a broken invariant): nothing more may be acknowledged. */
   readonly onFatal: (reason: Error) => void;

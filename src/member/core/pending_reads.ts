@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { RAFT_READS_MAX, type ReadState } from "../../cluster/raft/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { RequestId } from "../../transport/wire/mod.ts";

@@ -1,5 +1,5 @@
-import { formatDuration } from "../../base/duration.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatDuration } from "../../base/text/duration.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 

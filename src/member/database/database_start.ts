@@ -13,7 +13,7 @@ import { EMPTY_CONF_STATE } from "../../cluster/raft/mod.ts";
 import { type BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { DiskError } from "../../io/disk.ts";
 import { STORAGE_VERSION } from "../../base/version.ts";
 import { captureState, KeyBucket, otherBuckets } from "./buckets.ts";

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";

@@ -1,6 +1,6 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { changesAccess, type Outcome } from "../../state/apply/mod.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import {
   LeaseCheckpointRequestSchema,
   LeaseGrantRequestSchema,

@@ -1,5 +1,5 @@
 import type { Steps } from "../../base/steps.ts";
-import { INSPECTION_ANSWER_SIZE_MAX } from "./limits.ts";
+import { INSPECTION_RESPONSE_SIZE_MAX } from "./limits.ts";
 import { InspectionError, type KeyHead, keyHead, type Reader } from "./reader.ts";
 import { includes } from "./spans.ts";
 
@@ -25,7 +25,7 @@ export function* changesOf(reader: Reader, key: Uint8Array, beforeRevision: numb
   const rows: number[] = [];
   const newest = beforeRevision > 0 ? Math.min(beforeRevision - 1, store.revision) : store.revision;
   let row = store.newestRow(key, newest);
-  for (let size = 0; row !== 0 && rows.length < limit && size <= INSPECTION_ANSWER_SIZE_MAX;) {
+  for (let size = 0; row !== 0 && rows.length < limit && size <= INSPECTION_RESPONSE_SIZE_MAX;) {
     rows.push(row);
     size += key.length + reader.headOf(row).valueSize;
     row = store.previousKeptRow(row);

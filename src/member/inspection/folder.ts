@@ -1,6 +1,6 @@
 import type { KeySpan } from "../../state/auth/mod.ts";
 import { compareBytes, concatBytes, successor } from "../../base/bytes.ts";
-import { INSPECTION_ANSWER_SIZE_MAX, INSPECTION_LOOKUPS_PER_STEP } from "./limits.ts";
+import { INSPECTION_LOOKUPS_PER_STEP, INSPECTION_RESPONSE_SIZE_MAX } from "./limits.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { KeyHead, Reader } from "./reader.ts";
 import { clip, prefixSpan } from "./spans.ts";
@@ -61,7 +61,7 @@ export function* listFolder(reader: Reader, query: FolderQuery): Steps<FolderPag
       const [row] = yield* reader.rows({ start, end: span.end }, revision, 1);
       if (row === undefined) break;
       // The key that is the prefix itself has an empty name. No page ends with it: `after` could not say where to continue.
-      const isFull = items.length >= limit || size > INSPECTION_ANSWER_SIZE_MAX;
+      const isFull = items.length >= limit || size > INSPECTION_RESPONSE_SIZE_MAX;
       if (isFull && items.at(-1)!.name.length > 0) return { items, more: true, revision, keyCount };
       const head = reader.headOf(row);
       const { key } = head;

@@ -3,7 +3,7 @@
  * at a compaction is told to examine itself (quarantine.ts). Any other difference raises CORRUPT for the member that is wrong,
  * or for all if that cannot be told. The log messages are etcd's.
  */
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { idText, quorumOf } from "../../cluster/membership/mod.ts";
 import type { KeyValueHash } from "../../state/mvcc/mod.ts";
 import { groupByHash, type HashGroup } from "./majority.ts";

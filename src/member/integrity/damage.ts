@@ -1,5 +1,5 @@
 import { Backoff } from "../../base/backoff.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import type { File } from "../../io/disk.ts";
 import type { Places, Store, ValueDamage } from "../../state/mvcc/mod.ts";
 import { damagedValueText, shownKey } from "../database/mod.ts";
@@ -140,7 +140,7 @@ export class Damage {
       pauseMs = HEAL_RETRY_MS;
       if (!this.isKnown || isInQuarantine()) continue;
       try {
-        await checkpointer.writeAnew();
+        await checkpointer.rewriteNow();
         log.info("healed the database file by rewriting it; check the disk", { "path": directory.database.path });
       } catch (error) {
         tasks.throwIfStopped();

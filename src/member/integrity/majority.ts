@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { idText, quorumOf } from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import type { IntegrityParts, KvHash } from "./parts.ts";

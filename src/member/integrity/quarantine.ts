@@ -1,5 +1,5 @@
 import { assert, AssertionError } from "../../base/assert.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { type DamagedValueError, DataDirectoryError } from "../../storage/error.ts";
 import type { Damage } from "./damage.ts";
@@ -230,7 +230,7 @@ export class Quarantine {
   async #serve(): Promise<void> {
     const { tasks, checkpointer, raft, replica, log } = this.#parts;
     const isRebuilt = this.#state === "rebuilt";
-    if (isRebuilt) await checkpointer.writeAnew();
+    if (isRebuilt) await checkpointer.rewriteNow();
     tasks.throwIfStopped();
     const { lost, foundMs, previousMs } = this.#file.record;
     // If a read error has passed by itself, nothing was repaired, and the next finding is no repetition.
@@ -249,7 +249,7 @@ export class Quarantine {
     const { log, checkpointer, raiseAlarm, memberId, settings } = this.#parts;
     log.error(`this member stays in quarantine: ${rules.HOLD_TEXTS[hold]}`);
     // The member keeps applying the log. After the rewrite, that no longer changes the file which is kept.
-    if (hold === "never_agreed" && await this.#file.keepCopy()) await checkpointer.writeAnew();
+    if (hold === "never_agreed" && await this.#file.keepCopy()) await checkpointer.rewriteNow();
     if (hold !== "never_agreed" && !settings.alarmsAtCompactions) return;
     if (!await raiseAlarm(memberId)) throw new Error("the alarm could not be raised");
   }

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { DiskError } from "../../io/disk.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import type { Core, MemberOptions } from "../core/mod.ts";

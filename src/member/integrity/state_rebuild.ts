@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { ProgressTracker } from "../../cluster/raft/mod.ts";

@@ -12,7 +12,7 @@ interface Held {
  * times out, so it goes to the next leader instead. (etcd lets clients wait.) Each continues at most once, because a
  * proposal that is executed twice could do harm.
  */
-export class HeldProposals {
+export class LeaderlessQueue {
   #held: Held[] = [];
   #size = 0;
 

@@ -1,6 +1,6 @@
 import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
 import type { WritePressure } from "../database/mod.ts";
-import { HeldProposals } from "./leaderless_queue.ts";
+import { LeaderlessQueue } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { Proposals } from "../core/mod.ts";
@@ -18,7 +18,7 @@ export interface ProposerParts {
 /** Hands raft all that is to enter the log: what clients of this member ask for, and what other members pass on. */
 export class Proposer {
   readonly #parts: ProposerParts;
-  readonly #forwarded = new HeldProposals();
+  readonly #forwarded = new LeaderlessQueue();
   #ofLeader: Uint8Array[] = [];
 
   constructor(parts: ProposerParts) {

@@ -5,7 +5,7 @@
  * committed entries are read, so a read that ends late, or in another term, returns nothing wrong.
  */
 
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { DiskError } from "../../io/disk.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, NO_ENTRIES, type OlderLog, type Raft } from "../../cluster/raft/mod.ts";

@@ -8,7 +8,7 @@
  * unknown fields are allowed.
  */
 import { bytesFromLatin1, concatBytes, latin1, prefixEnd, utf8, utf8Text } from "../../base/bytes.ts";
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { limitFields, type Limits, limitsFrom, NAMESPACE_LIMITS, NO_LIMITS } from "../../base/namespace_limits.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { overlap } from "./ranges.ts";

@@ -1,4 +1,4 @@
-import { keyText } from "../../base/key_text.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import type { Quota } from "../../state/keyspace/mod.ts";
 import type { Directory } from "./directory.ts";
 import { committedSize } from "./shares.ts";

@@ -1,6 +1,6 @@
 /** What an operator has to know after changing a namespace, in the same words for every client. */
-import { keyText, shellWord } from "../../base/key_text.ts";
-import { formatSize } from "../../base/size.ts";
+import { keyText, shellWord } from "../../base/text/key_text.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Namespace } from "./namespace.ts";
 import { reachesInto } from "./ranges.ts";

@@ -3,7 +3,7 @@
  * or to a number of revisions back.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { CompactionRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import type { LogFields, Logger } from "../../io/log.ts";
 import type { TaskGroup } from "../../io/tasks.ts";

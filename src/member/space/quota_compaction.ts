@@ -10,7 +10,7 @@ import { prefixEnd } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 import { QUOTA_COMPATIBLE_RATIO } from "../../base/thresholds.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";

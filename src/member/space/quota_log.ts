@@ -1,4 +1,4 @@
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Logger } from "../../io/log.ts";
 import { QUOTA_SIZE_DEFAULT, QUOTA_SIZE_SUGGESTED_MAX } from "../../state/keyspace/mod.ts";
 

@@ -1,5 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmRequestSchema,

@@ -1,5 +1,5 @@
 import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";

@@ -1,4 +1,4 @@
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Logger } from "../../io/log.ts";
 import { sizeFields } from "../core/mod.ts";
 import type { MemberDatabase } from "../database/mod.ts";

@@ -17,7 +17,7 @@ import {
   parseVersion,
   type Version,
 } from "../../cluster/membership/mod.ts";
-import type { Answer, AskUrl } from "../../cluster/peer/mod.ts";
+import type { AskUrl, PeerResponse } from "../../cluster/peer/mod.ts";
 import { learnersProblem } from "../cluster/mod.ts";
 import type { ClusterOrigin, ExistingCluster, InitialMember } from "../core/mod.ts";
 import { PeerUrlComparison } from "./peer_urls.ts";
@@ -50,7 +50,7 @@ export class JoiningError extends Error {
 /** How long others are waited for, and whether to ask again after this response. */
 interface Patience {
   readonly timeoutMs: number;
-  readonly asksAgain: (response: Answer | undefined) => boolean;
+  readonly asksAgain: (response: PeerResponse | undefined) => boolean;
 }
 
 /**
@@ -160,11 +160,11 @@ async function askForCluster(parts: JoiningParts, url: string, patience: Patienc
 }
 
 /** Whether the response comes from a member that has not joined its cluster yet. */
-function isStarting({ status }: Answer): boolean {
+function isStarting({ status }: PeerResponse): boolean {
   return status === 503;
 }
 
-function clusterOf(response: Answer | undefined): TellsCluster | string {
+function clusterOf(response: PeerResponse | undefined): TellsCluster | string {
   if (response === undefined) return "no answer";
   const { status, clusterId, body } = response;
   if (status !== 200) return `status ${status}`;

@@ -1,5 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import { Repeats } from "../../base/repeats.ts";
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
 import type { TaskGroup } from "../../io/tasks.ts";

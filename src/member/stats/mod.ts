@@ -7,5 +7,5 @@
  *
  * Read: process, readings, series, statistics.
  */
-export { Figures } from "./figures.ts";
+export { MemberMetrics } from "./member_metrics.ts";
 export { raftDetails } from "./raft_details.ts";

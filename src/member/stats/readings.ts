@@ -1,6 +1,6 @@
 import type { Histogram } from "../../base/histogram.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { DatabaseSizes, ProcessFigures, Statistics } from "../core/mod.ts";
+import type { DatabaseSizes, ProcessStatistics, Statistics } from "../core/mod.ts";
 import type { StateUsage } from "../facade/mod.ts";
 
 /** All that is read at one moment. */
@@ -8,7 +8,7 @@ export interface Sources {
   readonly usage: StateUsage;
   readonly statistics: Statistics;
   readonly sizes: DatabaseSizes;
-  readonly host: ProcessFigures;
+  readonly host: ProcessStatistics;
   readonly appliedIndex: number;
   readonly pendingProposalCount: number;
 }

@@ -1,7 +1,7 @@
 /** Statistics of calls and pages, under the names that etcd and the libraries below it give them. */
 
-import type { ApiFigures } from "../../api/mod.ts";
-import type { OperationsFigures } from "../../http/mod.ts";
+import type { ApiMetrics } from "../../api/mod.ts";
+import type { OperationsMetrics } from "../../http/mod.ts";
 import { Code, type Method } from "../../transport/rpc/call/mod.ts";
 import {
   counter,
@@ -79,7 +79,7 @@ export function callMetrics(methods: readonly Method[]): Metric[] {
   ];
 }
 
-export function apiMetrics(figures: ApiFigures): Metric[] {
+export function apiMetrics(figures: ApiMetrics): Metric[] {
   const calls = [["stream", figures.streamCalls], ["unary", figures.unaryCalls]] as const;
   return [
     counter(
@@ -123,7 +123,7 @@ export function apiMetrics(figures: ApiFigures): Metric[] {
   ];
 }
 
-export function operationsMetrics(figures: OperationsFigures): Metric[] {
+export function operationsMetrics(figures: OperationsMetrics): Metric[] {
   const { checks, scrapes } = figures;
   return [
     counter("etcd_server_health_success", "The total number of successful health checks", figures.healthyCount),

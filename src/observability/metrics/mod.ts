@@ -9,9 +9,9 @@
  *
  * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
  */
-import type { ApiFigures } from "../../api/mod.ts";
+import type { ApiMetrics } from "../../api/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";
-import type { OperationsFigures } from "../../http/mod.ts";
+import type { OperationsMetrics } from "../../http/mod.ts";
 import type { Method } from "../../transport/rpc/call/mod.ts";
 import type { Member } from "../../member/mod.ts";
 import type { PeerStatistics } from "../../cluster/peer/mod.ts";
@@ -35,8 +35,8 @@ export interface MetricsSources {
   readonly peers: PeerStatistics;
   readonly budget: Budget;
   readonly methods: readonly Method[];
-  readonly api: ApiFigures;
-  readonly operations: OperationsFigures;
+  readonly api: ApiMetrics;
+  readonly operations: OperationsMetrics;
   readonly process: ProcessMetrics;
   readonly featureGates: ReadonlyMap<string, boolean>;
   /** The stage of a feature gate: "ALPHA", "BETA" or "". */

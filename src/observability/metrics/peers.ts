@@ -1,7 +1,7 @@
 /** etcd's values of the way between members. What never happened has no sample, as in etcd. */
 
 import { type ClusterMember, idText } from "../../cluster/membership/mod.ts";
-import type { PeerFigures, PeerStatistics } from "../../cluster/peer/mod.ts";
+import type { PeerMetrics, PeerStatistics } from "../../cluster/peer/mod.ts";
 import {
   counter,
   gauge,
@@ -19,8 +19,8 @@ export interface PeerMetricsParts {
 }
 
 type NumberName = {
-  [Name in keyof PeerFigures]: PeerFigures[Name] extends number ? Name : never;
-}[keyof PeerFigures];
+  [Name in keyof PeerMetrics]: PeerMetrics[Name] extends number ? Name : never;
+}[keyof PeerMetrics];
 type HistogramName = "snapshotSendSeconds" | "snapshotReceiveSeconds" | "roundTripSeconds";
 
 /** Names and texts are etcd's. */

@@ -1,5 +1,5 @@
 import { CONFLICT_PREFIX, SPARE_TEXT } from "../../cluster/membership/mod.ts";
-import type { ProcessFigures } from "../../member/mod.ts";
+import type { ProcessStatistics } from "../../member/mod.ts";
 import { gauge, type Metric, metricsText } from "../../observability/prometheus/mod.ts";
 
 /** `/metrics` of a member that does not serve yet. */
@@ -28,7 +28,7 @@ function waitingMetrics(reason: string | undefined): Metric[] {
 }
 
 /** None for a member without an autopilot. */
-export function autopilotMetrics(figures: ProcessFigures["autopilot"]): Metric[] {
+export function autopilotMetrics(figures: ProcessStatistics["autopilot"]): Metric[] {
   if (figures === undefined) return [];
   const lastAction = figures.events.findLast(({ isRefusal }) => !isRefusal);
   return [

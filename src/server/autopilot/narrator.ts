@@ -3,7 +3,7 @@
 import { type Decision, Journal, type JournalEntry } from "../../cluster/autopilot/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import type { ProcessFigures } from "../../member/mod.ts";
+import type { ProcessStatistics } from "../../member/mod.ts";
 
 /** A wait is reported once it has lasted this long: members that start together say nothing of each other. */
 const WAIT_PATIENCE_MS = 2000;
@@ -26,7 +26,7 @@ export class Narrator {
     this.#log = log;
   }
 
-  get figures(): NonNullable<ProcessFigures["autopilot"]> {
+  get figures(): NonNullable<ProcessStatistics["autopilot"]> {
     const { entries, waiting } = this.#journal;
     return {
       events: entries.map(({ timeMs, kind, reason }) => ({ timeMs, text: reason, isRefusal: isRefusal(kind) })),

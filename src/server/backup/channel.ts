@@ -5,7 +5,7 @@
 
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import type { ArchiverFigures, MemberStatus } from "../../backup/mod.ts";
+import type { ArchiverMetrics, MemberStatus } from "../../backup/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 
 /** Responses carry the same `id`. */
@@ -13,16 +13,16 @@ export type FromArchiver =
   | { readonly kind: "status"; readonly id: number; readonly waitMs: number }
   /** Asks for the database in a file at `path`. */
   | { readonly kind: "database"; readonly id: number; readonly path: string }
-  | { readonly kind: "figures"; readonly figures: ArchiverFigures; readonly failureCount: number }
+  | { readonly kind: "figures"; readonly figures: ArchiverMetrics; readonly failureCount: number }
   | { readonly kind: "log"; readonly level: LogLevel; readonly message: string; readonly fields?: LogFields };
 
 export type ToArchiver =
-  | { readonly kind: "answer"; readonly id: number; readonly value?: MemberAnswer; readonly error?: string }
+  | { readonly kind: "answer"; readonly id: number; readonly value?: MemberResponse; readonly error?: string }
   /** Store what there is, and end. */
   | { readonly kind: "stop" };
 
 /** A status; ids are decimal texts, as JSON has no integers of their size. */
-export interface MemberAnswer extends Omit<MemberStatus, "clusterId" | "memberId" | "connection"> {
+export interface MemberResponse extends Omit<MemberStatus, "clusterId" | "memberId" | "connection"> {
   readonly clusterId: string;
   readonly memberId: string;
 }

@@ -1,7 +1,7 @@
-import type { ArchiverFigures } from "../../backup/mod.ts";
+import type { ArchiverMetrics } from "../../backup/mod.ts";
 import { counter, gauge, type Metric } from "../../observability/prometheus/mod.ts";
 
-export function backupMetrics(figures: ArchiverFigures, failureCount: number): Metric[] {
+export function backupMetrics(figures: ArchiverMetrics, failureCount: number): Metric[] {
   return [
     gauge(
       "keelson_backup_restorable_timestamp_seconds",

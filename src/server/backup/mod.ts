@@ -12,5 +12,5 @@ export const startBackup = async (parts: SupervisorParts): Promise<BackupProcess
   return new (await import("./supervisor.ts")).BackupProcess(parts);
 };
 export type { BackupProcess };
-export { type MemberAnswer, receive, send, type ToArchiver } from "./channel.ts";
+export { type MemberResponse, receive, send, type ToArchiver } from "./channel.ts";
 export { backupMetrics } from "./metrics.ts";

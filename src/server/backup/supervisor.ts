@@ -5,7 +5,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import type { ArchiverFigures } from "../../backup/mod.ts";
+import type { ArchiverMetrics } from "../../backup/mod.ts";
 import {
   BACKUP_LAST_ROUND_MS,
   BACKUP_POLL_MS,
@@ -17,7 +17,7 @@ import type { Logger } from "../../io/log.ts";
 import { ownCommand, systemDisk } from "../../io/system/mod.ts";
 import type { Member } from "../../member/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
-import { type FromArchiver, type MemberAnswer, receive, send } from "./channel.ts";
+import { type FromArchiver, type MemberResponse, receive, send } from "./channel.ts";
 import { backupMetrics } from "./metrics.ts";
 import type { BackupSettings } from "../../config/mod.ts";
 
@@ -35,7 +35,7 @@ const OLD_ROUNDS = 5;
 /** An archiver that has not exited this long after it was asked to is killed. */
 const STOP_MS = BACKUP_LAST_ROUND_MS + 2000;
 
-const NO_FIGURES: ArchiverFigures = {
+const NO_FIGURES: ArchiverMetrics = {
   isOnDuty: false,
   timeline: "",
   firstMs: 0,
@@ -52,7 +52,7 @@ export class BackupProcess {
   #restart: NodeJS.Timeout | undefined;
   #pauseMs = BACKUP_RETRY_MS;
   #isStopping = false;
-  #figures: ArchiverFigures | undefined;
+  #figures: ArchiverMetrics | undefined;
   #toldMs = performance.now();
   /** Of processes that have ended, and of this one. */
   #failuresBefore = 0;
@@ -63,7 +63,7 @@ export class BackupProcess {
     this.#start();
   }
 
-  get figures(): ArchiverFigures & { readonly location: string } {
+  get figures(): ArchiverMetrics & { readonly location: string } {
     const silentMs = performance.now() - this.#toldMs;
     const figures = { ...this.#figures ?? NO_FIGURES, location: this.#parts.settings.address };
     return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...figures, lagMs: figures.lagMs + silentMs } : figures;
@@ -138,7 +138,7 @@ export class BackupProcess {
     }
   }
 
-  async #status(waitMs: number): Promise<MemberAnswer> {
+  async #status(waitMs: number): Promise<MemberResponse> {
     const { member } = this.#parts;
     const { promise: confirmed, resolve } = Promise.withResolvers<boolean>();
     const timer = setTimeout(resolve, waitMs, false);

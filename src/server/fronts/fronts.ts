@@ -9,7 +9,7 @@ import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod
 import type { RefusedHandshake, Security } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
-import type { FrontFigures, FrontSetup, FrontUrls, Order, PortSharing, Report } from "./messages.ts";
+import type { FrontMetrics, FrontSetup, FrontUrls, Order, PortSharing, Report } from "./messages.ts";
 import { frontMetrics } from "./metrics.ts";
 import { urlsAfterFirst } from "./ports.ts";
 
@@ -109,7 +109,7 @@ export class Fronts {
         front.figures = report.figures;
         return;
       default:
-        return front.onAnswer(report);
+        return front.onResponse(report);
     }
   };
 }
@@ -119,8 +119,8 @@ class Front {
   /** The core thread's end of the rings. */
   readonly end: LinkEnd;
   relay: CoreRelay | undefined;
-  figures: FrontFigures | undefined;
-  onAnswer: (report: Report) => void = () => {};
+  figures: FrontMetrics | undefined;
+  onResponse: (report: Report) => void = () => {};
   readonly #worker: Worker;
 
   constructor(
@@ -153,7 +153,7 @@ class Front {
   /** For orders that get a response, one at a time. */
   ask(order: Order): Promise<Report> {
     this.tell(order);
-    return new Promise((resolve) => this.onAnswer = resolve);
+    return new Promise((resolve) => this.onResponse = resolve);
   }
 
   async listen(urls: FrontUrls, sharing: PortSharing): Promise<readonly ClientAddress[]> {

@@ -35,7 +35,7 @@ export type Report =
   | { readonly kind: "cannot listen"; readonly reason: string }
   | { readonly kind: "stopped" }
   | { readonly kind: "files changed" }
-  | { readonly kind: "figures"; readonly figures: FrontFigures }
+  | { readonly kind: "figures"; readonly figures: FrontMetrics }
   | {
     readonly kind: "log";
     readonly level: Exclude<LogLevel, "fatal">;
@@ -45,7 +45,7 @@ export type Report =
   | { readonly kind: "handshake refused"; readonly refused: RefusedHandshake };
 
 /** All since the start. */
-export interface FrontFigures {
+export interface FrontMetrics {
   readonly processorSeconds: number;
   readonly holdCount: number;
   readonly ringFullCount: number;

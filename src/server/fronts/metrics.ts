@@ -1,11 +1,11 @@
 import type { CoreRelay } from "../../transport/rpc/relay/mod.ts";
 import { counter, gauge, type Metric } from "../../observability/prometheus/mod.ts";
-import type { FrontFigures } from "./messages.ts";
+import type { FrontMetrics } from "./messages.ts";
 
 /** Undefined until the front serves, and until it has reported. It does so once a second. */
 interface MeasuredFront {
   readonly relay: CoreRelay | undefined;
-  readonly figures: FrontFigures | undefined;
+  readonly figures: FrontMetrics | undefined;
 }
 
 export function frontMetrics(fronts: readonly MeasuredFront[]): Metric[] {

@@ -1,7 +1,7 @@
 import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Member } from "../../client/messages/mod.ts";
 import type { ClusterMember } from "../../cluster/membership/mod.ts";
-import { systemAuthorities } from "../../transport/tls/mod.ts";
+import { systemCas } from "../../transport/tls/mod.ts";
 import { type ClientSettings, explain, openCaller, secretTls, speaksTls, tlsOf } from "../../connection/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
@@ -26,8 +26,8 @@ export type Reach = (endpoints: readonly string[]) => RunningCluster;
 
 /** Rejects with a CommandError where the secret cannot be used. */
 export async function prepareReach(settings: JoinSettings): Promise<Reach> {
-  const { secretFile, authoritiesFile } = settings;
-  const derived = secretFile === "" ? undefined : await secretTls(secretFile, tlsOf("", "", authoritiesFile, "", true));
+  const { secretFile, caFile } = settings;
+  const derived = secretFile === "" ? undefined : await secretTls(secretFile, tlsOf("", "", caFile, "", true));
   return (endpoints) => {
     const client = clientSettings({ ...settings, endpoints });
     return reachCluster(derived === undefined ? client : { ...client, tls: derived });
@@ -59,9 +59,9 @@ function reachCluster(client: ClientSettings): RunningCluster {
 }
 
 function clientSettings(settings: JoinSettings): ClientSettings {
-  const { endpoints, certificateFile, keyFile, authoritiesFile, user, password, token } = settings;
+  const { endpoints, certificateFile, keyFile, caFile, user, password, token } = settings;
   const hasTls = settings.hasTls || endpoints.some((endpoint) => speaksTls(endpoint));
-  const tls = hasTls ? tlsOf(certificateFile, keyFile, authoritiesFile, "", false) : undefined;
+  const tls = hasTls ? tlsOf(certificateFile, keyFile, caFile, "", false) : undefined;
   return {
     endpoints,
     dialTimeoutMs: JOIN_CONNECT_MS,
@@ -71,7 +71,7 @@ function clientSettings(settings: JoinSettings): ClientSettings {
     keepaliveTimeoutMs: 6000,
     requestSizeMax: 0,
     responseSizeMax: 0,
-    tls: tls && { ...tls, ca: tls.ca ?? systemAuthorities().join("\n") },
+    tls: tls && { ...tls, ca: tls.ca ?? systemCas().join("\n") },
     skipsVerification: false,
     login: token !== ""
       ? { kind: "token", token }

@@ -31,7 +31,7 @@ import { RaftOperation } from "../../transport/wire/mod.ts";
 import { decodeMessage } from "./message.ts";
 
 /** An error, or the response after its header: nothing, for most. */
-export type AuthAnswer = AuthError | Uint8Array | undefined;
+export type AuthResponse = AuthError | Uint8Array | undefined;
 
 /** The entry that an operation comes with. */
 export interface AuthContext extends Pick<Login, "index" | "nowMs"> {
@@ -40,7 +40,7 @@ export interface AuthContext extends Pick<Login, "index" | "nowMs"> {
 }
 
 /** One operation whose request has been read. */
-export type AuthOperation = (auth: AuthStore, context: AuthContext) => AuthAnswer;
+export type AuthOperation = (auth: AuthStore, context: AuthContext) => AuthResponse;
 
 /** Reads an operation on users and roles; undefined: `operation` is not one of them. Throws WireError. */
 export function readAuth(operation: number, body: Uint8Array): AuthOperation | undefined {
@@ -52,7 +52,7 @@ type Reader = (body: Uint8Array) => AuthOperation;
 /** An operation that needs the root role once access control is enabled. */
 function administration<Schema extends DescMessage>(
   schema: Schema,
-  perform: (auth: AuthStore, request: MessageShape<Schema>) => AuthAnswer,
+  perform: (auth: AuthStore, request: MessageShape<Schema>) => AuthResponse,
 ): Reader {
   return question(schema, (auth, request, { requester }) => auth.checkAdmin(requester) ?? perform(auth, request));
 }
@@ -60,7 +60,7 @@ function administration<Schema extends DescMessage>(
 /** An operation that every caller may use, or at least about themselves. */
 function question<Schema extends DescMessage>(
   schema: Schema,
-  perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthAnswer,
+  perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthResponse,
 ): Reader {
   return (body) => {
     const request = decodeMessage(schema, body);

@@ -1,4 +1,4 @@
-import { hasRawBytes } from "../../base/raw_text.ts";
+import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { type Command, CommandError, type Console, ExitCode } from "./command.ts";
 import { NOT_UTF8 } from "./flag.ts";
 import { findCommand, firstPlain, flagsOf, type Found, parseFlags, UnknownFlagError, UsageError } from "./parse.ts";

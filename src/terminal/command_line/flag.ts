@@ -1,7 +1,7 @@
 /** Flags of the tools: what they are called, and their values as Go's pflag package reads them. */
 
-import { durationProblem, parseDuration } from "../../base/duration.ts";
-import { hasRawBytes } from "../../base/raw_text.ts";
+import { durationProblem, parseDuration } from "../../base/text/duration.ts";
+import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { DURATION_FORM, parseWithUnit, UNIT_FORMS } from "./units.ts";
 
 export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "string" | "strings";

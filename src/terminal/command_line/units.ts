@@ -1,7 +1,7 @@
 /** Units in the values of flags. They are the same for members and for the tools. */
 
-import { parseDuration } from "../../base/duration.ts";
-import { parseSize } from "../../base/size.ts";
+import { parseDuration } from "../../base/text/duration.ts";
+import { parseSize } from "../../base/text/size.ts";
 
 /** What a plain integer counts. */
 export type Unit = "ms" | "s" | "bytes" | "MiB";

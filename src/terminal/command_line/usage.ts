@@ -1,6 +1,6 @@
 /** Help of the tools, in the form of Go's cobra, with examples first and no line longer than a terminal. */
 
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/text/duration.ts";
 import type { Command } from "./command.ts";
 import type { Flag } from "./flag.ts";
 

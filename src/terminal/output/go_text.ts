@@ -1,6 +1,6 @@
 /** Texts as Go's `fmt` and `encoding/json` write them. */
 
-import { rawBytes } from "../../base/raw_text.ts";
+import { rawBytes } from "../../base/text/raw_text.ts";
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const ESCAPES = new Map(Object.entries({

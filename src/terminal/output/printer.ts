@@ -1,5 +1,5 @@
 import { CommandError, ExitCode, type FlagValues } from "../command_line/mod.ts";
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { tableText } from "./table.ts";
 
 /** The result of `snapshot status`. Names and order of the fields are those of its JSON. */

@@ -1,4 +1,4 @@
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { Console } from "../command_line/mod.ts";
 import { LiveLine } from "./live_line.ts";
 

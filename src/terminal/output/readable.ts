@@ -1,8 +1,8 @@
 /** Values as people read them on a terminal: JSON indented, Kubernetes objects as YAML, what is no text as a dump. */
 
-import { hexRows } from "../../base/hex_dump.ts";
-import { indentedJson } from "../../base/json_text.ts";
-import { formatSize } from "../../base/size.ts";
+import { hexRows } from "../../base/text/hex_dump.ts";
+import { indentedJson } from "../../base/text/json_text.ts";
+import { formatSize } from "../../base/text/size.ts";
 import { kubernetesText } from "../../client/kubernetes/mod.ts";
 
 /** Bytes of a value that is no text of which a terminal shows a dump. */

@@ -1,4 +1,4 @@
-import { formatSize } from "../../base/size.ts";
+import { formatSize } from "../../base/text/size.ts";
 import type { HashKVResponse, MemberListResponse, StatusResponse } from "../../client/messages/mod.ts";
 import type { AtEndpoint, Health } from "./responses.ts";
 

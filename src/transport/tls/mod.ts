@@ -19,8 +19,8 @@ export { type Expiry, type RefusedHandshake, Security, type SecurityOptions } fr
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
 export { exposureOf, newSecret, secretPathProblem, type Secrets, watchSecrets } from "./secret.ts";
 export { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
-export { systemAuthorities } from "./system_authorities.ts";
-export { type Authorities, commonNamesIn, watchAuthorities } from "./pem_files.ts";
+export { systemCas } from "./system_cas.ts";
+export { type CaBundle, commonNamesIn, watchCaBundle } from "./pem_files.ts";
 export { TrustAnchors, verifyServer } from "./verification.ts";
 export { WatchedFiles } from "./watched_files.ts";
 export { type MadeCertificate, makeCertificate } from "./self_signed.ts";

@@ -42,13 +42,13 @@ export function watchKeyPair(certificatePath: string, keyPath: string, onBroken:
   }, onBroken);
 }
 
-export interface Authorities {
+export interface CaBundle {
   /** PEM. */
   readonly bundle: string;
   readonly certificates: readonly Certificate[];
 }
 
-export function watchAuthorities(path: string, onBroken: OnBroken): WatchedFiles<Authorities> {
+export function watchCaBundle(path: string, onBroken: OnBroken): WatchedFiles<CaBundle> {
   return new WatchedFiles([path], ([file]) => {
     const bundle = textOf(file);
     const certificates = certificatesIn(bundle).map(readCertificate);

@@ -14,17 +14,17 @@ import { refusalText } from "../../io/net_error_text.ts";
 import { checkAddress, checkChain, quoted } from "./admission.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { hostMismatch } from "./host_names.ts";
-import { type Authorities, certificatesIn, type KeyPair, watchAuthorities, watchKeyPair } from "./pem_files.ts";
+import { type CaBundle, certificatesIn, type KeyPair, watchCaBundle, watchKeyPair } from "./pem_files.ts";
 import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
-import { systemAuthorities } from "./system_authorities.ts";
+import { systemCas } from "./system_cas.ts";
 import { TrustAnchors } from "./verification.ts";
 import { WatchedFiles } from "./watched_files.ts";
 
 /** Paths are empty where there is no such file. */
 export interface SecurityOptions {
   /**
-   * Replaces the certificate files, and adds its CAs to those of `authoritiesFile`. A peer must then present a certificate;
+   * Replaces the certificate files, and adds its CAs to those of `caFile`. A peer must then present a certificate;
    * a client may. Needs `Security.open`.
    */
   readonly secret?: SecretIdentity;
@@ -37,7 +37,7 @@ export interface SecurityOptions {
    * CAs that may have signed the other side's certificate. Naming them already demands one of every client. Without
    * them, those of this machine count.
    */
-  readonly authoritiesFile: string;
+  readonly caFile: string;
   readonly requiresCertificate: boolean;
   readonly revocationFile: string;
   /** Of either list, the other side's certificate must have one. At most one of them is not empty. */
@@ -84,10 +84,10 @@ export class Security {
   /** What is shown, as a server and as a client; undefined: nothing. */
   readonly #server: WatchedFiles<KeyPair> | undefined;
   readonly #client: WatchedFiles<KeyPair> | undefined;
-  readonly #authorities: WatchedFiles<Authorities> | undefined;
+  readonly #authorities: WatchedFiles<CaBundle> | undefined;
   readonly #revoked: WatchedFiles<ReadonlySet<string>> | undefined;
   readonly #derived: SecretCredentials | undefined;
-  #systemAuthorities: string | undefined;
+  #systemCas: string | undefined;
   /** The parsed form of the CA bundle that was used last. */
   #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
   #seen = "";
@@ -117,7 +117,7 @@ export class Security {
   ) {
     assert((options.secret === undefined) === (derived === undefined), "a secret is opened by Security.open");
     this.#derived = derived;
-    const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, authoritiesFile, revocationFile } = options;
+    const { certificateFile, keyFile, clientCertificateFile, clientKeyFile, caFile, revocationFile } = options;
     const { commonNames, hostNames } = options;
     this.options = options;
     this.#log = log;
@@ -143,7 +143,7 @@ export class Security {
         })`,
       );
     }
-    if (authoritiesFile !== "") this.#authorities = watchAuthorities(authoritiesFile, this.#onBroken);
+    if (caFile !== "") this.#authorities = watchCaBundle(caFile, this.#onBroken);
     if (revocationFile !== "") {
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), this.#onBroken);
     }
@@ -233,7 +233,7 @@ export class Security {
     const warn = ({ paths }: WatchedFiles<KeyPair>, error: string): void =>
       this.#log.warn(`${this.#endpoint}s may refuse this member's certificate`, {
         "cert-file": paths[0],
-        "trusted-ca-file": this.options.authoritiesFile,
+        "trusted-ca-file": this.options.caFile,
         error,
       });
     for (const host of new Set(hosts)) {
@@ -313,8 +313,8 @@ export class Security {
 
   /** Read once, as by etcd. */
   #ofSystem(): string {
-    this.#systemAuthorities ??= systemAuthorities().join("\n");
-    if (this.#systemAuthorities !== "") return this.#systemAuthorities;
+    this.#systemCas ??= systemCas().join("\n");
+    if (this.#systemCas !== "") return this.#systemCas;
     const flag = this.#endpoint === "client" ? "--trusted-ca-file" : "--peer-trusted-ca-file";
     throw new Error(`this machine has no trusted CAs, so no certificate can be verified: set ${flag}`);
   }

@@ -252,14 +252,14 @@ describe("a large response", () => {
 test("a physical compaction answers when its deletions are done", async () => {
   const server = await TestMember.start({ member: { compactionBatchLimit: 10, compactionSleepMs: 100 } });
   for (let i = 0; i < 100; i++) await put(server, `a=${i}`);
-  let isAnswered = false;
+  let hasResponded = false;
   const { response } = server.startCall(KV.method.compact, { revision: 100n, physical: true });
-  response.then(() => isAnswered = true);
+  response.then(() => hasResponded = true);
   await server.clock.advance(300);
-  expect(isAnswered).toBe(false);
+  expect(hasResponded).toBe(false);
   expect(await server.errorOf(KV.method.range, { key: utf8("a"), revision: 99n })).toStartWith("11 etcdserver: mvcc");
   await server.clock.advance(2000);
-  expect(isAnswered).toBe(true);
+  expect(hasResponded).toBe(true);
 });
 
 test("everything is there after a restart", async () => {

@@ -111,9 +111,9 @@ describe("a keep-alive stream", () => {
     await grant(server, 5n, 10n);
     await grant(server, 6n, 100n);
     const stream = server.stream(Lease.method.leaseKeepAlive);
-    let isAnswered = false;
+    let hasResponded = false;
     const first = stream.receive().then((answer) => {
-      isAnswered = true;
+      hasResponded = true;
       return answer;
     });
     await server.clock.advance(10_000 - 100);
@@ -122,7 +122,7 @@ describe("a keep-alive stream", () => {
       stream.send({ ID: 6n });
     });
     await server.clock.advance(200);
-    expect(isAnswered).toBe(false);
+    expect(hasResponded).toBe(false);
     await server.clock.advance(SLACK_MS);
     expect(textOf((await first)!)).toBe("5: 0");
     expect(textOf((await stream.next())!)).toBe("6: 100");

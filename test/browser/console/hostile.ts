@@ -158,9 +158,9 @@ async function attack(console: string): Promise<string[]> {
     [field.name, field.value] = [text.slice(0, -2), text.slice(-2)];
     form.append(field);
     document.body.append(frame, form);
-    const isAnswered = new Promise((resolve) => frame.addEventListener("load", resolve));
+    const hasResponded = new Promise((resolve) => frame.addEventListener("load", resolve));
     form.submit();
-    await isAnswered;
+    await hasResponded;
   }
 
   // Scripts and pictures are loaded without being asked for their origin.

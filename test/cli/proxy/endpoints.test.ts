@@ -15,7 +15,7 @@ import { RecordingLog } from "../../harness/recording_log.ts";
 const DOMAIN = "cluster.test";
 
 let directory: string;
-let authoritiesFile: string;
+let caFile: string;
 const members: StreamServer[] = [];
 const nameServers = getServers();
 let dns: Awaited<ReturnType<typeof startDnsServer>>;
@@ -46,9 +46,9 @@ async function startMember(authority: Authority, name: string): Promise<number> 
 let ports: number[];
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "keelson-endpoints-"));
-  authoritiesFile = join(directory, "ca.pem");
+  caFile = join(directory, "ca.pem");
   const authority = await Authority.create("members");
-  writeFileSync(authoritiesFile, authority.certificate);
+  writeFileSync(caFile, authority.certificate);
   ports = await Promise.all([DOMAIN, "elsewhere.test"].map((name) => startMember(authority, name)));
   dns = await startDnsServer({
     [`_etcd-client-ssl._tcp.${DOMAIN}`]: [...ports, 1].map((port) => ({ host: "localhost", port })),
@@ -65,7 +65,7 @@ afterAll(() => {
 
 test("of the members that DNS names, those are called whose certificate is for the domain", async () => {
   const log = new RecordingLog();
-  const query = { domain: DOMAIN, suffix: "", acceptsInsecure: false, authoritiesFile };
+  const query = { domain: DOMAIN, suffix: "", acceptsInsecure: false, caFile };
   expect((await discoverMembers(query, log)).map(({ scheme, port }) => [scheme, port])).toEqual([["https", ports[0]]]);
   const [{ fields }] = log.with("failed to validate discovered endpoints");
   expect(fields.error).toContain('"http://localhost:2379" is insecure');
@@ -74,7 +74,7 @@ test("of the members that DNS names, those are called whose certificate is for t
 });
 
 test("all of them are called where the operator accepts that", async () => {
-  const query = { domain: DOMAIN, suffix: "", acceptsInsecure: true, authoritiesFile };
+  const query = { domain: DOMAIN, suffix: "", acceptsInsecure: true, caFile };
   expect(await discoverMembers(query, new RecordingLog())).toHaveLength(4);
   expect(await discoverMembers({ ...query, domain: "" }, new RecordingLog())).toEqual([]);
   await expect(discoverMembers({ ...query, suffix: "blue" }, new RecordingLog())).rejects.toThrow("dns lookup errors");

@@ -1,14 +1,14 @@
 /** Questions between members, and their answers. */
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
-import { type Question, urlAsker } from "../../../src/cluster/peer/mod.ts";
+import { type PeerRequest, urlAsker } from "../../../src/cluster/peer/mod.ts";
 import { CLUSTER_ID, Machine, World } from "./world.ts";
 
-function get(path: string): Question {
+function get(path: string): PeerRequest {
   return { method: "GET", path, contentType: "", body: new Uint8Array() };
 }
 
-function post(path: string, body: string): Question {
+function post(path: string, body: string): PeerRequest {
   return { method: "POST", path, contentType: "application/json", body: utf8(body) };
 }
 
@@ -23,10 +23,10 @@ test("a question reaches the peer as it is, and its answer comes back", async ()
   await world.wait(a.transport.ask(b.id, get("/members"), 1000));
   expect(b.handler.questions[1]).toEqual(get("/members"));
   // So etcd asks for hashes.
-  const withBody: Question = { ...post("/members/hashkv", '{"revision":3}'), method: "GET" };
+  const withBody: PeerRequest = { ...post("/members/hashkv", '{"revision":3}'), method: "GET" };
   await world.wait(a.transport.ask(b.id, withBody, 1000));
   expect(b.handler.questions[2]).toEqual(withBody);
-  const forUser: Question = { ...post("/members/promote/1", ""), authorization: "Bearer abc.1" };
+  const forUser: PeerRequest = { ...post("/members/promote/1", ""), authorization: "Bearer abc.1" };
   await world.wait(a.transport.ask(b.id, forUser, 1000));
   expect(b.handler.questions[3]).toEqual(forUser);
 });

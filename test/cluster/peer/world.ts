@@ -4,10 +4,10 @@ import { EMPTY_BYTES, utf8Text } from "../../../src/base/bytes.ts";
 import type { ByteStream, HttpExchange } from "../../../src/io/net.ts";
 import { HttpServer } from "../../../src/cluster/peer/http/mod.ts";
 import {
-  type Answer,
+  type PeerRequest,
+  type PeerResponse,
   PeerTransport,
   type PeerTransportParts,
-  type Question,
   type SnapshotView,
   type TransportHandler,
 } from "../../../src/cluster/peer/mod.ts";
@@ -25,14 +25,14 @@ export class RecordingHandler implements TransportHandler {
   readonly messages: Message[] = [];
   readonly snapshots: { readonly message: Message; readonly size: number; readonly hash: number }[] = [];
   readonly snapshotFailures: string[] = [];
-  readonly questions: Question[] = [];
+  readonly questions: PeerRequest[] = [];
   readonly unreachable: bigint[] = [];
   readonly gone: bigint[] = [];
   readonly removed = new Set<bigint>();
   removedReports = 0;
   /** What becomes of each piece of a snapshot. */
   takePiece: (piece: Uint8Array) => Promise<void> = () => Promise.resolve();
-  answerTo: (question: Question) => Promise<Answer> = ({ path }) =>
+  answerTo: (question: PeerRequest) => Promise<PeerResponse> = ({ path }) =>
     Promise.resolve({ status: 200, contentType: "text/plain", body: new TextEncoder().encode(`this is ${path}`) });
 
   receive(message: Message): void {
@@ -55,7 +55,7 @@ export class RecordingHandler implements TransportHandler {
     this.snapshots.push({ message, size, hash });
   }
 
-  answer(question: Question): Promise<Answer> {
+  answer(question: PeerRequest): Promise<PeerResponse> {
     this.questions.push(question);
     return this.answerTo(question);
   }

@@ -49,7 +49,7 @@ beforeAll(async () => {
       keyFile: file("server.key"),
       clientCertificateFile: "",
       clientKeyFile: "",
-      authoritiesFile: file("ca.pem"),
+      caFile: file("ca.pem"),
       requiresCertificate: true,
       revocationFile: "",
       commonNames: [],
@@ -88,7 +88,7 @@ function settings(): RegistrySettings {
     skipsVerification: false,
     certificateFile: file("member.pem"),
     keyFile: file("member.key"),
-    authoritiesFile: file("ca.pem"),
+    caFile: file("ca.pem"),
     user: "root",
     password: "a:b",
   };
@@ -106,5 +106,5 @@ test("without what it asks for there is an error, not a member without its clust
   await expect(unknown.get("x")).rejects.toThrow();
   unknown.close();
   expect(() => registryClient({ ...settings(), keyFile: "" })).toThrow("KeyFile and CertFile must both be present");
-  expect(() => registryClient({ ...settings(), authoritiesFile: file("none.pem") })).toThrow("none.pem");
+  expect(() => registryClient({ ...settings(), caFile: file("none.pem") })).toThrow("none.pem");
 });

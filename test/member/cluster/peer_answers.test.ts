@@ -2,7 +2,7 @@ import { ANYBODY } from "../../../src/member/mod.ts";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
-import { LONG_QUESTIONS_MAX } from "../../../src/member/cluster/peer_answers.ts";
+import { LONG_REQUESTS_MAX } from "../../../src/member/cluster/peer_service.ts";
 import {
   CompactionRequestSchema,
   DeleteRangeRequestSchema,
@@ -10,7 +10,7 @@ import {
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../../src/gen/leasepb/lease_pb.ts";
 import { membersFromJson } from "../../../src/cluster/membership/mod.ts";
-import type { Answer, Question } from "../../../src/cluster/peer/mod.ts";
+import type { PeerRequest, PeerResponse } from "../../../src/cluster/peer/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import recorded from "./peer_answers.json" with { type: "json" };
@@ -18,7 +18,7 @@ import recorded from "./peer_answers.json" with { type: "json" };
 /** A question that etcd 3.7.1 was asked on its peer port, and its answer; protobuf as hexadecimal. Or what came before it. */
 interface Recorded {
   readonly step?: string;
-  readonly method: Question["method"];
+  readonly method: PeerRequest["method"];
   readonly path: string;
   readonly body: string;
   readonly isProtobuf?: boolean;
@@ -67,7 +67,7 @@ function bytesOf({ isProtobuf }: Recorded, text: string): Uint8Array {
   return isProtobuf === true ? Uint8Array.fromHex(text) : utf8(text);
 }
 
-function textOf({ isProtobuf, status }: Recorded, { body }: Answer): string {
+function textOf({ isProtobuf, status }: Recorded, { body }: PeerResponse): string {
   return isProtobuf === true && status === 200 ? body.toHex() : utf8Text(body);
 }
 
@@ -195,10 +195,15 @@ test("hashes are computed for so many at a time; the others are told at once", a
   const [machine] = cluster.machines;
   await propose(cluster, machine, RaftOperation.PUT, put("a", "1"));
   const { handler } = cluster.network.endpoints.get(machine.running.id)!;
-  const question: Question = { method: "GET", path: "/members/hashkv", contentType: "", body: utf8('{"revision":0}') };
-  const asked = Array.from({ length: LONG_QUESTIONS_MAX + 3 }, () => handler.answer(question));
+  const question: PeerRequest = {
+    method: "GET",
+    path: "/members/hashkv",
+    contentType: "",
+    body: utf8('{"revision":0}'),
+  };
+  const asked = Array.from({ length: LONG_REQUESTS_MAX + 3 }, () => handler.answer(question));
   const answers = await cluster.wait(Promise.all(asked));
-  expect(answers.map(({ status }) => status)).toEqual([...Array(LONG_QUESTIONS_MAX).fill(200), 503, 503, 503]);
+  expect(answers.map(({ status }) => status)).toEqual([...Array(LONG_REQUESTS_MAX).fill(200), 503, 503, 503]);
   expect((await cluster.wait(handler.answer(question))).status).toBe(200);
   await cluster.stopAll();
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { PromotionAnswer } from "../../../src/member/cluster/peer_questions.ts";
+import type { PromotionResponse } from "../../../src/member/cluster/peer_client.ts";
 import { Promotions } from "../../../src/member/cluster/promotions.ts";
 import type { ReconfigurationSettle } from "../../../src/member/cluster/reconfiguration.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
@@ -13,7 +13,7 @@ class World {
   readonly tasks = new TaskGroup(this.clock);
   leader = 2n;
   isLeading = false;
-  answer: PromotionAnswer | undefined;
+  answer: PromotionResponse | undefined;
   readonly asked: [to: bigint, atMs: number, timeoutMs: number][] = [];
   readonly results: string[] = [];
   readonly statistics = new Statistics();

@@ -12,16 +12,16 @@ interface Shorter {
   readonly hashAt7: number;
 }
 
-type Answer = KvHash | PeerHashError | "other_program" | Shorter;
+type PeerResponse = KvHash | PeerHashError | "other_program" | Shorter;
 
 const OWN: Position = { index: 20, revision: 10, compactRevision: 3 };
 const shorter = (index: number, hashAt7 = 6): Shorter => ({ index, hashAt7 });
-const isShorter = (answer: Answer): answer is Shorter => typeof answer === "object" && "index" in answer;
+const isShorter = (answer: PeerResponse): answer is Shorter => typeof answer === "object" && "index" in answer;
 
 const at = (hash: number, compactRevision = 3): KvHash => ({ hash, hashRevision: 10, compactRevision, revision: 12 });
 
 /** What member 1, whose own hash is 5, makes of the answers of the others. */
-async function judge(...answers: Answer[]): Promise<string> {
+async function judge(...answers: PeerResponse[]): Promise<string> {
   const clock = new SimulatedClock();
   const majority = new Majority({
     tasks: new TaskGroup(clock),
@@ -44,7 +44,7 @@ async function judge(...answers: Answer[]): Promise<string> {
   return (await judgement).kind;
 }
 
-test.each<[string, string, Answer[]]>([
+test.each<[string, string, PeerResponse[]]>([
   ["all others agree with it", "same", [at(5), at(5)]],
   ["all others agree on something else", "different", [at(6), at(6)]],
   ["one of two others agrees with it: its data may come from that one", "disputed", [at(5), at(6)]],

@@ -35,10 +35,10 @@ async function putKeys(server: TestMember, count: number): Promise<void> {
 }
 
 /** Notes when a call is answered. */
-function watched<T>(promise: Promise<T>): { readonly isAnswered: () => boolean; readonly promise: Promise<T> } {
-  let isAnswered = false;
-  promise.then(() => isAnswered = true, () => isAnswered = true);
-  return { isAnswered: () => isAnswered, promise };
+function watched<T>(promise: Promise<T>): { readonly hasResponded: () => boolean; readonly promise: Promise<T> } {
+  let hasResponded = false;
+  promise.then(() => hasResponded = true, () => hasResponded = true);
+  return { hasResponded: () => hasResponded, promise };
 }
 
 test("while 200,000 keys are deleted in one request, time, appends and reads go on", async () => {
@@ -78,7 +78,7 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
   while (isApplying()) {
     if (appendedAfter === 0 && disk.operationCount > operationCount) appendedAfter = turnCount;
     for (const read of [count, first, older, large, txn]) {
-      if (read.isAnswered()) expect(deletion.isAnswered()).toBe(false);
+      if (read.hasResponded()) expect(deletion.hasResponded()).toBe(false);
     }
     turnCount++;
     const startMs = clock.nowMs;
@@ -92,7 +92,7 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
   // queued reads then get their longest time slice.
   expect(turnLongestMs).toBeLessThanOrEqual(2 * (TURN_MS_MAX + STEPS_OVER_MAX) + SLICE_MS_MAX);
   expect(tickCount).toBeGreaterThan(2);
-  expect([count, first, older, large, txn].every((read) => read.isAnswered())).toBe(true);
+  expect([count, first, older, large, txn].every((read) => read.hasResponded())).toBe(true);
   expect(await count.promise).toMatchObject({ count: BigInt(KEY_COUNT), header: { revision } });
   expect(await first.promise).toMatchObject({ kvs: [{ key: keyOf(0) }, { key: keyOf(1) }, { key: keyOf(2) }] });
   expect(await older.promise).toMatchObject({ kvs: [{ key: keyOf(0), value: utf8("v") }] });
@@ -123,7 +123,7 @@ test.each([
     for (let i = 0; i < 30; i++) await server.call(KV.method.put, { key: keyOf(i), value: new Uint8Array(1 << 20) });
     const call = watched(server.startCall(KV.method.txn, txn).response);
     let turnCount = 0;
-    for (; !call.isAnswered(); turnCount++) await clock.turn();
+    for (; !call.hasResponded(); turnCount++) await clock.turn();
     expect([(await call.promise).succeeded, turnCount > 10]).toEqual([true, true]);
   },
 );

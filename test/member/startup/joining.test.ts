@@ -8,7 +8,7 @@ import {
   type JoiningParts,
 } from "../../../src/member/mod.ts";
 import { bootstrapMemberId, type ClusterMember } from "../../../src/cluster/membership/mod.ts";
-import type { Answer, AskUrl } from "../../../src/cluster/peer/mod.ts";
+import type { AskUrl, PeerResponse } from "../../../src/cluster/peer/mod.ts";
 import { askThese, type RunningMember } from "../../harness/answers.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
@@ -71,7 +71,7 @@ test("a member that has run before, and comes without its log, is refused, whoev
 });
 
 /** What becomes of a member whose disk was wiped, where another one starts a while after it. */
-async function outcomeWhere(startsAfterMs: number, before: Answer | undefined): Promise<string> {
+async function outcomeWhere(startsAfterMs: number, before: PeerResponse | undefined): Promise<string> {
   const clock = new SimulatedClock();
   const startMs = clock.nowMs + startsAfterMs;
   const running = askThese({ [A]: asBegun("c") });
@@ -84,7 +84,7 @@ async function outcomeWhere(startsAfterMs: number, before: Answer | undefined): 
 }
 
 test("those who are about to start are asked again, for a while", async () => {
-  const starting: Answer = { status: 503, contentType: "", body: new Uint8Array(0) };
+  const starting: PeerResponse = { status: 503, contentType: "", body: new Uint8Array(0) };
   for (const before of [undefined, starting]) {
     expect(await outcomeWhere(500, before)).toBe("refused");
     expect(await outcomeWhere(5000, before)).toBe("begun");

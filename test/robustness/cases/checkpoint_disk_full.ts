@@ -17,7 +17,7 @@ const KEYS = 1000;
 const VALUE_SIZE = 8000;
 /** Less than the reserve, and than a rewrite needs. */
 const ROOM_LEFT = 1 << 20;
-const ANSWER_MS_MAX = 20_000;
+const RESPONSE_MS_MAX = 20_000;
 
 export const checkpointDiskFull: Case = {
   name: "checkpoint_full",
@@ -71,8 +71,8 @@ export const checkpointDiskFull: Case = {
     await fillUp(disk);
     await refusal(() => client.call(Maintenance.method.defragment, {}));
     await disk.makeRoom();
-    await within(ANSWER_MS_MAX, client.call(Maintenance.method.defragment, {}));
-    await within(ANSWER_MS_MAX, snapshot(client));
+    await within(RESPONSE_MS_MAX, client.call(Maintenance.method.defragment, {}));
+    await within(RESPONSE_MS_MAX, snapshot(client));
     await untilFull(client, false);
 
     // It fills up again, and this time the member frees the space.
@@ -120,7 +120,7 @@ function untilFull(client: Client, isFull: boolean): Promise<void> {
 async function deleteAndCompact(client: Client, ledger: Map<string, string>, prefix: string): Promise<void> {
   const { header } = await client.call(KV.method.deleteRange, { key: bytes(prefix), rangeEnd: prefixEnd(prefix) });
   for (const key of ledger.keys()) if (key.startsWith(prefix)) ledger.delete(key);
-  await within(ANSWER_MS_MAX, client.call(KV.method.compact, { revision: header!.revision, physical: true }));
+  await within(RESPONSE_MS_MAX, client.call(KV.method.compact, { revision: header!.revision, physical: true }));
 }
 
 async function verify(client: Client, ledger: ReadonlyMap<string, string>): Promise<void> {
@@ -144,7 +144,7 @@ async function snapshot(client: Client): Promise<void> {
 /** The message of the error with which the call ends. */
 async function refusal(call: () => Promise<unknown>): Promise<string> {
   try {
-    await within(ANSWER_MS_MAX, call());
+    await within(RESPONSE_MS_MAX, call());
   } catch (error) {
     check(error instanceof CallError && !error.isLost, String(error));
     return error.message;

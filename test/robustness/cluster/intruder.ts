@@ -8,7 +8,7 @@ import { check } from "../context.ts";
 import { within } from "../server.ts";
 import { type Cluster, statusOf } from "./cluster.ts";
 
-const ANSWER_MS_MAX = 5000;
+const RESPONSE_MS_MAX = 5000;
 
 /** What the cluster says of itself. */
 export interface Knowledge {
@@ -75,7 +75,7 @@ export class Intruder {
       body: body && new Uint8Array(body),
     });
     return await within(
-      ANSWER_MS_MAX,
+      RESPONSE_MS_MAX,
       request.then(async (answer) => {
         await answer.arrayBuffer();
         return answer.status;
@@ -131,7 +131,7 @@ export async function flood(socket: Socket, piece: Uint8Array, size: number): Pr
     sent += piece.length;
     if (socket.write(piece)) continue;
     const drained = new Promise((resolve) => socket.once("drain", resolve));
-    if (await within(ANSWER_MS_MAX, Promise.race([drained, closed])).then(() => false, () => true)) break;
+    if (await within(RESPONSE_MS_MAX, Promise.race([drained, closed])).then(() => false, () => true)) break;
   }
   return sent;
 }

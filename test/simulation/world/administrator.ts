@@ -133,15 +133,15 @@ export class Administrator {
     }
   }
 
-  /** `onAnswer` gets the text of the error, if it was refused; `onSilence`: nobody is there, or answers. */
-  #ask({ path, bytes }: Step, onAnswer: (isDone: boolean, text: string) => void, onSilence: () => void): void {
+  /** `onResponse` gets the text of the error, if it was refused; `onSilence`: nobody is there, or answers. */
+  #ask({ path, bytes }: Step, onResponse: (isDone: boolean, text: string) => void, onSilence: () => void): void {
     const world = this.#world;
     const process = world.readyProcess(this.#random);
     if (process === undefined) return onSilence();
     world.story.tell(() => `administrator asks ${process.machine.name} for ${path}`);
     startCall(world, process, { path, bytes, timeoutMs: TIMEOUT_MS, shown: AS_ROOT }, (answer, error) => {
-      if (answer !== undefined) onAnswer(true, "");
-      else if (error instanceof RpcError) onAnswer(false, error.message);
+      if (answer !== undefined) onResponse(true, "");
+      else if (error instanceof RpcError) onResponse(false, error.message);
       else onSilence();
     });
   }

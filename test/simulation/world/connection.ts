@@ -37,20 +37,23 @@ export interface CallOptions {
 }
 
 /** What runs in the member's process: begins something, and may be told to stop it. */
-type Begin<Answer> = (answer: (value: Answer) => void, fail: (reason: unknown) => void) => (() => void) | undefined;
+type Begin<PeerResponse> = (
+  answer: (value: PeerResponse) => void,
+  fail: (reason: unknown) => void,
+) => (() => void) | undefined;
 
 /** Asks a member for something. `settle` is called exactly once, later. */
-export function ask<Answer>(
+export function ask<PeerResponse>(
   world: World,
   process: Process,
   timeoutMs: number,
-  begin: Begin<Answer>,
-  settle: (answer: Answer | undefined, error: CallError | undefined) => void,
+  begin: Begin<PeerResponse>,
+  settle: (answer: PeerResponse | undefined, error: CallError | undefined) => void,
 ): void {
   const { scheduler } = world;
   let isSettled = false;
   let cancel: (() => void) | undefined;
-  const finish = (answer: Answer | undefined, error: CallError | undefined): void => {
+  const finish = (answer: PeerResponse | undefined, error: CallError | undefined): void => {
     if (isSettled) return;
     isSettled = true;
     timeout.cancel();

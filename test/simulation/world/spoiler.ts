@@ -25,7 +25,7 @@ const LOOK_MS = 40;
 const RETRY_MS = 500;
 /** What is spoiled is soon overwritten, and then compacted away. So it happens again, and somebody tells the member of it. */
 const REPEAT_INTERVAL_MS = 1000;
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 
 export class Spoiler {
   readonly #world: World;
@@ -139,7 +139,7 @@ export class Spoiler {
     const successor = raft?.role === "leader" ? successorOf(raft, () => true) : undefined;
     if (successor !== undefined) process!.time.run(0, () => raft!.transferLeader(successor));
     const question = { method: "POST", path: "/keelson/v1/repair", contentType: "", body: EMPTY_BYTES } as const;
-    void this.#ask(peerUrlOf(machine.name), question, ANSWER_MS_MAX);
+    void this.#ask(peerUrlOf(machine.name), question, RESPONSE_MS_MAX);
     world.scheduler.after(REPEAT_INTERVAL_MS, () => this.#repeat(machine));
   }
 }

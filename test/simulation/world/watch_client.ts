@@ -26,7 +26,7 @@ import type { Random } from "./random.ts";
 import { toBytes, toKeyValue } from "./requests.ts";
 import type { World } from "./world.ts";
 
-const ANSWER_MS_MAX = 200;
+const RESPONSE_MS_MAX = 200;
 
 /** What is watched, over all resumptions. */
 interface Interest {
@@ -81,7 +81,7 @@ export class WatchClient {
 
   finish(): void {
     // A watcher without the right comes again and again. The last one may not have had its answer yet.
-    if (this.#stream === undefined || this.#world.scheduler.nowMs - this.#openedMs < ANSWER_MS_MAX) return;
+    if (this.#stream === undefined || this.#world.scheduler.nowMs - this.#openedMs < RESPONSE_MS_MAX) return;
     this.#stream.record.isOpenAtEnd = true;
   }
 

@@ -45,7 +45,7 @@ function open(options: Partial<SecurityOptions> = {}, onRefused?: (refused: Refu
       keyFile: path("server.key"),
       clientCertificateFile: "",
       clientKeyFile: "",
-      authoritiesFile: "",
+      caFile: "",
       requiresCertificate: false,
       revocationFile: "",
       commonNames: [],
@@ -84,7 +84,7 @@ describe("who must show a certificate", () => {
     const requires = (options: Partial<SecurityOptions>) => open(options).server(PORT).requiresCertificate;
     expect(requires({})).toBe(false);
     expect(requires({ requiresCertificate: true })).toBe(true);
-    expect(requires({ authoritiesFile: path("ca.crt") })).toBe(true);
+    expect(requires({ caFile: path("ca.crt") })).toBe(true);
   });
 });
 
@@ -139,7 +139,7 @@ describe("who is let in with a good certificate", () => {
 
 describe("files that change", () => {
   test("count from the next connection on; the same settings mean that nothing has changed", async () => {
-    const tls = open({ authoritiesFile: path("ca.crt") }).server(PORT);
+    const tls = open({ caFile: path("ca.crt") }).server(PORT);
     const before = tls.settings();
     expect(tls.settings()).toBe(before);
     const renewed = await authority.issue("server", { names: ["localhost"] });
@@ -152,7 +152,7 @@ describe("files that change", () => {
 
   test("a certificate without its key, garbage and missing files leave the old ones in force, and are told of once", async () => {
     writeFileSync(path("crl"), await authority.revoke(alice));
-    const security = open({ authoritiesFile: path("ca.crt"), revocationFile: path("crl") });
+    const security = open({ caFile: path("ca.crt"), revocationFile: path("crl") });
     const tls = security.server(PORT);
     const before = tls.settings();
     const renewed = await authority.issue("server");
@@ -186,7 +186,7 @@ describe("files that change", () => {
     expect(() => open({ certificateFile: path("missing") })).toThrow(path("missing"));
     expect(() => open({ keyFile: "" })).toThrow("KeyFile and CertFile must both be present");
     write("server", server);
-    expect(() => open({ authoritiesFile: path("server.key") })).toThrow("no CA certificate");
+    expect(() => open({ caFile: path("server.key") })).toThrow("no CA certificate");
     expect(() => open({ clientKeyFile: "x" })).toThrow("ClientKeyFile and ClientCertFile must both be present");
   });
 });
@@ -196,7 +196,7 @@ test("the end of every certificate is known", async () => {
   validUntil.setMilliseconds(0);
   write("client", await authority.issue("client", { validUntil }));
   const security = open({
-    authoritiesFile: path("ca.crt"),
+    caFile: path("ca.crt"),
     clientCertificateFile: path("client.crt"),
     clientKeyFile: path("client.key"),
   });
@@ -227,12 +227,12 @@ describe("at the start, a member checks its own certificate", () => {
   };
 
   test("a good one draws no warning", () => {
-    expect(errors(open({ authoritiesFile: path("ca.crt") }), ["localhost"])).toEqual([]);
+    expect(errors(open({ caFile: path("ca.crt") }), ["localhost"])).toEqual([]);
   });
 
   test("against its advertised hosts and its CAs", async () => {
     writeFileSync(path("ca.crt"), (await Authority.create("another")).certificate);
-    expect(errors(open({ authoritiesFile: path("ca.crt") }), ["etcd.example", "10.0.0.1"])).toEqual([
+    expect(errors(open({ caFile: path("ca.crt") }), ["etcd.example", "10.0.0.1"])).toEqual([
       "x509: certificate is valid for localhost, not etcd.example",
       "x509: cannot validate certificate for 10.0.0.1 because it doesn't contain any IP SANs",
       "tls: failed to verify certificate: x509: certificate signed by unknown authority",
@@ -241,7 +241,7 @@ describe("at the start, a member checks its own certificate", () => {
 
   test("a peer certificate needs clientAuth too", async () => {
     write("server", await authority.issue("server", { usages: ["server"] }));
-    const client = open({ authoritiesFile: path("ca.crt") });
+    const client = open({ caFile: path("ca.crt") });
     expect(errors(client)).toEqual([]);
     expect(errors(new Security(client.options, log, "peer"))).toEqual([
       expect.stringContaining('incompatible key usage ("server" lacks clientAuth)'),

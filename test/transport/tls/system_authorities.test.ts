@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Authority } from "../../harness/certificates.ts";
 
-const MODULE = new URL("../../../src/transport/tls/system_authorities.ts", import.meta.url).pathname;
+const MODULE = new URL("../../../src/transport/tls/system_cas.ts", import.meta.url).pathname;
 
 let directory: string;
 beforeAll(() => void (directory = mkdtempSync(join(tmpdir(), "keelson-authorities-"))));
@@ -18,7 +18,7 @@ function authoritiesWith(file: string): string {
     [
       process.execPath,
       "-e",
-      `process.stdout.write((await import(${JSON.stringify(MODULE)})).systemAuthorities().join())`,
+      `process.stdout.write((await import(${JSON.stringify(MODULE)})).systemCas().join())`,
     ],
     { env: { ...process.env, SSL_CERT_FILE: file, SSL_CERT_DIR: directory, NODE_EXTRA_CA_CERTS: "" } },
   );

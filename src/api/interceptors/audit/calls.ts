@@ -138,7 +138,7 @@ class AuditedUnaryCall extends ForwardedUnaryCall {
 
   override reply(message: Uint8Array): void {
     if (this.#subject.isChange) {
-      this.#end(Code.OK, "", revisionOf(message), this.#audited.describeAnswer?.(message));
+      this.#end(Code.OK, "", revisionOf(message), this.#audited.describeResponse?.(message));
     }
     super.reply(message);
   }

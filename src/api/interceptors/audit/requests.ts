@@ -6,7 +6,7 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { decodeMessage, isReadOnly, TXN_STEP_OPERATIONS } from "../../../state/apply/mod.ts";
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { Permission_Type } from "../../../gen/authpb/auth_pb.ts";
 import {
   AuthenticateRequestSchema,
@@ -90,7 +90,7 @@ export interface AuditedMethod {
   readonly isChange: boolean | ((request: Uint8Array) => boolean);
   readonly describe: (request: Uint8Array) => Fields;
   /** The same where the call went well, from its response: for what the server has chosen. */
-  readonly describeAnswer?: (answer: Uint8Array) => Fields;
+  readonly describeResponse?: (answer: Uint8Array) => Fields;
 }
 
 const nothing = (): Fields => "";
@@ -174,7 +174,7 @@ const leaseText = (id: bigint) => BigInt.asUintN(64, id).toString(16);
 const LEASE: Record<string, AuditedMethod> = {
   LeaseGrant: {
     ...change(about(LeaseGrantRequestSchema, ({ TTL }) => ({ ttl: Number(TTL) }))),
-    describeAnswer: about(LeaseGrantResponseSchema, ({ ID, TTL }) => ({ lease: leaseText(ID), ttl: Number(TTL) })),
+    describeResponse: about(LeaseGrantResponseSchema, ({ ID, TTL }) => ({ lease: leaseText(ID), ttl: Number(TTL) })),
   },
   LeaseRevoke: change(about(LeaseRevokeRequestSchema, ({ ID }) => ({ lease: leaseText(ID) }))),
   LeaseTimeToLive: read(about(LeaseTimeToLiveRequestSchema, ({ ID }) => ({ lease: leaseText(ID) }))),

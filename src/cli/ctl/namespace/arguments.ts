@@ -1,8 +1,8 @@
 /** Names and limits from the command line. Everything here throws a CommandError for bad input. */
 
-import { keyBytes } from "../../../base/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
-import { parseSize } from "../../../base/size.ts";
+import { parseSize } from "../../../base/text/size.ts";
 import type { NamespaceLimits } from "../../../client/messages/mod.ts";
 import type { FlagValues, Invocation } from "../../../terminal/command_line/mod.ts";
 import { badArguments, expectArguments } from "../numbers.ts";

@@ -1,7 +1,7 @@
 /** `namespace create`, `update` and `delete`. */
 
 import { equalBytes, prefixEnd } from "../../../base/bytes.ts";
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import {
   KV,

@@ -1,8 +1,8 @@
 /** Namespaces and their tenants as text and as JSON. */
 
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { limitFields, limitsFrom, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
-import { formatSize } from "../../../base/size.ts";
+import { formatSize } from "../../../base/text/size.ts";
 import type { Namespace, NamespaceChild } from "../../../client/messages/mod.ts";
 import { tableText } from "../../../terminal/output/mod.ts";
 

@@ -1,7 +1,7 @@
 /** The role of `namespace create --role`. */
 
 import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
-import { shellWord } from "../../../base/key_text.ts";
+import { shellWord } from "../../../base/text/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";

@@ -1,6 +1,6 @@
 /** `namespace list`, `get` and `usage`. */
 
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { Namespaces } from "../../../client/messages/mod.ts";
 import { readTenants } from "../../../client/rollback/mod.ts";
 import { openSession } from "../../../connection/mod.ts";

@@ -38,7 +38,7 @@ export interface HttpPatience {
   /** To reach the server. */
   readonly connectMs: number;
   /** From the last byte of the request to the end of the response's header block. */
-  readonly answerMs: number;
+  readonly responseMs: number;
   /** Between two reads of the response's body. A paused call does not count. */
   readonly idleMs: number;
   /** Between two progresses of a request's body. */
@@ -70,7 +70,7 @@ export interface HttpCall {
 }
 
 /** A response as a whole. */
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: readonly HttpField[];
   readonly body: Uint8Array;

@@ -3,7 +3,7 @@ import { PEER_HTTP_IDLE_CONNECTIONS_MAX } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField, Network, TlsClient } from "../../../io/net.ts";
 import { dialErrorText } from "../../../io/net_error_text.ts";
-import { type HttpAnswer, type HttpCall, type HttpCallListener, HttpError, type HttpRequest } from "./call.ts";
+import { type HttpCall, type HttpCallListener, HttpError, type HttpRequest, type HttpResponse } from "./call.ts";
 import { ClientCall } from "./client_call.ts";
 import { ClientConnection, type ConnectionClient } from "./client_connection.ts";
 import type { PeerUrl } from "./peer_url.ts";
@@ -49,7 +49,7 @@ export class HttpClient {
   }
 
   /** Makes a call whose response is taken as a whole. Rejects with HttpError, also ("EMSGSIZE") if its body has more than `sizeMax` bytes. */
-  collect(to: PeerUrl, request: HttpRequest, sizeMax: number): Promise<HttpAnswer> {
+  collect(to: PeerUrl, request: HttpRequest, sizeMax: number): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       const collector = new Collector(sizeMax, resolve, reject);
       collector.call = this.request(to, request, collector);
@@ -121,14 +121,14 @@ function keyOf({ scheme, address }: PeerUrl): string {
 class Collector implements HttpCallListener {
   call: HttpCall | undefined;
   readonly #sizeMax: number;
-  readonly #resolve: (answer: HttpAnswer) => void;
+  readonly #resolve: (answer: HttpResponse) => void;
   readonly #reject: (error: HttpError) => void;
   readonly #chunks: Uint8Array[] = [];
   #size = 0;
   #status = 0;
   #headers: readonly HttpField[] = [];
 
-  constructor(sizeMax: number, resolve: (answer: HttpAnswer) => void, reject: (error: HttpError) => void) {
+  constructor(sizeMax: number, resolve: (answer: HttpResponse) => void, reject: (error: HttpError) => void) {
     this.#sizeMax = sizeMax;
     this.#resolve = resolve;
     this.#reject = reject;

@@ -40,7 +40,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   /** Number of calls before this one. */
   #callCount = 0;
   /** Whether any byte of the response has arrived. */
-  #isAnswered = false;
+  #hasResponded = false;
   #isKeptAlive = false;
   #headReader = new HeadReader();
   #body: BodyReader | undefined;
@@ -59,7 +59,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     this.#call = call;
     call.carrier = this;
     this.#state = "head";
-    this.#isAnswered = false;
+    this.#hasResponded = false;
     this.#isRequestSent = false;
     this.#patience.stop();
     const output = this.#output;
@@ -128,7 +128,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
       return;
     }
     this.#isRequestSent = true;
-    if (this.#state === "head") this.#patience.start(this.#call!.request.patience.answerMs);
+    if (this.#state === "head") this.#patience.start(this.#call!.request.patience.responseMs);
   }
 
   onEnded(): void {}
@@ -163,7 +163,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   }
 
   #takeHead(bytes: Uint8Array, at: number): number {
-    this.#isAnswered = true;
+    this.#hasResponded = true;
     const end = this.#headReader.read(bytes, at);
     if (end < 0) return bytes.length;
     const head = parseResponseHead(this.#headReader.text);
@@ -248,7 +248,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   /** The server closed the connection. If the connection was idle, it may have done so before the call was sent. */
   #lose(code: string, what: string, cause?: unknown): void {
     const call = this.#call;
-    const mayRepeat = call !== undefined && call.request.method === "GET" && this.#callCount > 0 && !this.#isAnswered;
+    const mayRepeat = call !== undefined && call.request.method === "GET" && this.#callCount > 0 && !this.#hasResponded;
     if (!mayRepeat) {
       this.#fail(code, what, cause);
       return;

@@ -17,7 +17,6 @@
  */
 export {
   fieldValue,
-  type HttpAnswer,
   type HttpBody,
   type HttpBodySource,
   type HttpCall,
@@ -25,6 +24,7 @@ export {
   HttpError,
   type HttpPatience,
   type HttpRequest,
+  type HttpResponse,
 } from "./call.ts";
 export { HttpClient, type HttpClientOptions } from "./client.ts";
 export { parsePeerUrl, type PeerUrl } from "./peer_url.ts";

@@ -186,10 +186,10 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
   /** Responds with the status of the fault and ends the connection. */
   #refuse({ status, message }: MalformedError): void {
     const exchange = this.#exchange;
-    const hasAnswer = exchange?.isResponded ?? this.#state === "body";
+    const hasResponse = exchange?.isResponded ?? this.#state === "body";
     this.#exchange = undefined;
     exchange?.lose();
-    if (hasAnswer || this.#state === "closed") {
+    if (hasResponse || this.#state === "closed") {
       this.drop();
       return;
     }

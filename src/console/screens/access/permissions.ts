@@ -3,7 +3,7 @@
 import { compareBytes, equalBytes } from "../../../base/bytes.ts";
 import type { Permission } from "../../../client/messages/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 
 /** The role that may do everything, and the user that has to have it (frozen: etcd's). */
 export const ROOT = "root";

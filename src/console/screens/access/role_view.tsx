@@ -3,7 +3,7 @@ import { Auth, type Permission } from "../../../client/messages/mod.ts";
 import { prefixRange } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
-import { keyBytes } from "../../../base/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";

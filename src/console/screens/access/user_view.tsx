@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
-import { keyBytes } from "../../../base/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -90,7 +90,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
               </select>
             )}
           </section>
-          <Question user={user} />
+          <PeerRequest user={user} />
           {mayChange && (
             <section class="section">
               <h3>Password</h3>
@@ -109,7 +109,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
 }
 
 /** "What may alice read?" */
-function Question({ user }: { readonly user: User }) {
+function PeerRequest({ user }: { readonly user: User }) {
   const [text, setText] = useState("");
   const key = keyBytes(text);
   const answer = (what: string, roles: readonly string[]) => (

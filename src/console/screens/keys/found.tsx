@@ -3,7 +3,7 @@ import { Inspect, type Match } from "../../../client/messages/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { isSecretKey } from "../../parts/decode_value.ts";
 import { count, counted, size } from "../../parts/format.ts";
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useRunning } from "../../parts/use_loaded.ts";

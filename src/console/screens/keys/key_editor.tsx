@@ -9,7 +9,7 @@ import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_tex
 import type { Editor, EditorOptions } from "../../parts/editor.ts";
 import { takeFocus } from "../../parts/focus.ts";
 import { count } from "../../parts/format.ts";
-import { keyBytes, keyText } from "../../../base/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Choice, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";

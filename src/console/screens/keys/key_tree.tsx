@@ -4,7 +4,7 @@ import { ask } from "../../parts/ask.tsx";
 import { countBelow, deleteBelow, restoreBelow } from "../../parts/changes.ts";
 import { count, counted, size } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { keyBytes } from "../../../base/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";

@@ -7,7 +7,7 @@ import { SHOWN_SIZE_MAX } from "../../parts/decode_value.ts";
 import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { keyBytes, keyText } from "../../../base/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";

@@ -1,6 +1,6 @@
 import { overview } from "../../cluster.ts";
 import { base64, type Commands, gateway, inspect, typescript, word } from "../../parts/command.tsx";
-import { keyBytes } from "../../../base/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { go, href, route } from "../../route.ts";

@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import { Inspect, type ListFolderResponse } from "../../../client/messages/mod.ts";
 import { utf8 } from "../../../base/bytes.ts";
-import { keyBytes, keyText } from "../../../base/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { etcd, explain } from "../../session.ts";
 
 const PAGE_LENGTH = 1000;

@@ -1,9 +1,9 @@
 /** Creates a namespace, or changes the limits of a namespace or of one child. */
 
 import { useState } from "preact/hooks";
-import { keyBytes, keyText } from "../../../base/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { type LimitRow, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
-import { parseSize } from "../../../base/size.ts";
+import { parseSize } from "../../../base/text/size.ts";
 import { type NamespaceLimits, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { notify } from "../../parts/notice.tsx";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { keyText } from "../../../base/key_text.ts";
+import { keyText } from "../../../base/text/key_text.ts";
 import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
 import { count, counted } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";

@@ -1,4 +1,4 @@
-import { keyBytes, keyText } from "../../../base/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { counted } from "../../parts/format.ts";
 import { Rollback } from "../../parts/rollback.tsx";
@@ -7,7 +7,7 @@ import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
-import { FullTag, REFRESH_MS, UsageCells, UsageFigures, UsageHeads } from "./usage.tsx";
+import { FullTag, REFRESH_MS, UsageCells, UsageHeads, UsageMetrics } from "./usage.tsx";
 
 const CHILDREN_PER_PAGE = 100;
 
@@ -66,7 +66,7 @@ function Details({ place, response, reload }: DetailsProps & { readonly reload: 
         Keys that begin with <a class="mono" href={href("space", { prefix })}>{prefix}</a> <FullTag {...usage} />
         {namespace.is_counting && <span class="tag">Counting</span>}
       </p>
-      <UsageFigures {...usage} />
+      <UsageMetrics {...usage} />
       <p class="quiet small">Leases, watchers and requests are those of the member that serves this page.</p>
       <FormButton edited={edited} onSaved={reload} />
       {isSum ? <Children place={place} response={response} /> : <Rollback key={prefix} prefix={shown.prefix} />}

@@ -1,4 +1,4 @@
-import { keyBytes } from "../../../base/key_text.ts";
+import { keyBytes } from "../../../base/text/key_text.ts";
 import { base64, type Commands, origin, word } from "../../parts/command.tsx";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { route } from "../../route.ts";

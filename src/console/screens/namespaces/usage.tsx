@@ -79,7 +79,7 @@ export function UsageCells(props: UsageProps) {
   );
 }
 
-export function UsageFigures(props: UsageProps) {
+export function UsageMetrics(props: UsageProps) {
   const share = props.usage?.share_bytes ?? 0n;
   return (
     <dl class="figures">

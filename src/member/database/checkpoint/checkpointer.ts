@@ -21,7 +21,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import { Backoff } from "../../../base/backoff.ts";
-import { formatDuration } from "../../../base/duration.ts";
+import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../../storage/database.ts";
@@ -144,7 +144,7 @@ export class Checkpointer {
   }
 
   /** Rewrites the database from the present state; durable once it resolves. Rejects as `openSnapshot`. */
-  writeAnew(): Promise<void> {
+  rewriteNow(): Promise<void> {
     return this.#request("defragmentation", 0, () => {});
   }
 
@@ -154,7 +154,7 @@ export class Checkpointer {
     const startMs = this.#nowMs;
     const before = databaseSizes(this.fileSize, replica.keyspace.quota);
     log.info("defragmenting", { path, ...sizeFields(before) });
-    await this.writeAnew();
+    await this.rewriteNow();
     const after = databaseSizes(this.fileSize, replica.keyspace.quota);
     log.info("finished defragmenting directory", {
       path,

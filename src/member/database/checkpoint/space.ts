@@ -3,7 +3,7 @@
  * between checkpoints, and the rules of policy.ts hold at every moment in between.
  */
 
-import { formatSize } from "../../../base/size.ts";
+import { formatSize } from "../../../base/text/size.ts";
 import { DISK_FULL_TEXT, DISK_LOW_TEXT, DISK_SPACE_REMEDY } from "../../../cluster/membership/mod.ts";
 import type { DataDirectory } from "../../../storage/data_directory.ts";
 import { freeSpace } from "../../../storage/free_space.ts";

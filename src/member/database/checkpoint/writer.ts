@@ -1,6 +1,6 @@
 /** Chooses how a checkpoint gets into the database file: appended, appended after sealing, or by a rewrite. */
 
-import { formatDuration } from "../../../base/duration.ts";
+import { formatDuration } from "../../../base/text/duration.ts";
 import type { TaskGroup } from "../../../io/tasks.ts";
 import type { DataDirectory } from "../../../storage/data_directory.ts";
 import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";

@@ -95,7 +95,7 @@ function reply(call: UnaryCall, answer: Uint8Array, held: Reservation): void {
 }
 
 /** Responds to a call after several requests to the cluster, one after the other. `answer` rejects with an RpcError. */
-export async function answerBy(
+export async function respondBy(
   upstream: Upstream,
   call: UnaryCall,
   requestSize: number,

@@ -39,7 +39,7 @@ import {
 } from "../../../client/messages/mod.ts";
 import { type Clock, sleep } from "../../../io/clock.ts";
 import { Code, type RpcError, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
-import { answerBy, type Ask, forwardCall, type ForwardOptions, type Translation } from "./forward.ts";
+import { type Ask, forwardCall, type ForwardOptions, respondBy, type Translation } from "./forward.ts";
 import { passedHeaders } from "./passed_on.ts";
 import { CACHE_TTL_MS } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
@@ -79,7 +79,7 @@ interface Written {
 }
 
 /** What a transaction of ours has returned for the client's own operation. */
-interface Answered {
+interface Responded {
   readonly header: ResponseHeader | undefined;
   readonly response: ResponseOp;
 }
@@ -121,7 +121,7 @@ export class Leasing {
   forward(call: UnaryCall, request: Uint8Array, options: ForwardOptions): void | Promise<void> {
     const { upstream } = this.#options;
     const answer = (by: (ask: Ask) => Promise<Uint8Array>) =>
-      answerBy(upstream, call, request.length, by).then(undefined, (error) => {
+      respondBy(upstream, call, request.length, by).then(undefined, (error) => {
         options.onOutcome?.(undefined);
         throw error;
       });
@@ -268,7 +268,7 @@ export class Leasing {
   // Writing
 
   /** Changes one key, which stays ours if it is. */
-  async #writeOne(ask: Ask, key: Uint8Array, operation: Init<RequestOp>): Promise<Answered> {
+  async #writeOne(ask: Ask, key: Uint8Array, operation: Init<RequestOp>): Promise<Responded> {
     const id = latin1(key), leasingKey = this.#leasingKey(key);
     for (;;) {
       const owned = this.#owned.get(id);
@@ -302,7 +302,7 @@ export class Leasing {
   }
 
   /** Changes whatever `operation` does, once no proxy owns a key of `written`. */
-  async #writeMany(ask: Ask, written: readonly Written[], operation: Init<RequestOp>): Promise<Answered> {
+  async #writeMany(ask: Ask, written: readonly Written[], operation: Init<RequestOp>): Promise<Responded> {
     const ranges = written.map(({ key, range_end: end }) => ({
       key: this.#leasingKey(key),
       range_end: end.length === 0 ? end : isFromKey(end) ? prefixEnd(this.#options.prefix) : this.#leasingKey(end),

@@ -49,23 +49,23 @@ export class Namespace {
   /** By path, for the calls whose messages hold keys. */
   translations(): Readonly<Record<string, Translation>> {
     const range = (request: RangeRequest) => this.#range(request);
-    const rangeAnswer = (response: RangeResponse) => this.#rangeAnswer(response);
+    const rangeResponse = (response: RangeResponse) => this.#rangeResponse(response);
     return {
-      "/etcdserverpb.KV/Range": translation(RangeRequest, range, RangeResponse, rangeAnswer),
+      "/etcdserverpb.KV/Range": translation(RangeRequest, range, RangeResponse, rangeResponse),
       "/etcdserverpb.KV/RangeStream": translation(RangeRequest, range, RangeStreamResponse, ({ range_response }) => ({
-        range_response: range_response && this.#rangeAnswer(range_response),
+        range_response: range_response && this.#rangeResponse(range_response),
       })),
       "/etcdserverpb.KV/Put": translation(
         PutRequest,
         (request) => this.#put(request),
         PutResponse,
-        (response) => this.#putAnswer(response),
+        (response) => this.#putResponse(response),
       ),
       "/etcdserverpb.KV/DeleteRange": translation(
         DeleteRangeRequest,
         (request) => this.#deleteRange(request),
         DeleteRangeResponse,
-        (response) => this.#deleteAnswer(response),
+        (response) => this.#deleteResponse(response),
       ),
       "/etcdserverpb.KV/Txn": {
         request: (message) => {
@@ -73,7 +73,7 @@ export class Namespace {
           if (txnDepth(message) > TXN_DEPTH_MAX) throw TOO_MANY_OPERATIONS;
           return TxnRequest.encode(this.#txn(TxnRequest.decode(message)));
         },
-        response: (message) => TxnResponse.encode(this.#txnAnswer(TxnResponse.decode(message))),
+        response: (message) => TxnResponse.encode(this.#txnResponse(TxnResponse.decode(message))),
       },
       "/etcdserverpb.Lease/LeaseTimeToLive": {
         request: (message) => message,
@@ -92,7 +92,7 @@ export class Namespace {
     return { ...request, ...this.#keys({ key, range_end: request.range_end }) };
   }
 
-  watchAnswer(message: Uint8Array): Uint8Array {
+  watchResponse(message: Uint8Array): Uint8Array {
     const response = WatchResponse.decode(message);
     const events = response.events.map((event) => ({
       ...event,
@@ -107,7 +107,7 @@ export class Namespace {
     return { ...request, ...this.#keys(request) };
   }
 
-  #rangeAnswer(response: RangeResponse): RangeResponse {
+  #rangeResponse(response: RangeResponse): RangeResponse {
     return { ...response, kvs: this.#entries(response.kvs) };
   }
 
@@ -116,7 +116,7 @@ export class Namespace {
     return { ...request, key: this.#with(request.key) };
   }
 
-  #putAnswer(response: PutResponse): PutResponse {
+  #putResponse(response: PutResponse): PutResponse {
     return { ...response, prev_kv: this.#entry(response.prev_kv) };
   }
 
@@ -124,7 +124,7 @@ export class Namespace {
     return this.#range(request);
   }
 
-  #deleteAnswer(response: DeleteRangeResponse): DeleteRangeResponse {
+  #deleteResponse(response: DeleteRangeResponse): DeleteRangeResponse {
     return { ...response, prev_kvs: this.#entries(response.prev_kvs) };
   }
 
@@ -145,17 +145,17 @@ export class Namespace {
     };
   }
 
-  #txnAnswer(response: TxnResponse): TxnResponse {
-    return { ...response, responses: response.responses.map((each) => this.#operationAnswer(each)) };
+  #txnResponse(response: TxnResponse): TxnResponse {
+    return { ...response, responses: response.responses.map((each) => this.#operationResponse(each)) };
   }
 
-  #operationAnswer(response: ResponseOp): ResponseOp {
+  #operationResponse(response: ResponseOp): ResponseOp {
     const { response_range, response_put, response_delete_range, response_txn } = response;
     return {
-      response_range: response_range && this.#rangeAnswer(response_range),
-      response_put: response_put && this.#putAnswer(response_put),
-      response_delete_range: response_delete_range && this.#deleteAnswer(response_delete_range),
-      response_txn: response_txn && this.#txnAnswer(response_txn),
+      response_range: response_range && this.#rangeResponse(response_range),
+      response_put: response_put && this.#putResponse(response_put),
+      response_delete_range: response_delete_range && this.#deleteResponse(response_delete_range),
+      response_txn: response_txn && this.#txnResponse(response_txn),
     };
   }
 

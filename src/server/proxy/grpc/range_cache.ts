@@ -54,13 +54,13 @@ export class RangeCache {
   }
 
   /**
-   * Keeps a response that was requested at `askedMs` and given at `answerRevision`. Its bytes, and those of the request, are
+   * Keeps a response that was requested at `askedMs` and given at `responseRevision`. Its bytes, and those of the request, are
    * copied. A linearizable response only replaces an entry: most are never asked for again as serializable within the TTL.
    */
-  add(request: RangeRequest, asker: string, answer: Uint8Array, answerRevision: number, askedMs: number): void {
+  add(request: RangeRequest, asker: string, answer: Uint8Array, responseRevision: number, askedMs: number): void {
     const { revision } = request;
     const id = rangeQueryId(request) + asker;
-    if (answerRevision < this.#changeRevision || !(request.serializable || this.#cached.has(id))) return;
+    if (responseRevision < this.#changeRevision || !(request.serializable || this.#cached.has(id))) return;
     this.#remove(id);
     const size = answer.length + 3 * id.length;
     if (size > PROXY_CACHED_RANGE_SIZE_MAX) return;

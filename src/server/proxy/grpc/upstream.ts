@@ -12,7 +12,7 @@ import type { HttpField } from "../../../io/net.ts";
 /** Milliseconds for which a member that did not respond is asked only if no other one is left. */
 const PROXY_MEMBER_REST_MS = 1000;
 /** Times that each member is asked for a response that is not older than the last one (etcd's value). */
-const PROXY_OLD_ANSWERS_MAX = 5;
+const PROXY_OLD_RESPONSES_MAX = 5;
 
 /** Made twice, these do what they do once: the same methods as in Go's client. */
 const REPEATABLE: ReadonlySet<string> = new Set(
@@ -21,7 +21,7 @@ const REPEATABLE: ReadonlySet<string> = new Set(
 );
 
 /** etcd's text. */
-const NO_NEWER_ANSWER = new EtcdError(
+const NO_NEWER_RESPONSE = new EtcdError(
   "UNKNOWN",
   "etcdclient: no cluster members have a revision higher than the previously received revision",
 );
@@ -180,8 +180,8 @@ class Attempts implements CallListener {
     if (error?.status === "UNAVAILABLE") this.#upstream.rest(this.#transport);
     if (outcome instanceof Uint8Array) {
       if (this.#call.isOld?.(outcome) !== true) return this.#call.onDone(outcome);
-      const isHopeless = this.#oldCount++ >= PROXY_OLD_ANSWERS_MAX * this.#upstream.transports.length;
-      if (isHopeless) return this.#call.onDone(NO_NEWER_ANSWER);
+      const isHopeless = this.#oldCount++ >= PROXY_OLD_RESPONSES_MAX * this.#upstream.transports.length;
+      if (isHopeless) return this.#call.onDone(NO_NEWER_RESPONSE);
     } else if (!this.#mayHelp(outcome)) return this.#call.onDone(outcome);
     const quorum = Math.floor(this.#upstream.transports.length / 2) + 1;
     // In a later turn in any case: a transport may refuse from inside `open`.

@@ -25,7 +25,7 @@ import { eventsFrom, idField, SharedResponse, type WatchMessage } from "./watch_
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const NO_ROOM = "keelson: too many watchers of this client; cancel some of them first";
-const ANSWER_TOO_LARGE = new RpcError(
+const RESPONSE_TOO_LARGE = new RpcError(
   Code.RESOURCE_EXHAUSTED,
   "keelson: this client's buffer limit in the proxy is exceeded; read pending responses, then watch again",
 );
@@ -74,7 +74,7 @@ export class WatchService {
         upstream: this.#upstream,
         headers,
         request: (request) => this.#namespace?.watch(request) ?? request,
-        response: (message) => this.#namespace?.watchAnswer(message) ?? message,
+        response: (message) => this.#namespace?.watchResponse(message) ?? message,
       });
       this.#groups.set(key, entry = { group, sessionCount: 0 });
     }
@@ -196,7 +196,7 @@ class WatchSession implements ProgressListener {
     // One copy for all clients; each counts it, since it may be the last one to read it.
     const held = new Reservation(this.call.budget);
     if (held.tryHold(body.length)) this.#note(this.call.sendBody(new Parts([body, id], held)));
-    else this.call.abort(ANSWER_TOO_LARGE);
+    else this.call.abort(RESPONSE_TOO_LARGE);
   }
 
   #note(hasRoom: boolean): void {

@@ -1,4 +1,4 @@
-import { formatDuration } from "../../../base/duration.ts";
+import { formatDuration } from "../../../base/text/duration.ts";
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/log.ts";
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer } from "../../../io/net.ts";

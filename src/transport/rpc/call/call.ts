@@ -7,7 +7,7 @@
  */
 
 import type { MemoryBudget } from "../../admission/mod.ts";
-import type { CallFigures } from "./figures.ts";
+import type { CallMetrics } from "./call_metrics.ts";
 
 /** Status codes of gRPC (frozen: on the wire). */
 export const Code = {
@@ -140,7 +140,7 @@ export type Method = MethodName & MethodHandler;
 interface MethodName {
   readonly path: string;
   /** Counters of its calls, for whichever transport serves them. Default: none. */
-  readonly figures?: CallFigures;
+  readonly figures?: CallMetrics;
   /** A call may wait for other clients without a time limit. Its handler counts what it keeps of the request. */
   readonly mayBlock?: true;
 }

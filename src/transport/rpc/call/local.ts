@@ -22,7 +22,7 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "./call.ts";
-import { type CallFigures, UNCOUNTED } from "./figures.ts";
+import { type CallMetrics, UNCOUNTED } from "./call_metrics.ts";
 
 /** Bytes a handler may queue on a streaming call from code; above it `send` returns false until the caller has taken enough. */
 export const LOCAL_STREAM_HIGH_WATER = 128 * 1024;
@@ -112,7 +112,7 @@ abstract class LocalCall implements Call {
   readonly certificate: Uint8Array | undefined;
   readonly deadlineMs: number;
   readonly budget: MemoryBudget;
-  protected readonly figures: CallFigures;
+  protected readonly figures: CallMetrics;
   readonly #begun: number;
   #isClosed = false;
   #cause: RpcError | undefined;

@@ -16,7 +16,7 @@ export {
   type StreamCall,
   type UnaryCall,
 } from "./call.ts";
-export { CallFigures, UNCOUNTED } from "./figures.ts";
+export { CallMetrics, UNCOUNTED } from "./call_metrics.ts";
 export { ForwardedStreamCall, ForwardedUnaryCall } from "./forward.ts";
 export {
   callUnary,

@@ -1,4 +1,4 @@
-import { type CallFigures, Code, type Metadata, type Method, UNCOUNTED } from "../call/mod.ts";
+import { type CallMetrics, Code, type Metadata, type Method, UNCOUNTED } from "../call/mod.ts";
 import { fieldKind, type HeaderField, type HeaderList, HeaderTemplate } from "../http2/mod.ts";
 import { goQuote, headerText } from "./go_quote.ts";
 import { corruptBase64At } from "./status.ts";
@@ -105,7 +105,7 @@ export class GrpcRequest {
   readonly metadata: RequestMetadata;
   /** The method; undefined if and only if there is a rejection. */
   readonly method: Method | undefined;
-  readonly figures: CallFigures;
+  readonly figures: CallMetrics;
   readonly rejection: Rejection | undefined;
   /** Infinity without a timeout. */
   readonly timeoutMs: number;

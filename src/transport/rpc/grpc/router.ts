@@ -2,12 +2,12 @@ import type { Clock } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { Code, type Method } from "../call/mod.ts";
 import {
-  ANSWERED,
   type Application,
   ErrorCode,
   exchangeApplication,
   type Http2Stream,
   type OnExchange,
+  RESPONDED,
 } from "../http2/mod.ts";
 import { goQuote } from "./go_quote.ts";
 import { contentSubtype, GrpcRequest, type Rejection, resemblesGrpc } from "./request.ts";
@@ -54,7 +54,7 @@ export class GrpcRouter implements Application {
       if (request.rejection === undefined) headers.attachment = request;
     }
     if (!this.#isServing()) {
-      stream.handler = ANSWERED;
+      stream.handler = RESPONDED;
       return stream.reset(ErrorCode.REFUSED_STREAM);
     }
     if (request.rejection !== undefined) return this.#reject(stream, request.rejection);
@@ -84,7 +84,7 @@ export class GrpcRouter implements Application {
   }
 
   #reject(stream: Http2Stream, rejection: Rejection): void {
-    stream.handler = ANSWERED;
+    stream.handler = RESPONDED;
     const fields: HttpField[] = [[":status", String(rejection.httpStatus)], ["content-type", "application/grpc"]];
     stream.end([...fields, ...statusFields(rejection.code, rejection.message)]);
   }

@@ -180,7 +180,7 @@ export class Http2Connection implements ByteStreamListener {
     if (!this.#isConnected) return;
     if (this.#turns.isWaiting && !this.#isSendQueued) this.#takeTurns();
     if (this.#writer.waitingSize > 0) {
-      this.#pings.answerProbe();
+      this.#pings.serveProbe();
       this.#writer.write();
     }
     if (this.#writer.isBlocked) {

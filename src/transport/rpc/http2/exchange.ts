@@ -142,7 +142,7 @@ class Http2Exchange implements HttpExchange {
     this.#stream.mayStall = false;
     this.#stream.end(trailers);
     // The response may wait for its client for long. Nothing that made it has to wait too.
-    this.#stream.handler = ANSWERED;
+    this.#stream.handler = RESPONDED;
   }
 
   abort(): void {
@@ -151,7 +151,7 @@ class Http2Exchange implements HttpExchange {
 }
 
 /** Takes the place of a handler that has responded, and drops the rest of its request. */
-export const ANSWERED: StreamHandler = {
+export const RESPONDED: StreamHandler = {
   onData: (_source, _start, end) => end,
   onEnd() {},
   onDrain() {},

@@ -46,7 +46,7 @@ export class FrameHandler {
   readonly #pings: Pings;
   readonly #credit: CreditBucket;
   readonly #resetCredit: CreditBucket;
-  readonly #onDrainAnswer: () => void;
+  readonly #onDrainResponse: () => void;
   readonly #decoder: HpackDecoder;
   readonly #block: HeaderBlock;
   #receiveWindow: number;
@@ -54,14 +54,14 @@ export class FrameHandler {
   /** SETTINGS_INITIAL_WINDOW_SIZE of the client. */
   #streamWindow = DEFAULT_WINDOW_SIZE;
 
-  /** `credit` is spent by frames that serve no call. `onDrainAnswer`: the client has seen that it is to go elsewhere. */
-  constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainAnswer: () => void) {
+  /** `credit` is spent by frames that serve no call. `onDrainResponse`: the client has seen that it is to go elsewhere. */
+  constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainResponse: () => void) {
     this.#shared = shared;
     this.#receiveWindow = shared.connectionWindow;
     this.#streams = streams;
     this.#pings = pings;
     this.#credit = credit;
-    this.#onDrainAnswer = onDrainAnswer;
+    this.#onDrainResponse = onDrainResponse;
     this.#resetCredit = new CreditBucket(
       HTTP2_RESET_CREDIT_MAX,
       HTTP2_RESET_CREDIT_PER_SECOND,
@@ -359,7 +359,7 @@ export class FrameHandler {
     if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
     this.#credit.spend(1);
     if ((flags & Flag.ACK) === 0) this.#pings.answer(bytes, start);
-    else if (this.#pings.isDrainAnswer(bytes, start)) this.#onDrainAnswer();
+    else if (this.#pings.isDrainResponse(bytes, start)) this.#onDrainResponse();
   }
 
   /** Priorities are not used (deprecated by RFC 9113), only checked. */

@@ -80,7 +80,7 @@ export class Pings {
   }
 
   /** Responds to the probe that waits, if one does: something else is about to be sent. */
-  answerProbe(): void {
+  serveProbe(): void {
     if (!this.#isProbeHeld) return;
     this.#isProbeHeld = false;
     this.#writer.frame(FrameType.PING, Flag.ACK, 0, BANDWIDTH_PROBE);
@@ -91,7 +91,7 @@ export class Pings {
     if (this.#isProbeHeld) {
       // The first tick may come at once.
       if (this.#probeTicks++ === 0) return true;
-      this.answerProbe();
+      this.serveProbe();
     }
     this.#isTicking = false;
     return false;
@@ -101,7 +101,7 @@ export class Pings {
     this.#writer.frame(FrameType.PING, 0, 0, DRAIN_PING);
   }
 
-  isDrainAnswer(bytes: Uint8Array, start: number): boolean {
+  isDrainResponse(bytes: Uint8Array, start: number): boolean {
     return isSame(DRAIN_PING, bytes, start);
   }
 

@@ -30,7 +30,7 @@ import {
 } from "./records.ts";
 
 /** Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests. */
-const RELAY_ANSWERS_SIZE_MAX = 64 * 1024;
+const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
 
 export interface CoreRelayParts {
   readonly end: LinkEnd;
@@ -195,7 +195,7 @@ class CoreLane extends Lane implements CallLane {
       this.#takenSize = 0;
     }
     this.nowMs = clock.monotonicMs();
-    if (this.unsent.size > RELAY_ANSWERS_SIZE_MAX) this.#reading = "after answers";
+    if (this.unsent.size > RELAY_RESPONSES_SIZE_MAX) this.#reading = "after answers";
     else if (this.#relay.scheduler.isTimeUp(this.nowMs)) this.#reading = "in turn";
     return this.#reading === "at once";
   }

@@ -2,10 +2,10 @@
 import { AssertionError } from "../../../base/assert.ts";
 import type { BudgetShare } from "../../admission/mod.ts";
 import type { IdMap } from "../../../base/id_map.ts";
-import { RELAY_ANSWER_WINDOW_SIZE, RELAY_REQUEST_WINDOW_SIZE } from "./limits.ts";
+import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE } from "./limits.ts";
 import {
   type Call,
-  type CallFigures,
+  type CallMetrics,
   Code,
   type MessageBody,
   type Metadata,
@@ -48,7 +48,7 @@ export abstract class CoreCall implements Call {
   readonly startMs: number;
   isClosed = false;
   protected readonly lane: CallLane;
-  protected readonly figures: CallFigures;
+  protected readonly figures: CallMetrics;
   /** What the call holds of its budget. */
   protected cost: number;
   readonly #begun: number;
@@ -188,7 +188,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
 
   /** The front does not report the last part of a window, so that part counts as taken. */
   get queuedSize(): number {
-    return Math.max(0, this.#sentCost - RELAY_ANSWER_WINDOW_SIZE * REPORTED_FRACTION);
+    return Math.max(0, this.#sentCost - RELAY_RESPONSE_WINDOW_SIZE * REPORTED_FRACTION);
   }
 
   mustWait(): boolean {
@@ -240,7 +240,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
         return this.#deliverHeld();
       case ToCore.CREDIT:
         this.#sentCost -= number;
-        if (!this.#needsDrain || this.#sentCost > RELAY_ANSWER_WINDOW_SIZE / 2) return;
+        if (!this.#needsDrain || this.#sentCost > RELAY_RESPONSE_WINDOW_SIZE / 2) return;
         this.#needsDrain = false;
         return this.drain();
     }
@@ -254,7 +254,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   #onSent(size: number): boolean {
     this.figures.sent(size);
     this.#sentCost += costOf(size);
-    if (this.#sentCost >= RELAY_ANSWER_WINDOW_SIZE) this.#needsDrain = true;
+    if (this.#sentCost >= RELAY_RESPONSE_WINDOW_SIZE) this.#needsDrain = true;
     return !this.#needsDrain;
   }
 

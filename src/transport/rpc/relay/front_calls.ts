@@ -1,5 +1,5 @@
 /** A transport's calls while the core thread works on them. */
-import { RELAY_ANSWER_WINDOW_SIZE, RELAY_REQUEST_WINDOW_SIZE } from "./limits.ts";
+import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE } from "./limits.ts";
 import { type MessageBody, NO_BUFFER_SPACE, type StreamCall, type UnaryCall } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
 import { costOf, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
@@ -86,7 +86,7 @@ export class FrontStream implements FrontCall {
   }
 
   #report(): void {
-    if (this.#isBlocked || this.#takenCost < RELAY_ANSWER_WINDOW_SIZE * REPORTED_FRACTION) return;
+    if (this.#isBlocked || this.#takenCost < RELAY_RESPONSE_WINDOW_SIZE * REPORTED_FRACTION) return;
     this.#lane.send(ToCore.CREDIT, this.id, this.#takenCost);
     this.#takenCost = 0;
   }

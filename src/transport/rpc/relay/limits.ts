@@ -6,7 +6,7 @@ export const RELAY_SLICE_SIZE = 16 * 1024;
 export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
 /** Bytes of a stream's messages that may be on their way to its handler, and to its client. */
 export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
-export const RELAY_ANSWER_WINDOW_SIZE = 256 * 1024;
+export const RELAY_RESPONSE_WINDOW_SIZE = 256 * 1024;
 /** Bytes of large responses that a front fetches at once for one connection, and the least for one response. */
 export const RELAY_PIECES_SIZE = 256 * 1024;
 export const RELAY_PIECE_SIZE_MIN = 512;

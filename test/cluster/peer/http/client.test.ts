@@ -19,7 +19,7 @@ import {
 import { CallRecorder, HttpWorld, type RawPeer, SERVER_URL } from "./support.ts";
 
 const bytes = bytesFromLatin1;
-const PATIENCE: HttpPatience = { connectMs: 1000, answerMs: 5000, idleMs: 5000, stallMs: 5000 };
+const PATIENCE: HttpPatience = { connectMs: 1000, responseMs: 5000, idleMs: 5000, stallMs: 5000 };
 
 function get(path = "/", patience = PATIENCE): HttpRequest {
   return { method: "GET", path, headers: [], patience };
@@ -385,7 +385,7 @@ describe("a call fails", () => {
 
   test("never, where it may take for ever and goes on", () => {
     const world = new ClientWorld();
-    const heard = world.exchange(get("/", { ...PATIENCE, answerMs: Infinity, idleMs: 5000 }), "");
+    const heard = world.exchange(get("/", { ...PATIENCE, responseMs: Infinity, idleMs: 5000 }), "");
     world.run(3_600_000);
     world.servers[0].send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
     for (let i = 0; i < 1000; i++) {

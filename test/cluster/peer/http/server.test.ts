@@ -22,7 +22,7 @@ function echo(exchange: HttpExchange): void {
   });
 }
 
-function answerOf(text: string): string {
+function responseOf(text: string): string {
   return `HTTP/1.1 200 OK\r\ncontent-length: ${text.length}\r\n\r\n${text}`;
 }
 
@@ -46,8 +46,8 @@ describe("requests", () => {
     "POST /c HTTP/1.1\r\nhost: x:1\r\ntransfer-encoding: chunked\r\n\r\n" +
     "5\r\nhello\r\n0006;name=value\r\n world\r\n0\r\ntrailer: x\r\n\r\n" +
     "GET http://y/d HTTP/1.1\r\nHost: x:1\r\n\r\n";
-  const ANSWERS = answerOf("GET /a?b=%20 x:1 []") + answerOf("POST /b x:1 [hello]") +
-    answerOf("POST /c x:1 [hello world]") + answerOf("GET /d y []");
+  const ANSWERS = responseOf("GET /a?b=%20 x:1 []") + responseOf("POST /b x:1 [hello]") +
+    responseOf("POST /c x:1 [hello world]") + responseOf("GET /d y []");
 
   test("follow one another on a connection, in one piece or byte by byte", () => {
     for (const size of [Infinity, 1, 2, 3, 7, 20, 50]) {
@@ -97,7 +97,7 @@ describe("requests", () => {
     const client = world.rawClient();
     client.send("st: x\r\n\r\n");
     world.run();
-    expect(client.received).toBe(answerOf("GET /early x []"));
+    expect(client.received).toBe(responseOf("GET /early x []"));
   });
 
   test("whose body is paused are delivered when it is resumed, and nothing before", () => {
@@ -196,7 +196,7 @@ describe("a request without a body", () => {
       expect(client.take()).toBe("HTTP/1.1 204 No Content\r\n\r\n");
       client.send("b");
       world.run();
-      expect(client.take()).toBe(answerOf("POST /2 x [ab]"));
+      expect(client.take()).toBe(responseOf("POST /2 x [ab]"));
     }
   });
 });
@@ -459,7 +459,7 @@ describe("a body that waits to be asked for", () => {
     expect(client.take()).toBe("HTTP/1.1 100 Continue\r\n\r\n");
     client.send("body");
     world.run();
-    expect(client.take()).toBe(answerOf("POST / x [body]"));
+    expect(client.take()).toBe(responseOf("POST / x [body]"));
   });
 
   test("is asked for when a handler that was paused reads", () => {
@@ -504,7 +504,7 @@ describe("a request that is answered before its body is there", () => {
     expect(client.take()).toStartWith("HTTP/1.1 412 ");
     client.send(`${"x".repeat(size)}GET /next HTTP/1.1\r\nHost: x\r\n\r\n`);
     world.run();
-    expect(client.take()).toBe(answerOf("GET /next x []"));
+    expect(client.take()).toBe(responseOf("GET /next x []"));
   });
 
   test("is read on even if its handler had paused it", () => {
@@ -518,7 +518,7 @@ describe("a request that is answered before its body is there", () => {
     world.run();
     refuse(exchange!);
     world.run();
-    expect(client.take()).toEndWith(answerOf("GET /next x []"));
+    expect(client.take()).toEndWith(responseOf("GET /next x []"));
   });
 
   test("ends it otherwise, and the client can read the answer while it still sends", () => {
@@ -577,7 +577,7 @@ describe("patience", () => {
       client.send("x");
     }
     world.run();
-    expect(client.received).toBe(answerOf(`POST / x [${"x".repeat(20)}]`));
+    expect(client.received).toBe(responseOf(`POST / x [${"x".repeat(20)}]`));
   });
 
   test("with connections has a bound", () => {

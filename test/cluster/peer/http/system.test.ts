@@ -17,7 +17,7 @@ import {
 } from "../../../../src/cluster/peer/http/mod.ts";
 import { until } from "../../../harness/until.ts";
 
-const PATIENCE = { connectMs: 1000, answerMs: 2000, idleMs: 2000, stallMs: 2000 };
+const PATIENCE = { connectMs: 1000, responseMs: 2000, idleMs: 2000, stallMs: 2000 };
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();

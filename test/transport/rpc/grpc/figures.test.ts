@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { Code, type Method } from "../../../../src/transport/rpc/call/call.ts";
-import { CallFigures } from "../../../../src/transport/rpc/call/figures.ts";
+import { CallMetrics } from "../../../../src/transport/rpc/call/call_metrics.ts";
 import { startUnary, type UnaryMethod } from "../../../../src/transport/rpc/call/local.ts";
 import { systemClock } from "../../../../src/io/system/mod.ts";
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
@@ -10,7 +10,7 @@ import { frame, uint32 } from "../peer.ts";
 import { message, serve } from "./peer.ts";
 
 /** Answers "ok", and fails what else it is sent. */
-function picky(figures: CallFigures): Method {
+function picky(figures: CallMetrics): Method {
   return {
     kind: "unary",
     path: "/test.T/Picky",
@@ -20,7 +20,7 @@ function picky(figures: CallFigures): Method {
 }
 
 test("calls are counted by how they end, with their messages, through every door", async () => {
-  const figures = new CallFigures(systemClock);
+  const figures = new CallMetrics(systemClock);
   const method = picky(figures);
   const { peer } = serve([method]);
   await peer.answer(peer.call("/test.T/Picky", "ok"));
@@ -33,7 +33,7 @@ test("calls are counted by how they end, with their messages, through every door
 });
 
 test("a stream is one call, and ends as cancelled with its client", async () => {
-  const figures = new CallFigures();
+  const figures = new CallMetrics();
   const { peer } = serve([{
     kind: "bidi_streaming",
     path: "/test.T/Echo",

@@ -14,10 +14,10 @@ import {
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
 import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
-import type { Answer, Question, Transport } from "../../cluster/peer/mod.ts";
+import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { KvHash, PeerHashError, RepairResponse } from "../integrity/mod.ts";
-import { hashKvQuestion, readHashKv } from "./peer_hash.ts";
+import { hashKvRequest, readHashKv } from "./peer_hash.ts";
 import {
   DATABASE_PATH,
   DAY_QUERY,
@@ -51,13 +51,13 @@ const REPORT_TIMEOUT_MS = 5000;
 const NO_BODY = { method: "GET", contentType: "", body: EMPTY_BYTES } as const;
 
 /** The leader's response to a promotion: the members after it, or the reason why it was refused. */
-export type PromotionAnswer =
+export type PromotionResponse =
   | readonly ClusterMember[]
   | keyof typeof PROMOTION_TEXTS
   | "not_leader"
   | "invalid_auth_token";
 
-export interface PeerQuestionsParts {
+export interface PeerClientParts {
   /** Undefined for a member that is alone. */
   readonly transport: Transport | undefined;
   readonly memberId: bigint;
@@ -65,10 +65,10 @@ export interface PeerQuestionsParts {
 }
 
 /** Everything here resolves to undefined where there is no response, or none that makes sense; nothing rejects. */
-export class PeerQuestions {
-  readonly #parts: PeerQuestionsParts;
+export class PeerClient {
+  readonly #parts: PeerClientParts;
 
-  constructor(parts: PeerQuestionsParts) {
+  constructor(parts: PeerClientParts) {
     this.#parts = parts;
   }
 
@@ -99,7 +99,7 @@ export class PeerQuestions {
     id: bigint,
     authorization: string | undefined,
     timeoutMs: number,
-  ): Promise<PromotionAnswer | undefined> {
+  ): Promise<PromotionResponse | undefined> {
     const question = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
     const answer = await this.#ask(to, { ...question, authorization }, timeoutMs);
     // This member has seen that the user may do it. Where that was by a certificate, there is nothing to show to the leader; a
@@ -117,12 +117,12 @@ export class PeerQuestions {
 
   /** Asks a member for the hash of its revisions up to one. Hashing a great many takes a while. */
   async hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError> {
-    return readHashKv(await this.#ask(to, hashKvQuestion(revision), this.#parts.requestTimeoutMs));
+    return readHashKv(await this.#ask(to, hashKvRequest(revision), this.#parts.requestTimeoutMs));
   }
 
   /** The same from the rows as they are now. A member of etcd does not know the request. */
   async hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program"> {
-    const answer = await this.#ask(to, hashKvQuestion(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
+    const answer = await this.#ask(to, hashKvRequest(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
     return answer?.status === 404 ? "other_program" : readHashKv(answer);
   }
 
@@ -180,18 +180,21 @@ export class PeerQuestions {
     return read(RevisionAtResponseSchema, await this.#ask(to, question, PEER_STATE_MS_MAX));
   }
 
-  #askForLease(to: bigint, path: string, body: Uint8Array): Promise<Answer | undefined> {
+  #askForLease(to: bigint, path: string, body: Uint8Array): Promise<PeerResponse | undefined> {
     return this.#ask(to, { method: "POST", path, contentType: PROTOBUF_TYPE, body }, LEASE_ASK_TIMEOUT_MS);
   }
 
-  #ask(to: bigint, question: Question, timeoutMs: number): Promise<Answer | undefined> {
+  #ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const { transport, memberId } = this.#parts;
     if (transport === undefined || to === NO_MEMBER || to === memberId) return Promise.resolve(undefined);
     return transport.ask(to, question, timeoutMs);
   }
 }
 
-function read<Desc extends DescMessage>(schema: Desc, answer: Answer | undefined): MessageShape<Desc> | undefined {
+function read<Desc extends DescMessage>(
+  schema: Desc,
+  answer: PeerResponse | undefined,
+): MessageShape<Desc> | undefined {
   if (answer?.status !== 200) return undefined;
   try {
     return fromBinary(schema, answer.body);
@@ -200,12 +203,12 @@ function read<Desc extends DescMessage>(schema: Desc, answer: Answer | undefined
   }
 }
 
-function readJson(answer: Answer | undefined): Record<string, unknown> | undefined {
+function readJson(answer: PeerResponse | undefined): Record<string, unknown> | undefined {
   return answer?.status === 200 ? parseObject(utf8Text(answer.body)) : undefined;
 }
 
 /** The error whose text the response contains, of several with the same status. */
-function errorIn<E extends string>(texts: Readonly<Record<E, string>>, { body }: Answer): E | undefined {
+function errorIn<E extends string>(texts: Readonly<Record<E, string>>, { body }: PeerResponse): E | undefined {
   const text = utf8Text(body);
   return (Object.keys(texts) as E[]).find((error) => text.includes(texts[error]));
 }

@@ -9,7 +9,7 @@ const CODE_COUNT = 17;
 /** Upper bounds in seconds: those of the library that etcd counts its calls with. */
 const CALL_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-export class CallFigures {
+export class CallMetrics {
   startedCount = 0;
   /** Messages, and the bytes in them. */
   receivedCount = 0;
@@ -51,4 +51,4 @@ export class CallFigures {
 }
 
 /** For calls that are not counted. */
-export const UNCOUNTED = new CallFigures();
+export const UNCOUNTED = new CallMetrics();

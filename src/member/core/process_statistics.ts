@@ -1,7 +1,7 @@
 import type { Histogram } from "../../base/histogram.ts";
 
 /** Of the archiver beside a member. Times are in milliseconds since 1970; 0: never. */
-export interface BackupFigures {
+export interface BackupMetrics {
   /** Whether it does the work; in a cluster one does. */
   readonly isOnDuty: boolean;
   /** The URL of the object store. */
@@ -18,7 +18,7 @@ export interface BackupFigures {
 }
 
 /** What the autopilot beside a member has done, or refused to do. Each text includes the reason. */
-interface AutopilotFigures {
+interface AutopilotMetrics {
   /** The oldest first. */
   readonly events: readonly { readonly timeMs: number; readonly text: string; readonly isRefusal: boolean }[];
   /** The refusal that is still in force, if any. */
@@ -26,7 +26,7 @@ interface AutopilotFigures {
 }
 
 /** What a member cannot know of itself: the process that it runs in, and the clients that it serves. */
-export interface ProcessFigures {
+export interface ProcessStatistics {
   /** Bytes of memory, and seconds of CPU time since the start. */
   readonly memorySize: number;
   readonly processorSeconds: number;
@@ -42,12 +42,12 @@ export interface ProcessFigures {
   /** The round-trip times to each peer. Default: not measured. */
   readonly peerLatencies?: readonly { readonly memberId: bigint; readonly seconds: Histogram }[];
   /** Undefined: this member has no archiver. */
-  readonly backup?: BackupFigures;
+  readonly backup?: BackupMetrics;
   /** Undefined: this member has no autopilot. */
-  readonly autopilot?: AutopilotFigures;
+  readonly autopilot?: AutopilotMetrics;
 }
 
-export const NO_PROCESS_FIGURES: ProcessFigures = {
+export const NO_PROCESS_FIGURES: ProcessStatistics = {
   memorySize: 0,
   processorSeconds: 0,
   connectionCount: 0,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { hasRawBytes, rawBytes, rawText } from "../../src/base/raw_text.ts";
+import { hasRawBytes, rawBytes, rawText } from "../../../src/base/text/raw_text.ts";
 
 test("any bytes survive as text", () => {
   const byte = fc.constantFrom(

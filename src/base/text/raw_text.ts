@@ -3,7 +3,7 @@
  * surrogate U+DC00 + byte, which no valid UTF-8 decodes to.
  */
 
-import { concatBytes, utf8, utf8Text } from "./bytes.ts";
+import { concatBytes, utf8, utf8Text } from "../bytes.ts";
 
 const ESCAPE_BASE = 0xdc00;
 /** With the flag `u`, the second half of a pair does not match. */

@@ -8,7 +8,7 @@ import type { UniversalServerResponse } from "@connectrpc/connect/protocol";
 import { concatBytes } from "../../base/bytes.ts";
 import type { Pacing, Reservation } from "../../transport/admission/mod.ts";
 import type { MessageBody } from "../../transport/rpc/call/mod.ts";
-import { answerStream, messagePieces } from "./answer_stream.ts";
+import { messagePieces, responseStream } from "./response_stream.ts";
 import { jsonPieces, type Piece } from "./json_writer.ts";
 import { ENVELOPE_SIZE } from "./raw_messages.ts";
 
@@ -42,7 +42,7 @@ export async function largeResponse(
     headers.set("content-length", String(body.size));
     pieces = messagePieces(body);
   }
-  return new Response(answerStream(pieces, pacing, end), { status: answer.status, headers });
+  return new Response(responseStream(pieces, pacing, end), { status: answer.status, headers });
 }
 
 /** `frame` holds the envelope of the empty message, and the one of the trailers, or the latter alone if the call failed. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { timeText } from "../../src/base/time_text.ts";
+import { timeText } from "../../../src/base/text/time_text.ts";
 
 test("times are written as every other program writes them", () => {
   const times = fc.integer({ min: -62_000_000_000_000, max: 250_000_000_000_000 });

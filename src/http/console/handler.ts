@@ -1,11 +1,11 @@
 import type { DescService } from "@bufbuild/protobuf";
 import type { Clock } from "../../io/clock.ts";
 import { Code, type Method, RpcError } from "../../transport/rpc/call/mod.ts";
-import { type ConnectDoor, createConnectDoor, type DoorInfo, type DoorRequest } from "../connect/mod.ts";
+import { type ConnectHandler, createConnectHandler, type HandlerInfo, type HandlerRequest } from "../connect/mod.ts";
 import type { AccessControl, RequestOrigin } from "../access.ts";
-import { notFound, redirect, textError } from "../answers.ts";
+import { notFound, redirect, textError } from "../responses.ts";
 import type { Central } from "../central.ts";
-import { answerOnce } from "../seen_requests.ts";
+import { respondOnce } from "../seen_requests.ts";
 import { CONSOLE_HEADERS, type ConsoleFiles, FileShelf } from "./files.ts";
 import { errorResponse, Sessions } from "./session.ts";
 
@@ -20,7 +20,7 @@ export interface ConsoleOptions {
   readonly cookie: string;
 }
 
-export interface ConsoleDoorOptions extends ConsoleOptions {
+export interface ConsoleHandlerOptions extends ConsoleOptions {
   readonly clock: Clock;
   readonly descriptors: readonly DescService[];
   readonly maxRequestSize: number;
@@ -29,7 +29,7 @@ export interface ConsoleDoorOptions extends ConsoleOptions {
   readonly central: Central;
 }
 
-interface RequestInfo extends RequestOrigin, DoorInfo {
+interface RequestInfo extends RequestOrigin, HandlerInfo {
   /** Path and query as the client sent them. */
   readonly rawPath: string;
 }
@@ -44,17 +44,17 @@ const CONNECT_TYPE = /^application\/(?:connect\+)?(?:proto|json)(?:;|$)/;
 const CREDENTIALS = ["cookie", "authorization", "token"];
 
 /** Everything below /console/. See mod.ts for its rules. */
-export class ConsoleDoor {
-  readonly #options: ConsoleDoorOptions;
+export class ConsoleHandler {
+  readonly #options: ConsoleHandlerOptions;
   readonly #files: FileShelf;
   readonly #sessions: Sessions;
-  readonly #services: ConnectDoor;
+  readonly #services: ConnectHandler;
 
-  constructor(options: ConsoleDoorOptions) {
+  constructor(options: ConsoleHandlerOptions) {
     this.#options = options;
     this.#files = new FileShelf(options.files);
     this.#sessions = new Sessions(options);
-    this.#services = createConnectDoor({ ...options, services: options.descriptors });
+    this.#services = createConnectHandler({ ...options, services: options.descriptors });
   }
 
   async handle(path: string, request: Request, info: RequestInfo): Promise<Response> {
@@ -84,11 +84,11 @@ export class ConsoleDoor {
       return errorResponse(NO_CONNECT);
     }
     const isRepeated = (key: string) => this.#options.central.isRepeated(key, info);
-    return answerOnce(request, isRepeated, () => this.#services.handle(path, this.#asUser(request), info));
+    return respondOnce(request, isRepeated, () => this.#services.handle(path, this.#asUser(request), info));
   }
 
   /** The request with the cookie's token in the place of whatever else it says of its caller. */
-  #asUser(request: Request): DoorRequest {
+  #asUser(request: Request): HandlerRequest {
     const headers = new Headers(request.headers);
     for (const name of CREDENTIALS) headers.delete(name);
     const token = this.#sessions.tokenOf(request);

@@ -3,7 +3,7 @@
  * `\xff`, and a backslash as two: every key has one text, and every text that this wrote means one key.
  */
 
-import { concatBytes, utf8 } from "./bytes.ts";
+import { concatBytes, utf8 } from "../bytes.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 

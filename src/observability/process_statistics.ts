@@ -4,20 +4,20 @@ import process from "node:process";
 import { residentSize } from "../io/system/mod.ts";
 import type { Budget } from "../transport/admission/mod.ts";
 import { Code, type Method } from "../transport/rpc/call/mod.ts";
-import type { BackupFigures, ProcessFigures } from "../member/mod.ts";
+import type { BackupMetrics, ProcessStatistics } from "../member/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import type { Expiry } from "../transport/tls/mod.ts";
 
-export interface ProcessFiguresParts {
+export interface ProcessStatisticsParts {
   readonly methods: readonly Method[];
   readonly budget: Budget;
   readonly expiries: readonly Expiry[];
-  readonly backup: BackupFigures | undefined;
-  readonly autopilot?: ProcessFigures["autopilot"];
+  readonly backup: BackupMetrics | undefined;
+  readonly autopilot?: ProcessStatistics["autopilot"];
   readonly peers: PeerStatistics;
 }
 
-export function processFigures(parts: ProcessFiguresParts): ProcessFigures {
+export function processStatistics(parts: ProcessStatisticsParts): ProcessStatistics {
   const { methods, budget, expiries, backup, autopilot, peers } = parts;
   const { user, system } = process.cpuUsage();
   const sums = { callCount: 0, failedCallCount: 0, receivedSize: 0, sentSize: 0 };

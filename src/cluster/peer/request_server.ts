@@ -6,10 +6,10 @@ import { CLUSTER_ID_FIELD } from "./identity.ts";
 import { reply, replyText } from "./reply.ts";
 
 /** Body of a request (etcd's value); a larger one is rejected with 413. */
-const PEER_QUESTION_SIZE_MAX = 64 * 1024;
+const PEER_REQUEST_SIZE_MAX = 64 * 1024;
 
 /** Brings a request to the member, and its response back. `fields` go with the response: they name the cluster. */
-export function answerQuestion(
+export function serveRequest(
   context: PeerContext,
   exchange: HttpExchange,
   bodies: Bodies,
@@ -25,7 +25,7 @@ export function answerQuestion(
   }
   const contentType = fieldValue(headers, "content-type") ?? "";
   const authorization = fieldValue(headers, "authorization");
-  bodies.gather(exchange, PEER_QUESTION_SIZE_MAX, (body) => {
+  bodies.gather(exchange, PEER_REQUEST_SIZE_MAX, (body) => {
     if (body === "too large") return replyText(exchange, 413, "request body too large", fields);
     if (body === "no room") return replyText(exchange, 503, "too many requests at once", fields);
     void context.handler.answer({ method, path, contentType, body, authorization }).then((answer) => {

@@ -20,12 +20,12 @@ import {
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { idFromText, type Membership, membersJson } from "../../cluster/membership/mod.ts";
-import type { Answer, Question } from "../../cluster/peer/mod.ts";
+import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHashSettle, RepairResponse } from "../integrity/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { MEMBER_ERROR_TEXTS, type Read } from "../core/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
-import { answerHashKv, HASH_KV_PATH } from "./peer_hash.ts";
+import { HASH_KV_PATH, serveHashKv } from "./peer_hash.ts";
 import {
   DATABASE_PATH,
   DAY_QUERY,
@@ -43,21 +43,21 @@ import {
   ROWS_HASH_PATH,
   SERIES_PATH,
   STATE_PATH,
-  textAnswer,
+  textResponse,
 } from "./peer_texts.ts";
 import type { OriginReport, Position } from "../integrity/mod.ts";
 
 /** Body of a request about a lease (etcd's limit); a larger one is rejected with 413. */
-const LEASE_QUESTION_SIZE_MAX = 64 * 1024;
+const LEASE_REQUEST_SIZE_MAX = 64 * 1024;
 /**
  * Requests of other members that take work in proportion to what is stored (hashes, the keys of a lease) and are served
  * at the same time; one more is rejected with 503, and asked again, or not counted.
  */
-export const LONG_QUESTIONS_MAX = 16;
+export const LONG_REQUESTS_MAX = 16;
 /** Keys of a lease copied into a response in one step. */
 export const LEASE_KEYS_PER_STEP = 2048;
 
-export interface PeerAnswersParts {
+export interface PeerServiceParts {
   /** Renews a lease in the name of another member: its TTL, 0 where there is no such lease; undefined: not the leader. */
   readonly renewLease: (id: bigint) => Promise<number | undefined>;
   /** Settles once the state holds what is committed by now, or with false where that takes too long. */
@@ -94,18 +94,18 @@ const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 20
 
 /** The handler of one path. */
 interface Endpoint {
-  readonly method: Question["method"];
-  readonly answer: (question: Question) => Answer | Promise<Answer>;
+  readonly method: PeerRequest["method"];
+  readonly answer: (question: PeerRequest) => PeerResponse | Promise<PeerResponse>;
 }
 
-export class PeerAnswers {
-  readonly #parts: PeerAnswersParts;
+export class PeerService {
+  readonly #parts: PeerServiceParts;
   readonly #endpoints: ReadonlyMap<string, Endpoint>;
   readonly #promotion: Endpoint;
   /** Number of requests in progress whose work grows with the size of the store. */
   #longCount = 0;
 
-  constructor(parts: PeerAnswersParts) {
+  constructor(parts: PeerServiceParts) {
     this.#parts = parts;
     this.#promotion = { method: "POST", answer: (question) => this.#promote(question) };
     this.#endpoints = new Map<string, Endpoint>([
@@ -114,40 +114,40 @@ export class PeerAnswers {
       ["/downgrade/enabled", { method: "GET", answer: () => this.#downgradeEnabled() }],
       [HASH_KV_PATH, {
         method: "GET",
-        answer: (question) => this.#ofData(() => answerHashKv(question, parts.hashKv)),
+        answer: (question) => this.#ofData(() => serveHashKv(question, parts.hashKv)),
       }],
       [ROWS_HASH_PATH, {
         method: "GET",
-        answer: (question) => this.#ofData(() => answerHashKv(question, parts.hashRows)),
+        answer: (question) => this.#ofData(() => serveHashKv(question, parts.hashRows)),
       }],
       [POSITION_PATH, {
         method: "GET",
-        answer: () => this.#ofData(async () => jsonAnswer(JSON.stringify(await parts.position()))),
+        answer: () => this.#ofData(async () => jsonResponse(JSON.stringify(await parts.position()))),
       }],
       [ORIGIN_PATH, {
         method: "POST",
-        answer: ({ body }) => jsonAnswer(JSON.stringify(parts.origin(idFromText(utf8Text(body))))),
+        answer: ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body))))),
       }],
       // All who ask share one comparison, so there may be any number of them.
       [REPAIR_PATH, { method: "POST", answer: () => this.#repair() }],
       [DATABASE_PATH, { method: "POST", answer: (question) => this.#ofData(() => this.#sendDatabase(question)) }],
       [STATE_PATH, {
         method: "GET",
-        answer: () => protobufAnswer(toBinary(MemberStateSchema, parts.state())),
+        answer: () => protobufResponse(toBinary(MemberStateSchema, parts.state())),
       }],
       [SERIES_PATH, {
         method: "GET",
         answer: ({ path }) => {
           const series = create(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY)));
-          return protobufAnswer(toBinary(SeriesResponseSchema, series));
+          return protobufResponse(toBinary(SeriesResponseSchema, series));
         },
       }],
       [REVISION_AT_PATH, {
         method: "POST",
         answer: (question) => {
-          const request = readQuestion(RevisionAtRequestSchema, question);
+          const request = readRequest(RevisionAtRequestSchema, question);
           if ("status" in request) return request;
-          return protobufAnswer(toBinary(RevisionAtResponseSchema, parts.revisionAt(Number(request.timeMs))));
+          return protobufResponse(toBinary(RevisionAtResponseSchema, parts.revisionAt(Number(request.timeMs))));
         },
       }],
       [LEASES_PATH, { method: "POST", answer: (question) => this.#renewLease(question) }],
@@ -155,44 +155,46 @@ export class PeerAnswers {
     ]);
   }
 
-  async answer(question: Question): Promise<Answer> {
+  async answer(question: PeerRequest): Promise<PeerResponse> {
     const path = pathOf(question);
     const endpoint = path.startsWith(PROMOTE_PATH) ? this.#promotion : this.#endpoints.get(path);
-    if (endpoint === undefined) return textAnswer(404, "404 page not found");
-    if (endpoint.method !== question.method) return textAnswer(405, "Method Not Allowed");
+    if (endpoint === undefined) return textResponse(404, "404 page not found");
+    if (endpoint.method !== question.method) return textResponse(405, "Method Not Allowed");
     return await endpoint.answer(question);
   }
 
-  async #repair(): Promise<Answer> {
+  async #repair(): Promise<PeerResponse> {
     const answer = await this.#parts.repair();
-    return textAnswer(REPAIR_STATUSES[answer], answer);
+    return textResponse(REPAIR_STATUSES[answer], answer);
   }
 
-  async #sendDatabase({ body }: Question): Promise<Answer> {
+  async #sendDatabase({ body }: PeerRequest): Promise<PeerResponse> {
     const to = idFromText(utf8Text(body));
-    if (to === undefined) return textAnswer(400, "the body is no member's id");
+    if (to === undefined) return textResponse(400, "the body is no member's id");
     const index = await this.#parts.sendDatabase(to);
-    return index === undefined ? textAnswer(503, "not sent; see this member's log") : textAnswer(200, String(index));
+    return index === undefined
+      ? textResponse(503, "not sent; see this member's log")
+      : textResponse(200, String(index));
   }
 
-  #members(): Answer {
-    return jsonAnswer(`${membersJson(this.#parts.membership.list())}\n`);
+  #members(): PeerResponse {
+    return jsonResponse(`${membersJson(this.#parts.membership.list())}\n`);
   }
 
-  #version(): Answer {
+  #version(): PeerResponse {
     const { membership, storageVersion } = this.#parts;
     const etcdcluster = membership.clusterVersion || "not_decided";
-    return jsonAnswer(
+    return jsonResponse(
       JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster, storage: storageVersion() || "unknown" }),
     );
   }
 
-  #downgradeEnabled(): Promise<Answer> {
+  #downgradeEnabled(): Promise<PeerResponse> {
     const { linearizableRead, membership } = this.#parts;
     return new Promise((resolve) =>
       linearizableRead((error) => {
         if (error !== undefined) {
-          return resolve(textAnswer(500, `failed linearized read: ${MEMBER_ERROR_TEXTS[error]}`));
+          return resolve(textResponse(500, `failed linearized read: ${MEMBER_ERROR_TEXTS[error]}`));
         }
         const isEnabled = membership.downgrade?.isEnabled ?? false;
         resolve({ status: 200, contentType: "text/plain", body: utf8(String(isEnabled)) });
@@ -200,60 +202,60 @@ export class PeerAnswers {
     );
   }
 
-  async #promote(question: Question): Promise<Answer> {
+  async #promote(question: PeerRequest): Promise<PeerResponse> {
     const text = pathOf(question).slice(PROMOTE_PATH.length);
     const id = /^\d+$/.test(text) ? BigInt(text) : undefined;
     if (id === undefined || id !== BigInt.asUintN(64, id)) {
-      return textAnswer(404, `member ${text} not found in cluster`);
+      return textResponse(404, `member ${text} not found in cluster`);
     }
     const { authorization } = question;
     // etcd returns 500, and is asked again until the time is over.
-    if (!await this.#parts.isAdministrator(authorization)) return textAnswer(401, "etcdserver: invalid auth token");
+    if (!await this.#parts.isAdministrator(authorization)) return textResponse(401, "etcdserver: invalid auth token");
     return await new Promise((resolve) =>
       this.#parts.promote(id, authorization, (members, error) => {
-        if (members !== undefined) return resolve(jsonAnswer(`${membersJson(members)}\n`));
-        if (error === "member_not_found") return resolve(textAnswer(404, PROMOTION_TEXTS[error]));
+        if (members !== undefined) return resolve(jsonResponse(`${membersJson(members)}\n`));
+        if (error === "member_not_found") return resolve(textResponse(404, PROMOTION_TEXTS[error]));
         if (error === "member_not_learner" || error === "learner_not_ready") {
-          return resolve(textAnswer(412, PROMOTION_TEXTS[error]));
+          return resolve(textResponse(412, PROMOTION_TEXTS[error]));
         }
         // The asking member learns no details, and asks again.
-        resolve(jsonAnswer(`{"message":"Internal Server Error"}`, 500));
+        resolve(jsonResponse(`{"message":"Internal Server Error"}`, 500));
       })
     );
   }
 
-  async #renewLease(question: Question): Promise<Answer> {
-    const request = readQuestion(LeaseKeepAliveRequestSchema, question);
+  async #renewLease(question: PeerRequest): Promise<PeerResponse> {
+    const request = readRequest(LeaseKeepAliveRequestSchema, question);
     if ("status" in request) return request;
-    if (!await this.#isCaughtUp()) return textAnswer(408, LEASE_TEXTS.TIMEOUT);
+    if (!await this.#isCaughtUp()) return textResponse(408, LEASE_TEXTS.TIMEOUT);
     const ttl = await this.#parts.renewLease(request.ID);
-    if (ttl === undefined) return textAnswer(400, LEASE_TEXTS.NOT_PRIMARY);
-    if (ttl === 0) return textAnswer(404, LEASE_TEXTS.NOT_FOUND);
+    if (ttl === undefined) return textResponse(400, LEASE_TEXTS.NOT_PRIMARY);
+    if (ttl === 0) return textResponse(404, LEASE_TEXTS.NOT_FOUND);
     const response = create(LeaseKeepAliveResponseSchema, { ID: request.ID, TTL: BigInt(ttl) });
-    return protobufAnswer(toBinary(LeaseKeepAliveResponseSchema, response));
+    return protobufResponse(toBinary(LeaseKeepAliveResponseSchema, response));
   }
 
-  async #timeToLive(question: Question): Promise<Answer> {
-    const request = readQuestion(LeaseInternalRequestSchema, question);
+  async #timeToLive(question: PeerRequest): Promise<PeerResponse> {
+    const request = readRequest(LeaseInternalRequestSchema, question);
     if ("status" in request) return request;
     const { LeaseTimeToLiveRequest: asked } = request;
     // etcd's server breaks off here.
-    if (asked === undefined) return textAnswer(400, "error unmarshalling request");
-    if (!await this.#isCaughtUp()) return textAnswer(408, LEASE_TEXTS.TIMEOUT);
+    if (asked === undefined) return textResponse(400, "error unmarshalling request");
+    if (!await this.#isCaughtUp()) return textResponse(408, LEASE_TEXTS.TIMEOUT);
     const { ID } = asked;
-    if (!asked.keys) return this.#answerTimeToLive(ID, []);
-    return await this.#long(async () => this.#answerTimeToLive(ID, await this.#keysOf(ID)));
+    if (!asked.keys) return this.#serveTimeToLive(ID, []);
+    return await this.#long(async () => this.#serveTimeToLive(ID, await this.#keysOf(ID)));
   }
 
-  #answerTimeToLive(ID: bigint, keys: Uint8Array[]): Answer {
+  #serveTimeToLive(ID: bigint, keys: Uint8Array[]): PeerResponse {
     const status = this.#parts.keyspace.lessor.timeToLive(ID, this.#parts.nowMs());
-    if (status === undefined) return textAnswer(404, LEASE_TEXTS.NOT_FOUND);
-    if (status.ttl === undefined) return textAnswer(500, LEASE_TEXTS.NOT_PRIMARY);
+    if (status === undefined) return textResponse(404, LEASE_TEXTS.NOT_FOUND);
+    if (status.ttl === undefined) return textResponse(500, LEASE_TEXTS.NOT_PRIMARY);
     const { ttl, grantedTtl } = status;
     const response = create(LeaseInternalResponseSchema, {
       LeaseTimeToLiveResponse: { header: {}, ID, TTL: BigInt(ttl), grantedTTL: BigInt(grantedTtl), keys },
     });
-    return protobufAnswer(toBinary(LeaseInternalResponseSchema, response));
+    return protobufResponse(toBinary(LeaseInternalResponseSchema, response));
   }
 
   /** There may be very many. */
@@ -274,14 +276,14 @@ export class PeerAnswers {
   }
 
   /** Who asks what a member in quarantine holds would take its response for a vote, or raise an alarm. */
-  #ofData(answer: () => Promise<Answer>): Promise<Answer> {
-    if (this.#parts.isInQuarantine()) return Promise.resolve(textAnswer(503, "this member is in quarantine"));
+  #ofData(answer: () => Promise<PeerResponse>): Promise<PeerResponse> {
+    if (this.#parts.isInQuarantine()) return Promise.resolve(textResponse(503, "this member is in quarantine"));
     return this.#long(answer);
   }
 
   /** Continues when the peer has hung up, so that there may be only so many. */
-  async #long(answer: () => Promise<Answer>): Promise<Answer> {
-    if (this.#longCount >= LONG_QUESTIONS_MAX) return textAnswer(503, "too many requests at once");
+  async #long(answer: () => Promise<PeerResponse>): Promise<PeerResponse> {
+    if (this.#longCount >= LONG_REQUESTS_MAX) return textResponse(503, "too many requests at once");
     this.#longCount++;
     try {
       return await answer();
@@ -295,25 +297,25 @@ export class PeerAnswers {
   }
 }
 
-function jsonAnswer(json: string, status = 200): Answer {
+function jsonResponse(json: string, status = 200): PeerResponse {
   return { status, contentType: JSON_TYPE, body: utf8(json) };
 }
 
-function protobufAnswer(body: Uint8Array): Answer {
+function protobufResponse(body: Uint8Array): PeerResponse {
   return { status: 200, contentType: PROTOBUF_TYPE, body };
 }
 
-function pathOf({ path }: Question): string {
+function pathOf({ path }: PeerRequest): string {
   const end = path.indexOf("?");
   return end < 0 ? path : path.slice(0, end);
 }
 
 /** The request, or the response to what is none. */
-function readQuestion<Desc extends DescMessage>(schema: Desc, { body }: Question): MessageShape<Desc> | Answer {
-  if (body.length > LEASE_QUESTION_SIZE_MAX) return textAnswer(413, "request body too large");
+function readRequest<Desc extends DescMessage>(schema: Desc, { body }: PeerRequest): MessageShape<Desc> | PeerResponse {
+  if (body.length > LEASE_REQUEST_SIZE_MAX) return textResponse(413, "request body too large");
   try {
     return fromBinary(schema, body);
   } catch {
-    return textAnswer(400, "error unmarshalling request");
+    return textResponse(400, "error unmarshalling request");
   }
 }

@@ -1,7 +1,7 @@
 /** uPlot, which is loaded with the first chart. */
 
 import uPlot from "uplot";
-import { minute } from "./format.ts";
+import { minute } from "../format.ts";
 
 export interface ChartLine {
   readonly label: string;

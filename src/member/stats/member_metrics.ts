@@ -6,11 +6,11 @@ import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../g
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
-import type { ProcessFigures } from "../core/mod.ts";
+import type { ProcessStatistics } from "../core/mod.ts";
 import { READING_NAMES, Readings, type Sources } from "./readings.ts";
 import { Series } from "./series.ts";
 
-export interface FiguresParts {
+export interface MemberMetricsParts {
   /** See Member.hasKnownDamage. */
   readonly isDamaged: () => boolean;
   readonly diskError: () => string;
@@ -18,7 +18,7 @@ export interface FiguresParts {
   readonly raft: Raft;
   readonly memberId: bigint;
   readonly membership: Membership;
-  readonly host: () => ProcessFigures;
+  readonly host: () => ProcessStatistics;
   readonly sources: () => Omit<Sources, "host">;
 }
 
@@ -33,15 +33,15 @@ const ROLES: Readonly<Record<Raft["role"], Role>> = {
 };
 
 /** How this member is doing, now and in the last day: for people, and for the other members, who show it to theirs. */
-export class Figures {
-  readonly #parts: FiguresParts;
+export class MemberMetrics {
+  readonly #parts: MemberMetricsParts;
   readonly #readings = new Readings();
   readonly #series = new Series(READING_NAMES);
   readonly #recent = new RecentQuantiles(LATENCY_WINDOW_MS / SERIES_HOUR_STEP_MS);
   readonly #startMs: number;
   #latest: readonly number[] = [];
 
-  constructor(parts: FiguresParts) {
+  constructor(parts: MemberMetricsParts) {
     this.#parts = parts;
     this.#startMs = parts.tasks.wallMs();
   }

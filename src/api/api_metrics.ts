@@ -19,7 +19,7 @@ export interface BrokenStreams {
 /** Streams end with these when their client has left or the server stops: nothing is broken then. */
 const USUAL_ENDS: ReadonlySet<Code> = new Set([Code.CANCELED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE]);
 
-export class ApiFigures {
+export class ApiMetrics {
   /** Calls by what their clients say of their version. */
   readonly unaryCalls = new VersionCounts();
   readonly streamCalls = new VersionCounts();

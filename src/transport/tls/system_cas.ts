@@ -7,6 +7,6 @@ import { getCACertificates } from "node:tls";
  * A runtime that is given no CAs trusts those that it was built with, whatever the operator has removed from the
  * machine or added to it.
  */
-export function systemAuthorities(): readonly string[] {
+export function systemCas(): readonly string[] {
   return getCACertificates("system");
 }

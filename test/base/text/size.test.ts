@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { formatSize, parseSize } from "../../src/base/size.ts";
+import { formatSize, parseSize } from "../../../src/base/text/size.ts";
 
 test("sizes are written as etcd writes them", () => {
   const sizes = [0, 9, 10, 999, 1000, 1500, 20480, 2147483648, 8589934592, 82854982, 1e15];

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { utf8 } from "../../src/base/bytes.ts";
-import { keyBytes, keyText } from "../../src/base/key_text.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { keyBytes, keyText } from "../../../src/base/text/key_text.ts";
 
 test("every key has a text that means it alone", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 24 }), (key) => {

@@ -5,31 +5,31 @@ import type { HttpField } from "../../io/net.ts";
 import { idFromText } from "../membership/mod.ts";
 import {
   fieldValue,
-  type HttpAnswer,
   HttpClient,
   type HttpClientOptions,
   HttpError,
+  type HttpResponse,
   parsePeerUrl,
   type PeerUrl,
 } from "./http/mod.ts";
-import type { Answer, AskUrl, Question } from "./transport.ts";
+import type { AskUrl, PeerRequest, PeerResponse } from "./transport.ts";
 
 /** Body of a response to one; a larger one counts as none. */
-const PEER_ANSWER_SIZE_MAX = 64 * 1024 * 1024;
+const PEER_RESPONSE_SIZE_MAX = 64 * 1024 * 1024;
 
-export interface QuestionCall {
+export interface RequestCall {
   readonly client: HttpClient;
   readonly clock: Clock;
   /** URLs to ask. The next one is tried only if the one before cannot have received the request. */
   readonly urls: readonly PeerUrl[];
-  readonly question: Question;
+  readonly question: PeerRequest;
   /** Header fields besides the content type. */
   readonly fields: readonly HttpField[];
   readonly timeoutMs: number;
 }
 
 /** Returns undefined if no response came in time. Never rejects. */
-export function callQuestion(call: QuestionCall): Promise<Answer | undefined> {
+export function callRequest(call: RequestCall): Promise<PeerResponse | undefined> {
   const { clock, timeoutMs } = call;
   return new Promise((resolve) => {
     const timer = clock.after(timeoutMs, () => resolve(undefined));
@@ -40,7 +40,7 @@ export function callQuestion(call: QuestionCall): Promise<Answer | undefined> {
   });
 }
 
-async function callInTurn(call: QuestionCall, deadlineMs: number): Promise<Answer | undefined> {
+async function callInTurn(call: RequestCall, deadlineMs: number): Promise<PeerResponse | undefined> {
   const { client, clock, urls, question: { method, path, contentType, body, authorization }, fields } = call;
   const headers = [...fields];
   if (contentType !== "") headers.push(["Content-Type", contentType]);
@@ -48,11 +48,11 @@ async function callInTurn(call: QuestionCall, deadlineMs: number): Promise<Answe
   for (const url of urls) {
     const leftMs = deadlineMs - clock.monotonicMs();
     if (leftMs <= 0) return undefined;
-    const patience = { connectMs: leftMs, answerMs: leftMs, idleMs: leftMs, stallMs: leftMs };
+    const patience = { connectMs: leftMs, responseMs: leftMs, idleMs: leftMs, stallMs: leftMs };
     // etcd reads the request to /members/hashkv from the body of a GET.
     const request = { method, path, headers, patience, body: method === "POST" || body.length > 0 ? body : undefined };
     try {
-      return answerOf(await client.collect(url, request, PEER_ANSWER_SIZE_MAX));
+      return responseOf(await client.collect(url, request, PEER_RESPONSE_SIZE_MAX));
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       // The peer may have carried the request out; a second one could do it twice.
@@ -62,7 +62,7 @@ async function callInTurn(call: QuestionCall, deadlineMs: number): Promise<Answe
   return undefined;
 }
 
-function answerOf({ status, headers, body }: HttpAnswer): Answer {
+function responseOf({ status, headers, body }: HttpResponse): PeerResponse {
   const contentType = fieldValue(headers, "content-type") ?? "";
   const clusterId = idFromText(fieldValue(headers, "x-etcd-cluster-id") ?? "");
   return { status, contentType, body, clusterId };
@@ -75,7 +75,7 @@ export function urlAsker(options: HttpClientOptions): AskUrl {
     if (url === undefined) return undefined;
     const client = new HttpClient(options);
     try {
-      return await callQuestion({ client, clock: options.clock, urls: [url], question, fields: [], timeoutMs });
+      return await callRequest({ client, clock: options.clock, urls: [url], question, fields: [], timeoutMs });
     } finally {
       client.close();
     }

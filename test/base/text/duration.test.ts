@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { durationProblem, formatDuration, parseDuration } from "../../src/base/duration.ts";
+import { durationProblem, formatDuration, parseDuration } from "../../../src/base/text/duration.ts";
 
 test("a duration is written as Go writes it", () => {
   const cases: [number, string][] = [

@@ -7,13 +7,13 @@ import type { MessageBody } from "../../transport/rpc/call/mod.ts";
 import { jsonPieces, type JsonStyle, messageToJson, type Piece } from "./json_writer.ts";
 
 /** Milliseconds without the client taking anything of such a response, after which it is given up and its rows are released. */
-const PIECED_ANSWER_STALL_MS = 5 * 60 * 1000;
+const PIECED_RESPONSE_STALL_MS = 5 * 60 * 1000;
 
 /**
  * Streams `pieces` as fast as the client takes them, each in a step of its own. `onEnd` runs once: after the last piece, when the client leaves,
  * when a piece fails, or when the client has taken nothing for too long.
  */
-export function answerStream(pieces: Iterator<Piece>, pacing: Pacing, onEnd: () => void): ReadableStream<Uint8Array> {
+export function responseStream(pieces: Iterator<Piece>, pacing: Pacing, onEnd: () => void): ReadableStream<Uint8Array> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let isOver = false;
   const end = () => {
@@ -27,7 +27,7 @@ export function answerStream(pieces: Iterator<Piece>, pacing: Pacing, onEnd: () 
     timer = setTimeout(() => {
       end();
       controller.error(new Error("the client does not read"));
-    }, PIECED_ANSWER_STALL_MS);
+    }, PIECED_RESPONSE_STALL_MS);
   };
   const nextPiece = (): IteratorResult<Piece> => isOver ? { done: true, value: undefined } : pieces.next();
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
