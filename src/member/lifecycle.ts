@@ -43,7 +43,7 @@ export class Lifecycle {
   async begin(): Promise<void> {
     const failure = new Promise<never>((_, reject) => this.#onFailure = reject);
     try {
-      await Promise.race([this.#takeUpWork(), failure]);
+      await Promise.race([this.#start(), failure]);
     } catch (error) {
       // The first error is the reason of the failure. A second one while closing would only hide it.
       await this.stop().catch(() => {});
@@ -63,7 +63,7 @@ export class Lifecycle {
     return this.#stopping ??= this.#stop(options);
   }
 
-  async #takeUpWork(): Promise<void> {
+  async #start(): Promise<void> {
     const { options, tasks } = this.#parts.core;
     const { bootstrapped } = this.#parts;
     const { ownMembership, peers } = this.#parts.cluster;
@@ -81,11 +81,11 @@ export class Lifecycle {
     await this.#applyCommitted();
     ownMembership.update();
     await firstContact.prepare();
-    this.#checkGoesOn();
+    this.#throwIfStopped();
     peers.start(bootstrapped.clusterId, bootstrapped.others);
     firstContact.start();
     if (bootstrapped.isRestart && !quarantine.isOn) await this.#checkData();
-    this.#checkGoesOn();
+    this.#throwIfStopped();
     if (this.#isAlone) await this.#electItself();
     else this.#awaitElection();
     const ready = this.#becomeReady();
@@ -115,11 +115,11 @@ export class Lifecycle {
     while (replica.appliedIndex < commitIndex && !loop.isStopped) {
       await new Promise<void>((resolve) => clock.defer(resolve));
     }
-    this.#checkGoesOn();
+    this.#throwIfStopped();
   }
 
   /** Throws once the start has failed elsewhere: nothing may be begun then that would never be stopped. */
-  #checkGoesOn(): void {
+  #throwIfStopped(): void {
     if (this.#parts.loop.isStopped) throw new Error("the member is stopped");
   }
 
@@ -160,6 +160,8 @@ export class Lifecycle {
     await publication.run();
     // A leader decides on the cluster version; for any other member this is at once.
     await new Promise<void>((resolve) => versions.start(resolve));
+    // Otherwise the first requests would meet no namespace's limits while the definitions are read from the disk.
+    await this.#parts.serving.facade.namespaces.directory.loading;
     defragmentAtStart(this.#database, options.bootstrapDefragThresholdSize ?? 0, options.log);
     this.#ready.resolve();
     this.#parts.integrity.onReady();
