@@ -21,18 +21,7 @@
  *
  * Absent: how messages travel (peer).
  *
- * Read: options, request_ids, proposals (held_proposals), pending_reads, requests, replica, leadership (leader_loss),
- * reconfiguration (reconfiguration_checks, promotions), own_membership, inbox, jobs, log_writer, log_memory,
- * apply_queue, proposer, raft_messages, turn_clock, loop, peers (snapshot_sender, snapshot_receiver), peer_questions
- * (peer_texts, peer_hash), peer_answers (applied_waits), snapshot_install, disk_watch, lease_duties,
- * applied_operations, kv_hash, corruption, quarantine (quarantine_record, majority, state_rebuild, replayed_state,
- * successor), space_alarm, space_monitor (prefix_survey), compactions (compaction),
- * auto_compaction, versions, leader_transfer, checkpoints (buckets with lease_rows, v2_store, checkpoint_state,
- * checkpoint_policy, opened_snapshot, checkpointer, eviction, state_hash, shared_work), starts (restore, database_start,
- * bootstrap_defragment, force_new_cluster, bootstrap), joining (peer_urls), assemble, lifecycle (initial_election,
- * publication), facade (callers, verified_passwords, logins, state_access, watch_rights, response_headers,
- * state_reads, state_leases, state_usage, inspection/), statistics with measured_disk, raft_details, statistics/,
- * revision_times, member; offline_state; provisioning/.
+ * Begin with assemble.ts, which connects the folders, and lifecycle.ts, which starts and stops them. Each folder has a mod.ts.
  */
 export {
   type AccessOptions,

@@ -4,7 +4,7 @@
  *
  * It knows nothing of flags.
  *
- * Read: metrics/, audit/, tracing, certificate_watch, log_metrics, process_figures.
+ * Read: metrics/, audit/, tracing, certificate_watch, log_metrics, process_statistics.
  */
 
 export { auditMetrics, type AuditSettings, type AuditTrail, HandshakeAudit, openAuditTrail } from "./audit/mod.ts";

@@ -10,8 +10,8 @@
  *       snap/db                           the state at the last checkpoint (database.ts); locked
  *       snap/<term>-<index>.snap          what raft knows of a snapshot (snapshot_file.ts)
  *       snap/<index>.snap.db              a database received from another member, to take the place of `db`
- *       snap/db.diverged[.<n>]            what `db` was when it was found to differ (member/integrity/evidence.ts)
- *       snap/db.quarantine                whether `db` is known to be wrong (member/quarantine_record.ts)
+ *       snap/db.diverged[.<n>]            what `db` was when it was found to differ
+ *       snap/db.quarantine                whether `db` is known to be wrong (integrity/quarantine_record.ts)
  *       snap/tmp*                         being written; removed at the next start
  *       wal/                              the log, each segment locked; elsewhere with --wal-dir
  *

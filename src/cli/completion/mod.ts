@@ -9,7 +9,7 @@
  * 1. Nothing is asked of the user, nothing but candidates is printed, and a member that does not respond costs a second.
  * 2. Keys that a shell could not show in one line are not offered.
  *
- * Read in this order: scripts, bash_line, candidates, names, answer.
+ * Read in this order: scripts, bash_line, candidates, names, response.
  */
 
 import type { Command } from "../../terminal/command_line/mod.ts";

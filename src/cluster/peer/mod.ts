@@ -20,8 +20,8 @@
  *
  * Read: transport; identity, context; to a peer and from it: stream_kind, stream_writer, stream_reader, post,
  * pipeline, snapshot_encoding, snapshot_post, prober, peer;
- * to those who are not known yet: remotes; the port: routes with bodies, answering,
- * snapshot_intake and snapshot_pieces; question_call; reports; peer_transport.
+ * to those who are not known yet: remotes; the port: routes with bodies, request_server,
+ * snapshot_intake and snapshot_pieces; request_call; reports; peer_transport.
  */
 export { PeerTransport, type PeerTransportParts } from "./peer_transport.ts";
 export { PeerMetrics, PeerStatistics } from "./peer_statistics.ts";

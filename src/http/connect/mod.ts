@@ -12,7 +12,7 @@
  *
  * Absent on purpose: native gRPC, which has its own engine (a fetch response cannot carry its trailers).
  *
- * Files, in reading order: `router` (requests to calls), `adapter` (one method), `space` (waiting for memory), `raw_messages`, `large_answer` and `answer_stream` (what goes
+ * Files, in reading order: `router` (requests to calls), `adapter` (one method), `space` (waiting for memory), `raw_messages`, `large_response` and `response_stream` (what goes
  * round the library), `json_bounds`, `json_writer`, `json_output`.
  */
 

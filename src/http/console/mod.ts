@@ -8,7 +8,7 @@
  * 2. The content type is one of Connect's, which a form cannot send.
  * 3. The cookie is HttpOnly and SameSite=Strict, and holds etcd's own token, which every member knows.
  *
- * Read: files (the page), session (the cookie), door (all of it).
+ * Read: files (the page), session (the cookie), handler (all of it).
  */
 export { ConsoleHandler, type ConsoleOptions } from "./handler.ts";
 export type { ConsoleFile, ConsoleFiles } from "./files.ts";

@@ -5,7 +5,7 @@
  * It knows nothing of the peer protocol's bytes (peer).
  *
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
- * (proposal_checks, snapshot_sender, log_holds, snapshot_receiver), peer_questions and peer_answers (peer_texts, peer_hash); assemble.
+ * (proposal_checks, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service (peer_texts, peer_hash); assemble.
  */
 
 export { learnersProblem } from "./learners_limit.ts";

@@ -130,7 +130,7 @@ export class PeerClient {
     return asPosition(readJson(await this.#ask(to, { ...NO_BODY, path: POSITION_PATH }, REPORT_TIMEOUT_MS)));
   }
 
-  /** See FirstContactParts.askOrigin. */
+  /** See IntegrityRequests.origin. */
   async origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined> {
     const body = invites ? utf8(idText(this.#parts.memberId)) : EMPTY_BYTES;
     const question = { method: "POST", path: ORIGIN_PATH, contentType: "text/plain", body } as const;

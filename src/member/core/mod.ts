@@ -6,7 +6,7 @@
  *
  * Read: options, memory_budget, replica, request_ids, pending_proposals, pending_reads, applied_waits, inbox, jobs (shared_work),
  * turn_clock, timeline, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
- * process_figures), progress_log; assemble.
+ * process_statistics), progress_log; assemble.
  */
 
 export { AppliedWaits } from "./applied_waits.ts";

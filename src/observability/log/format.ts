@@ -9,7 +9,7 @@ export interface LogRecord {
   readonly wallMs: number;
   /** Name of the part that speaks ("raft"); empty for the server itself. */
   readonly logger: string;
-  /** "cli/serve.ts:42"; empty if unknown. */
+  /** "server/serve.ts:42"; empty if unknown. */
   readonly caller: string;
   readonly message: string;
   readonly fields: LogFields | undefined;

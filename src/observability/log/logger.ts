@@ -179,7 +179,7 @@ function droppedRecord(next: LogRecord, count: number): LogRecord {
 /** Frames of the stack above the caller's: the error's own line, `#write`, and the method for the level. */
 const FRAMES_BEFORE_CALLER = 3;
 
-/** "cli/serve.ts:42" of "    at serve (file:///somewhere/src/cli/serve.ts:42:7)". Empty if there is no such frame. */
+/** "server/serve.ts:42" of "    at serve (src/server/serve.ts:42:7)". Empty if there is no such frame. */
 export function callerOf(stack: string | undefined): string {
   const frame = stack?.split("\n", FRAMES_BEFORE_CALLER + 1)[FRAMES_BEFORE_CALLER] ?? "";
   const match = /((?:[^/\s()]+\/)?[^/\s()]+:\d+):\d+\)?$/.exec(frame);

@@ -7,7 +7,7 @@
  * 2. What labels tell apart is bounded (base/limits): no client can make series without end.
  * 3. What never happened has no sample where etcd has none.
  *
- * Read: ../metrics_text (the format), page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
+ * Read: page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
  */
 import type { ApiMetrics } from "../../api/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";
