@@ -6,6 +6,8 @@ const TIMEOUT_MS = 600_000;
 
 /** Preallocating the next segment may fail, since the WAL continues in the one it has. So may the times of revisions. */
 const DISPENSABLE = /^(create|allocate) data\/member\/wal\/\d+\.tmp|data\/member\/times/;
+/** So may a refresh of the database, which can begin before the start has ended. */
+const REFRESH = /^(write|sync) data\/member\/snap\/db\b/;
 /** So may everything about checkpoints once the member serves: they are made later, and files purged later. */
 const DISPENSABLE_LATER = /^([a-z-]+ data\/member\/snap($|\/|:)|remove data\/member\/wal\/.*\.wal)/;
 
@@ -20,7 +22,8 @@ test.each([1, 2])(
       const failed = trace.find((line) => line.endsWith("EIO"))!;
       expect(`${failed}: ${violation}`).toBe(`${failed}: undefined`);
       const isLater = operation > startOperationCount && startOperationCount > 0;
-      if (DISPENSABLE.test(failed) || (isLater && DISPENSABLE_LATER.test(failed))) expect(failure).toBeUndefined();
+      const isDispensable = DISPENSABLE.test(failed) || REFRESH.test(failed);
+      if (isDispensable || (isLater && DISPENSABLE_LATER.test(failed))) expect(failure).toBeUndefined();
       else expect(failure?.message).toContain("EIO");
     }
   },
