@@ -121,7 +121,7 @@ export const autopilotKills: Case = {
         const index = [0, 1, 2].find((index) => step.test(deployment.pod(index).log().slice(starts[index])));
         if (index === undefined) continue;
         await deployment.pod(index).stop("SIGKILL");
-        return deployment.run(index);
+        return void deployment.run(index);
       }
       throw new Error(`no member has logged ${step}`);
     };
