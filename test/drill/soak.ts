@@ -2,7 +2,7 @@
  * One self-managing cluster with everything on, under steady load. Its wall clock runs past the renewal of certificates,
  * and the intervals of the backup and the scrub are short. Nothing may keep growing after the first quarter.
  */
-import { existsSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { delay } from "../robustness/server.ts";
 import { fromDebian, SetupFailure } from "../runner/mod.ts";
@@ -10,6 +10,7 @@ import { found } from "./founding.ts";
 import { usageOf, watchResources } from "./invariants/resources.ts";
 import type { Life } from "./life.ts";
 import { type Feature, MIB, type Setup, setupOf } from "./setup.ts";
+import { mountsOf } from "./site/programs.ts";
 import { CLOCK_FILE } from "./workload.ts";
 
 const FEATURES: readonly Feature[] = [
@@ -42,7 +43,7 @@ export function hastenedClockLibrary(): string {
     cwd,
   ) => [...glob.scanSync({ cwd, absolute: true })]);
   if (path === undefined) throw new SetupFailure(`there is no libfaketime below ${root}`);
-  return path;
+  return realpathSync(path);
 }
 
 export async function soak(life: Life, minutes: number): Promise<void> {
@@ -53,9 +54,10 @@ export async function soak(life: Life, minutes: number): Promise<void> {
     renameSync(`${path}.new`, path);
   };
   setClock(0);
-  site.extraMounts = [{ source: library, target: "/libfaketime.so", isReadOnly: true }];
+  site.extraMounts = library.startsWith("/usr/") ? [] : mountsOf([library]);
   site.memberEnvironment = {
-    LD_PRELOAD: "/libfaketime.so",
+    LD_PRELOAD: library,
+    FAKETIME_DISABLE_SHM: "1",
     FAKETIME_TIMESTAMP_FILE: `/config/${CLOCK_FILE}`,
     FAKETIME_CACHE_DURATION: "1",
     FAKETIME_DONT_FAKE_MONOTONIC: "1",
@@ -65,7 +67,7 @@ export async function soak(life: Life, minutes: number): Promise<void> {
   const often = `${Math.ceil(minutes * 60 / 40)}s`;
   site.extraFlags = [
     ...["--backup-base-interval=1h", "--backup-retention=3h", `--scrub-interval=${often}`],
-    ...[`--corrupt-check-time=${often}`, "--max-wals=2", "--snapshot-count=1000", "--console"],
+    ...[`--corrupt-check-time=${often}`, "--max-wals=2", "--snapshot-count=1000"],
   ];
   watchResources(life);
   await found(life);
