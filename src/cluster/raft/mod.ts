@@ -11,6 +11,14 @@
  * 5. A term has at most one leader; its log holds everything that was committed before.
  * 6. Time and randomness are inputs: the same inputs give the same outputs.
  *
+ * Differences from etcd's Raft
+ * - A configuration that arrives with a snapshot takes effect when the snapshot is installed.
+ * - A single voter serves reads only after the first commit of its term, and only if it is the leader.
+ * - A snapshot that does not list its receiver is not sent.
+ * - A removed member votes for the last voter even if its own log is longer.
+ * - A request for votes leaves only after the candidate's own vote is durable.
+ * - A leader sends entries that have left memory from the WAL (`OlderLog`) instead of a snapshot.
+ *
  * Absent: storage (the driver keeps it and reports when entries are durable), retries (heartbeats find out that a
  * message was lost), knowledge of which members are reachable, and decisions on who should be a member.
  *

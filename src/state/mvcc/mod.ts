@@ -21,6 +21,10 @@
  * Numbers: revisions, versions and row ids are safe integers; a client's int64 arrives clamped. Lease ids are exact
  * bigints, 0n for none.
  *
+ * The value file is not mapped: a page fault would block the only thread, and a read error would be a signal. A compaction's hash
+ * is combined from the places' checksums, so it reads nothing. `Store.load` reads rows, verifies them and holds them until it is
+ * released; a copy without a load is correct but blocks, which only offline tools and the WAL replay at startup may do.
+ *
  * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has the cache and
  * the loads, and `restore` fills an empty store from a database or an index file.
  */

@@ -10,6 +10,11 @@
  * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
  * 5. What is held stays within the budget and one overdraft per stage and thread.
  *
+ * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
+ * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind
+ * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
+ * Watch fan-out and hashes are charged to no client.
+ *
  * Read: client_account (rate_meter), tenancy, wait_queue, pools, budget, reservation, login_attempts, scheduler (time_account).
  */
 
