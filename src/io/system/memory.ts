@@ -47,11 +47,15 @@ export function unchangedMappings(mappings: string, path: string): { address: nu
   return found.slice(0, countUpToCode);
 }
 
-/** Bytes. The runtime reads the resident size from /proc; without that, the peak has to do. */
+/** Bytes. The runtime reads the resident size from /proc. Where that is missing, or says 0 as QEMU's does, the peak has to do. */
 export function residentSize(): number {
   try {
-    return process.memoryUsage.rss();
+    return process.memoryUsage.rss() || peakSize();
   } catch {
-    return process.resourceUsage().maxRSS * 1024;
+    return peakSize();
   }
+}
+
+function peakSize(): number {
+  return process.resourceUsage().maxRSS * 1024;
 }
