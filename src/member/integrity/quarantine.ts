@@ -219,7 +219,12 @@ export class Quarantine {
     const { lost } = this.#file.record;
     if (lost !== undefined) {
       const reason = await damage.stillLost(lost) ?? (replica.isBroken ? this.#breakage : undefined);
-      return reason === undefined ? { kind: "same" } : { kind: "lost", reason, canJudge: await majority.canJudge() };
+      const canJudge = await majority.canJudge();
+      if (reason !== undefined) return { kind: "lost", reason, canJudge };
+      // Bad memory may have changed other values too, which were then written with matching checksums. Only peers can tell.
+      if (!canJudge || (await majority.judge(wholeState)).kind !== "different") return { kind: "same" };
+      await this.#file.update({ lost: undefined });
+      throw new Error("the lost values are back or gone, but this member's data differs from that of the majority");
     }
     if (keyspace.store.damagedCount === 0 && !replica.isBroken) return await majority.judge(wholeState);
     const reason = "this member's data cannot be read, and so not compared";

@@ -18,6 +18,7 @@ import { MEMBERS_MIN, type World } from "./world.ts";
 
 const NAME = "auditor";
 const SERVES_AGAIN = "log: this member's data matches that of the majority; it serves again";
+const READABLE_AGAIN = "log: this member's data can be read again; it serves again";
 const START_MS_MIN = 5000;
 const START_MS_MAX = 38_000;
 const REVISION_MIN = 10;
@@ -114,6 +115,9 @@ export class Spoiler {
     if (other === undefined || member.headRevision !== 0) return;
     if (process.observer.hash(member).hash !== other.observer.hash(other.member!).hash) {
       if (this.#quarantined !== process) return;
+      // A quarantine for lost values ends without a comparison if too few peers respond. The next comparison finds the rest.
+      const { counts } = world.coverage;
+      if (counts.has(READABLE_AGAIN) && !counts.has(SERVES_AGAIN) && member.statistics.rebuildCount === 0) return;
       return world.violation(
         `${machine.name} serves again, and its data still differs from that of ${other.machine.name}`,
       );
