@@ -71,7 +71,13 @@ class Cold {
     for (const key in more) await first.call(KV.method.put, { key: utf8(key), value: utf8(more[key]) });
     await first.stop();
     const disk = first.disk.kill(slowDisk(clock));
-    const cold = new Cold(await TestMember.start({ disk, clock, member }));
+    const starting = TestMember.start({ disk, clock, member });
+    // A start waits for the definitions of namespaces, and so needs time to pass.
+    if (Object.keys(more).length > 0) {
+      while (Bun.peek.status(starting) === "pending") await clock.advance(READ_MS);
+      return new Cold(await starting);
+    }
+    const cold = new Cold(await starting);
     await clock.advance(300);
     return cold;
   }
@@ -295,7 +301,7 @@ test("hashes do not depend on what is in memory", async () => {
   expect(hashes[0]).toEqual(hashes[1]);
 });
 
-test("a long namespace definition takes effect when it has been read", async () => {
+test("a namespace definition that is on the disk limits the first request after a start", async () => {
   const definition = JSON.stringify({ prefix: "k", keys: 1, note: "x".repeat(2000) });
   const cold = await Cold.start(1, 0, { "__keelson/namespaces/a": definition });
   expect(await cold.server.errorOf(KV.method.put, { key: keyOf(1) })).toContain("quota");
