@@ -83,7 +83,11 @@ export class SimulatedClock implements Clock {
     let idleTurns = 0;
     while (!isSettled) {
       idleTurns = await this.turn() ? 0 : idleTurns + 1;
-      if (idleTurns > IDLE_TURNS_MAX) throw new Error("nothing is left to do, and what is waited for has not happened");
+      // Bun runs microtasks, and so this loop, inside a synchronous zlib call that fails. That call must return first.
+      if (idleTurns === IDLE_TURNS_MAX) await new Promise((resolve) => setImmediate(resolve));
+      if (idleTurns > IDLE_TURNS_MAX && !isSettled) {
+        throw new Error("nothing is left to do, and what is waited for has not happened");
+      }
     }
     return await promise;
   }
