@@ -10,7 +10,6 @@ const PAGES = [
   ["docs/start.md", ""],
   ["docs/concepts.md", ""],
   ["docs/consistency.md", ""],
-  ["docs/patterns.md", ""],
   ["docs/protocols.md", ""],
   ["docs/maintenance.md", ""],
   ["docs/configuration.md", ""],

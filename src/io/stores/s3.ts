@@ -19,7 +19,7 @@ export class S3Objects implements Objects {
   /** Undefined until a listing has shown it. */
   #listsInKeyOrder: boolean | undefined;
 
-  /** `address` is `s3://bucket/folder`. docs/object-stores.md lists the variables of `environment`. */
+  /** `address` is `s3://bucket/folder`. docs/backup.md lists the variables of `environment`. */
   constructor(address: string, environment: Environment, retries: Partial<RetryPolicy> = {}) {
     const { hostname: bucket, pathname } = new URL(address);
     const folder = pathname.replace(/^\/+|\/+$/g, "");
