@@ -87,7 +87,8 @@ async function recoverFrom(
 
   // The last entries of the WAL may change the membership, and the others may have committed them.
   const isComplete = !isOutdated && [members, state.members].every((list) => isInEveryQuorum(self, list));
-  console.out(describe({ stopped, self, others, reachable, archived, archivedCount, state, isComplete }));
+  const hasArchive = archive !== undefined;
+  console.out(describe({ stopped, self, others, reachable, hasArchive, archived, archivedCount, state, isComplete }));
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const newest = Math.max(state.revision, opened === undefined ? 0 : await highestRevision(opened));
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
@@ -161,6 +162,8 @@ interface Findings {
   readonly self: ClusterMember;
   readonly others: readonly ClusterMember[];
   readonly reachable: readonly ClusterMember[];
+  /** --archive is given. */
+  readonly hasArchive: boolean;
   readonly archived: End | undefined;
   readonly archivedCount: number;
   readonly state: OfflineState;
@@ -194,6 +197,9 @@ function describe(findings: Findings): string {
     isComplete
       ? `Nothing that was acknowledged is lost: every quorum included ${self.name}.`
       : `May be lost: writes that other members acknowledged without ${self.name} after entry ${state.index}.`,
+    ...isComplete || findings.hasArchive
+      ? []
+      : ["A backup may hold those writes: if the cluster has one, run this command with --archive URL."],
     "If other data directories survived, run this on each. Keep the one with the highest term, then the highest entry.",
     "",
   ].join("\n");

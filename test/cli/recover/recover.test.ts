@@ -85,6 +85,7 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect(refused.out).toContain(
     `The recovered data ends at revision ${revision}.\nMay be lost: writes that other members acknowledged without b `,
   );
+  expect(refused.out).toMatch(/^May be lost: .*\nA backup may hold those writes: .* --archive URL\.$/m);
   expect(refused.out).toEndWith("Turn b into a single-member cluster? [y/N] Nothing was changed.\n");
   expect(refused.code).toBe(1);
   expect((await recover([])).out).toEndWith("Nothing was changed. To proceed, run the command with --yes.\n");
