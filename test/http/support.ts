@@ -99,6 +99,7 @@ function relayed(options: ClientServerOptions, budget: Budget, ringSize: number)
 /** Serves a fresh member with all its services. */
 export async function startServer(
   options: DoorOptions | ((methods: readonly Method[]) => DoorOptions) = {},
+  memberOptions: Partial<Parameters<typeof Member.start>[0]> = {},
 ): Promise<TestServer> {
   const member = await Member.start({
     disk: new SimulatedDisk({ seed: 1 }),
@@ -128,6 +129,7 @@ export async function startServer(
     onFatal: (reason) => {
       throw reason;
     },
+    ...memberOptions,
   });
   const methods = services(member, {
     txnOperationsMax: 128,

@@ -21,6 +21,7 @@ import { readAutopilots, withAutopilots } from "./autopilot.ts";
 import { damageFindings, dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
 import { measure } from "./measure.ts";
 import { etcdQuotaFindings, memoryFindings, rewriteFindings } from "./sizing.ts";
+import { withTenants } from "./tenants.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 
@@ -67,7 +68,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     ...one,
     measured: one.answer && await measure(one.answer.endpoint, settings, (text) => pages[index] = text),
   })));
-  const whole = withAutopilots({ ...seen, members }, await readAutopilots(seen, settings));
+  const whole = withAutopilots(await withTenants({ ...seen, members }, settings), await readAutopilots(seen, settings));
   const { text, isServing, hasConflict } = summaryOf(whole);
   const severity = text.startsWith("Healthy") ? "fine" : "warning";
   const summary: Finding[] = isServing && !hasConflict ? [{ severity, about: "cluster", text }] : [];

@@ -17,6 +17,7 @@ import {
 } from "../overview/mod.ts";
 import { readAutopilots, withAutopilots } from "./autopilot.ts";
 import { withBackups } from "./measure.ts";
+import { withTenants } from "./tenants.ts";
 
 /** A screen of its own, without a cursor, and back. */
 const ENTER = "\x1b[?1049h\x1b[?25l", LEAVE = "\x1b[?25h\x1b[?1049l";
@@ -51,7 +52,7 @@ export async function showStatus(invocation: Invocation): Promise<number> {
 async function statusOf(settings: ClientSettings): Promise<Survey> {
   const seen = await survey(settings);
   const [measured, overview] = await Promise.all([withBackups(seen, settings), readAutopilots(seen, settings)]);
-  return withAutopilots(measured, overview);
+  return await withTenants(withAutopilots(measured, overview), settings);
 }
 
 /** Until Ctrl-C. What cannot be reached is waited for. */

@@ -9,6 +9,7 @@ import {
   type Summary,
   summaryOf as summaryOfCluster,
 } from "../../cluster/membership/mod.ts";
+import { shareFindings } from "./shares.ts";
 import { ALARMS, type Survey } from "./survey.ts";
 
 export type { Finding };
@@ -19,7 +20,7 @@ export function summaryOf(survey: Survey): Summary {
 }
 
 export function findingsOf(survey: Survey): Finding[] {
-  return findingsOfCluster(healthOf(survey));
+  return [...findingsOfCluster(healthOf(survey)), ...survey.tenants ? shareFindings(survey.tenants) : []];
 }
 
 /** In place of a survey. The last line of `explanation` says what to do, unless it is the only one. */

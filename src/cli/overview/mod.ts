@@ -13,4 +13,5 @@
 export { type Finding, findingsOf, summaryOf, unsurveyedFinding } from "./findings.ts";
 export { isJson, leaderlessJson, reportJson } from "./report.ts";
 export { findingLines, inPlace, screenOf, type Style, styleOf } from "./screen.ts";
+export { shareFindings } from "./shares.ts";
 export { type Survey, survey, SURVEY_MS_MAX } from "./survey.ts";

@@ -1,6 +1,7 @@
 /** What all members say of themselves and of each other, at one moment. */
 
 import { EtcdError } from "../../client/mod.ts";
+import type { Tenants } from "../../client/rollback/mod.ts";
 import {
   type AlarmMember,
   Cluster,
@@ -46,6 +47,8 @@ export interface Survey {
   readonly strays?: ClusterHealth["strays"];
   /** The newest first. Undefined: no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
+  /** Only if the quota is nearly used. */
+  readonly tenants?: Tenants;
 }
 
 /**

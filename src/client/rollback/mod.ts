@@ -31,5 +31,5 @@ export { type Deletions, type EarlierPlan, planOverwrite, planRest, planUndo, ty
 export type { Cluster } from "./requests.ts";
 export { currentHeader, currentRevision, historySource, type Source, type Stored } from "./source.ts";
 export type { Spool } from "./spool.ts";
-export { readTenants } from "./tenants.ts";
+export { readTenants, type Tenants } from "./tenants.ts";
 export type { Conflict, Outcome } from "./writer.ts";

@@ -7,7 +7,7 @@
  *
  * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
  */
-import { SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { isExcessRefused, SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { Namespace } from "./namespace.ts";
 import type { Tenant } from "./tenant.ts";
@@ -73,7 +73,7 @@ export class Shares {
     const ratio = (quota.used + this.pendingCost) / quota.limit;
     const survey = this.#survey(namespaces, nowMs);
     const excess = tenant.storedSize + tenant.pendingCost - survey.shareOf(tenant);
-    return excess > 0 && excess >= survey.excessMax * (SHARE_END_RATIO - ratio) / (SHARE_END_RATIO - SHARE_START_RATIO);
+    return isExcessRefused(excess, survey.excessMax, ratio);
   }
 
   /** A recent one: it takes a pass over all tenants. */

@@ -45,3 +45,28 @@ test("doctor looks at members and at this machine, and leaves nothing", async ()
   const nowhere = await at(`127.0.0.1:${server.port}`, "doctor", "--data-dir", join(directory, "nowhere"));
   expect([nowhere.code, nowhere.out]).toEqual([1, expect.stringContaining("is not writable")]);
 });
+
+test("status, doctor and namespace get name the namespace that is refused for its share", async () => {
+  const small = await startServer({}, { quotaBackendBytes: 1 << 20 });
+  const run = (...args: string[]) => at(`127.0.0.1:${small.port}`, ...args);
+  try {
+    for (const name of ["big", "calm"]) await run("namespace", "create", name, "--prefix", `/${name}/`);
+    await run("put", "/calm/a", "1");
+    const fill = (index: number) => run("put", `/big/${index}`, "x".repeat(50_000));
+    let count = 0;
+    while (count < 14) await fill(count++);
+    expect((await run("namespace", "get", "big")).error).toBe("");
+    let refusal = "";
+    while (refusal === "") refusal = (await fill(count++)).error;
+    expect(refusal).toContain("namespace share exceeded");
+
+    const said = /writes are refused for the share of the cluster's quota.*: big \(\/big\/\) stores [^;]*`compaction`/;
+    expect((await run("namespace", "get", "big")).error).toMatch(said);
+    expect((await run("status")).out).toMatch(said);
+    expect((await run("doctor", "--data-dir", directory)).out).toMatch(said);
+    expect((await run("namespace", "get", "calm")).error).toBe("");
+    expect((await run("put", "/calm/b", "1")).code).toBe(0);
+  } finally {
+    await small.stop();
+  }
+});

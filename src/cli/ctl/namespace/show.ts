@@ -4,9 +4,9 @@ import { keyText } from "../../../base/text/key_text.ts";
 import { Namespaces } from "../../../client/messages/mod.ts";
 import { readTenants } from "../../../client/rollback/mod.ts";
 import { openSession } from "../../../connection/mod.ts";
-import { ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { CommandError, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { badArguments, expectArguments } from "../numbers.ts";
-import { isJson } from "../../overview/mod.ts";
+import { isJson, shareFindings } from "../../overview/mod.ts";
 import { readBytes, readName } from "./arguments.ts";
 import { listText, namespaceJson, namespaceText, tenantJson, tenantsText, warningsText } from "./report.ts";
 import { callService } from "./service.ts";
@@ -44,7 +44,16 @@ export async function getNamespace(invocation: Invocation): Promise<number> {
   }
   const namespace = page.namespace!;
   console.out(asJson ? `${JSON.stringify(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
-  if (!asJson) console.error(warningsText(namespace));
+  if (asJson) return ExitCode.SUCCESS;
+  console.error(warningsText(namespace));
+  const tenants = await readTenants((request) => callService(session, Namespaces.usage, request), new Uint8Array())
+    .catch((error) => {
+      // An older member has no such RPC.
+      if (!(error instanceof CommandError) || error.code !== ExitCode.BAD_FEATURE) throw error;
+    });
+  for (const { text, remedy } of tenants ? shareFindings(tenants, namespace.name) : []) {
+    console.error(`Warning: ${text}\nTo make room, ${remedy}.\n`);
+  }
   return ExitCode.SUCCESS;
 }
 

@@ -1,0 +1,32 @@
+/** The usage of namespaces, for `status` and `doctor`. */
+
+import { SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { Namespaces } from "../../client/messages/mod.ts";
+import { EtcdError } from "../../client/mod.ts";
+import { readTenants } from "../../client/rollback/mod.ts";
+import { type ClientSettings, openCaller } from "../../connection/mod.ts";
+import { type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
+
+/** Adds the tenants to a measured survey if the quota is so full that one may be refused for its share. */
+export async function withTenants(seen: Survey, settings: ClientSettings): Promise<Survey> {
+  const endpoints = seen.members.flatMap(({ answer, measured }) => {
+    if (answer === undefined || measured?.namespaces === "unsupported") return [];
+    const [used, quota] = [answer.status.dbSizeInUse, answer.status.dbSizeQuota].map(Number);
+    return quota > 0 && used >= SHARE_START_RATIO * quota ? [answer.endpoint] : [];
+  });
+  if (endpoints.length === 0) return seen;
+  const caller = openCaller({ ...settings, endpoints, dialTimeoutMs: 0 });
+  const signal = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
+  try {
+    const tenants = await readTenants(
+      (request) => caller.call(Namespaces.usage, request, { signal }),
+      new Uint8Array(),
+    );
+    return { ...seen, tenants };
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    return seen;
+  } finally {
+    caller.close();
+  }
+}

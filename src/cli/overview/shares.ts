@@ -1,0 +1,39 @@
+/** The namespaces whose writes are refused for their share of the cluster's quota. */
+
+import { equalBytes } from "../../base/bytes.ts";
+import { isExcessRefused, SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { keyText } from "../../base/text/key_text.ts";
+import { formatSize } from "../../base/text/size.ts";
+import type { NamespaceChild } from "../../client/messages/mod.ts";
+import type { Tenants } from "../../client/rollback/mod.ts";
+import type { Finding } from "../../cluster/membership/mod.ts";
+
+const LISTED_COUNT_MAX = 3;
+const REMEDY = "delete keys, revoke leases and run `compaction`, or raise --quota-backend-bytes";
+
+/** At most one finding: about the namespace with `name`, or about all. */
+export function shareFindings({ tenants, space, mayMaintain }: Tenants, name?: Uint8Array): Finding[] {
+  const ratio = space.limit === 0 ? 0 : space.used / space.limit;
+  if (ratio < SHARE_START_RATIO) return [];
+  const sorted = tenants.toSorted((a, b) => excessOf(b) - excessOf(a));
+  const refused = sorted.filter((tenant) =>
+    (name === undefined || equalBytes(tenant.name, name)) &&
+    (ratio >= SHARE_END_RATIO || isExcessRefused(excessOf(tenant), excessOf(sorted[0]), ratio))
+  );
+  if (refused.length === 0) return [];
+  const listed = refused.slice(0, LISTED_COUNT_MAX).map(tenantText);
+  if (refused.length > listed.length) listed.push(`and ${refused.length - listed.length} more`);
+  // Only root sees all tenants, and so the largest excess.
+  const text = `writes ${mayMaintain ? "are" : "may be"} refused for the share of the cluster's quota, ` +
+    `which is ${Math.floor(ratio * 100)} % used: ${listed.join("; ")}`;
+  return [{ severity: "warning", about: "namespaces", text, remedy: REMEDY }];
+}
+
+function excessOf({ usage }: NamespaceChild): number {
+  return Number(usage!.stored_bytes - usage!.share_bytes);
+}
+
+function tenantText({ name, prefix, usage }: NamespaceChild): string {
+  const [stored, share] = [usage!.stored_bytes, usage!.share_bytes].map((size) => formatSize(Number(size)));
+  return `${keyText(name)} (${keyText(prefix)}) stores ${stored}, its share is ${share}`;
+}
