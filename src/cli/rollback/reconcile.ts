@@ -90,7 +90,9 @@ async function perform(run: Run): Promise<number> {
   if (outcome.conflicts === 0) return ExitCode.SUCCESS;
   throw new CommandError(
     ExitCode.ERROR,
-    `other clients changed ${keyCountText(outcome.conflicts)} meanwhile (listed above)\n` +
+    `${task.isContinued ? "an --undo or " : ""}other clients changed ${
+      keyCountText(outcome.conflicts)
+    } meanwhile (listed above)\n` +
       `To overwrite their changes:\n  ${
         commandLine(invocation, [...task.overwriteWords ?? continueWords(files), "--overwrite"])
       }`,
@@ -115,7 +117,7 @@ async function preview({ invocation, task, files, signal, line, say }: Run): Pro
     signal,
     onChange: (change) => list(() => changeLine(change)),
     onSkipped: (change) => list(() => skippedLine(change)),
-    onConflict: (conflict) => lines += conflictLine(conflict),
+    onConflict: (conflict) => lines += conflictLine(conflict, task.isContinued === true),
     onProgress: ({ unchanged, alreadyDone }) => {
       if (lines !== "") say(lines);
       lines = "";
@@ -149,7 +151,7 @@ async function isConfirmed({ invocation: { console }, signal }: Run, { changeCou
   return await Promise.race([typed(), new Promise<never>((_, reject) => signal.addEventListener("abort", reject))]);
 }
 
-async function execute({ invocation, session, files, signal, line, say }: Run, plan: Plan): Promise<Outcome> {
+async function execute({ invocation, session, task, files, signal, line, say }: Run, plan: Plan): Promise<Outcome> {
   // What the user has overridden once stays overridden.
   const overrides = ["force", "skip-checks"].filter((name) => invocation.flags.boolean(name)).map((name) =>
     `--${name}`
@@ -167,7 +169,7 @@ async function execute({ invocation, session, files, signal, line, say }: Run, p
   try {
     const outcome = await applyPlan(session.caller, plan, {
       signal,
-      onConflict: (conflict) => say(conflictLine(conflict)),
+      onConflict: (conflict) => say(conflictLine(conflict, task.isContinued === true)),
       onProgress: (sofar) => {
         progress = sofar;
         line.show(() => `writing ${keyCountText(plan.changeCount)}: ${outcomeText(sofar)}`);

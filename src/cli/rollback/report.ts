@@ -43,9 +43,11 @@ export function noChangeText({ sourceCount, unchanged, reserved, alreadyDone, co
     : "Nothing to change.\n";
 }
 
-export function conflictLine({ key, revision, isOverwritten, isUncertain }: Conflict): string {
-  if (isUncertain) return `Conflict: ${keyText(key)} may have been deleted by another client, and is left alone\n`;
-  const what = revision === 0 ? "deleted by another client" : `written by another client at revision ${revision}`;
+/** Since an `isContinued` plan was made, its own undo may have run, which cannot be told from other writes. */
+export function conflictLine({ key, revision, isOverwritten, isUncertain }: Conflict, isContinued: boolean): string {
+  const writer = isContinued ? "an --undo or another client" : "another client";
+  if (isUncertain) return `Conflict: ${keyText(key)} may have been deleted by ${writer}, and is left alone\n`;
+  const what = revision === 0 ? `deleted by ${writer}` : `written by ${writer} at revision ${revision}`;
   return `Conflict: ${keyText(key)} was ${what}, and ${isOverwritten ? "has been OVERWRITTEN" : "is left alone"}\n`;
 }
 

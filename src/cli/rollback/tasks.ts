@@ -28,6 +28,8 @@ export interface Task {
   readonly reservedWords?: readonly string[];
   /** The command that takes --overwrite. Default: that which continues the plan. */
   readonly overwriteWords?: readonly string[];
+  /** With --continue. */
+  readonly isContinued?: boolean;
 }
 
 /** The plan files of one command. The one that it creates is removed again unless it is needed. */
@@ -141,6 +143,7 @@ export interface FileTask {
 export function fileTask({ caller }: Session, { action, path, overwrites, leases: given }: FileTask): Task {
   return {
     overwriteWords: ["rollback", `--${action}`, path],
+    isContinued: action === "continue",
     async plan(files, listeners, onTitle) {
       const spool = await files.open(path), { head } = spool;
       const earlier: EarlierPlan = { ...head, prefix: bytesFromLatin1(head.prefix), spool };

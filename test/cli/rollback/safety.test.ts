@@ -85,6 +85,16 @@ test.each(["history", "compacted", "base-revision"])("continuing does not revive
   expect(await state(prefix)).toBe(`${prefix}1=old ${prefix}2=old`);
 });
 
+test("continuing after an undo names it as a possible cause of the conflicts", async () => {
+  const good = await putAll("/undone/1");
+  await etcd.put("/undone/1", "new");
+  const { out } = await run(`rollback --prefix /undone/ --to-revision ${good} --yes`);
+  await run(`${printed(out, "To undo")} --yes`);
+  const continued = await run(printed(out, "To continue"));
+  expect(continued.out).toContain("Conflict: /undone/1 was written by an --undo or another client at revision");
+  expect(continued.error).toContain("an --undo or other clients changed 1 key");
+});
+
 test("a plan file is private, and a damaged or foreign one is refused", async () => {
   const path = join(directory, "named.plan"), copy = join(directory, "copy.plan"), good = await putAll("/file/1");
   await etcd.deleteAll("/file/");

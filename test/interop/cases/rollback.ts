@@ -185,7 +185,7 @@ async function killedAndContinued(trial: Trial): Promise<void> {
   const continued = trial.runPrinted(1, stdout, "To continue");
   await etcd.put("k/zz", "unrelated");
   const output = await continued;
-  match(output, /Conflict: k\/z was written by another client at revision \d+, and is left alone/);
+  match(output, /Conflict: k\/z was written by an --undo or another client at revision \d+, and is left alone/);
   match(output, /\d+ already in place/);
   strictEqual((await etcd.get("k/z"))!.text(), "another client's");
   strictEqual((await etcd.list("k/")).length, MANY + 2);
