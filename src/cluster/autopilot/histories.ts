@@ -33,10 +33,25 @@ export function noteConflicts(view: View): Decision[] {
   const stopped = fellows.filter(({ supersededBy, state }) => supersededBy !== undefined && state === "held");
   return [
     ...twins.map(({ name, peerUrl }) => `${name} at ${peerUrl} has a copy of the data directory of ${own.name}`),
-    ...serving.length > 0 ? [`${namesOf(serving)} serves another history of this cluster; stop one of the two`] : [],
-    ...others.length > 0 ? [`${namesOf(others)} holds another history of this cluster, and does not serve`] : [],
-    ...stopped.length > 0 ? [`${namesOf(stopped)} holds data that has diverged, and does not serve`] : [],
+    ...serving.length > 0
+      ? [
+        `${namesOf(serving)} ${
+          verbFor(serving, "serves", "serve")
+        } another history of this cluster; stop one of the two`,
+      ]
+      : [],
+    ...idleTexts(others, "another history of this cluster"),
+    ...idleTexts(stopped, "data that has diverged"),
   ].map(conflict);
+}
+
+function idleTexts(idle: readonly { readonly name: string }[], data: string): string[] {
+  if (idle.length === 0) return [];
+  return [`${namesOf(idle)} ${verbFor(idle, "holds", "hold")} ${data}, and ${verbFor(idle, "does", "do")} not serve`];
+}
+
+function verbFor(subjects: readonly unknown[], singular: string, plural: string): string {
+  return subjects.length === 1 ? singular : plural;
 }
 
 /** Two disks with one member ID could vote twice in a term, and each acknowledge what the other lacks. */
@@ -71,18 +86,24 @@ function judgeRivals({ own, rivals, isServed }: Holders): Decision | undefined {
     const them = `${namesOf(kin)} (cluster ${rival.history.clusterId})`;
     if (isServing) {
       const reason =
-        `${them} serves ${successor === own ? "the history that this data was made from" : "other data"}. ` +
+        `${them} ${verbFor(kin, "serves", "serve")} ${
+          successor === own ? "the history that this data was made from" : "other data"
+        }. ` +
         `To serve this data instead, stop ${namesOf(kin)} and move their data directories away; ` +
         "to join them, move this one away";
       // Otherwise data from the past would take over while the others restart.
       if (successor === own || isFreshRestore(own)) return hold(reason, "round");
-      return hold(`${them} has served other data in place of this. ${keepAdvice(own)}`, "disk");
+      return hold(
+        `${them} ${verbFor(kin, "has", "have")} served other data in place of this. ${keepAdvice(own)}`,
+        "disk",
+      );
     }
     if (successor === own || kin.length < quorumOf(rival.members.filter(({ isLearner }) => !isLearner).length)) {
       return [];
     }
     return hold(
-      `${them} holds other data, and neither is known to be newer. Move away the data directories of the one to give up`,
+      `${them} ${verbFor(kin, "holds", "hold")} other data, and neither is known to be newer. ` +
+        "Move away the data directories of the one to give up",
       "round",
     );
   });

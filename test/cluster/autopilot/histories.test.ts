@@ -180,6 +180,8 @@ test("a leader keeps a cloned member at its address, and gives all its reasons",
   const { kind, reason } = decideMember(viewOf([...reports, held("e", HEIR)]));
   expect(kind).toBe("wait");
   expect(reason).toMatch(/^conflict: e holds another history.*; members disagree on the cluster size/);
+  expect(decideMember(viewOf([...reports, held("e", HEIR), held("f", HEIR)])).reason)
+    .toContain("e, f hold another history of this cluster, and do not serve");
 });
 
 test("a member learns marks and ancestors only from those that it replicates with", () => {

@@ -84,7 +84,7 @@ export const historiesRestore: Case = {
       ...["--initial-cluster", `m0=${url}`, "--initial-advertise-peer-urls", url],
     );
     trio.startPiloted(0);
-    await trio.waitsFor(0, /m1, m2 .* serves the history that this data was made from/);
+    await trio.waitsFor(0, /m1, m2 .* serve the history that this data was made from/);
     await trio.hasKey(1, "later");
 
     for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
