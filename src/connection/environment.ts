@@ -1,3 +1,4 @@
+import { isTypo } from "../base/text/typo.ts";
 import {
   CommandError,
   type Console,
@@ -19,6 +20,15 @@ const OF_WATCH: ReadonlySet<string> = new Set(["ETCDCTL_WATCH_KEY", "ETCDCTL_WAT
 export function variableName(flag: Flag): string {
   if (flag.name === "secret-file") return SECRET_VARIABLE;
   return PREFIX + flag.name.toUpperCase().replaceAll("-", "_");
+}
+
+/** The variables that are set, and that a member would refuse as a near miss of SECRET_VARIABLE. */
+export function misspelledSecretVariables(environment: Console["environment"]): string[] {
+  return Object.keys(environment).filter((name) => {
+    const letters = name.toLowerCase().replace(/[^a-z\d]/g, "").replace(/^etcd/, "keelson");
+    const isNear = isTypo(letters, "keelsonsecretfile") || /^KEELSON_SECRET(?:_PATH)?$/.test(name);
+    return isNear && name !== SECRET_VARIABLE && Boolean(environment[name]);
+  });
 }
 
 /**

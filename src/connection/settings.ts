@@ -1,6 +1,6 @@
 import { formatDuration } from "../base/text/duration.ts";
 import { CommandError, type Console, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
-import { readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
+import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { speaksTls } from "./endpoint.ts";
 import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
@@ -77,11 +77,14 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
   };
 }
 
-/** The path in --secret-file or its variable; empty: none. Warns if other users can read the file. */
+/** The path in --secret-file or its variable; empty: none. Warns of a misspelled variable, and if other users can read the file. */
 export async function readSecretFile(flags: FlagValues, console: Console): Promise<string> {
   const file = flags.isSet("secret-file") ? flags.string("secret-file") : console.environment[SECRET_VARIABLE] ?? "";
   if (file === "" && flags.isSet("secret-file")) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "empty string is passed to --secret-file option");
+  }
+  for (const name of file === "" ? misspelledSecretVariables(console.environment) : []) {
+    console.error(`Warning: ${name} has no effect, but looks like ${SECRET_VARIABLE}: rename or remove it\n`);
   }
   const exposure = file === "" ? undefined : (await import("../transport/tls/mod.ts")).exposureOf(file);
   if (exposure !== undefined) console.error(`Warning: ${exposure}\n`);

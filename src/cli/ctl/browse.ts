@@ -98,9 +98,11 @@ export async function history(invocation: Invocation): Promise<number> {
     excerpt(changes[i].kv!.value),
   ]);
   show(session, console, listed, ["revision", "time", "type", "value"], rows);
+  if (changes.length === 0 && console.isOutputTerminal) {
+    console.error(`${quotedBytes(key)} has ${compact_revision > 0n ? "no retained history" : "never existed"}.\n`);
+  }
   if (more) console.error("There are older changes; --limit 0 shows all.\n");
   else if (compact_revision > 0n) console.error(`Changes before revision ${compact_revision} have been compacted.\n`);
-  else if (changes.length === 0 && console.isOutputTerminal) console.error(`${quotedBytes(key)} has never existed.\n`);
   return ExitCode.SUCCESS;
 }
 

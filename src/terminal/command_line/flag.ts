@@ -24,6 +24,8 @@ export interface Flag {
   readonly takesBytes?: boolean;
   /** Not shown in the usage of a command. */
   readonly isHidden?: boolean;
+  /** etcd's tools lack it, so the error for a bad size or TTL omits Go's text. */
+  readonly isOwn?: boolean;
 }
 
 /** Go's text for a value that is none. */
@@ -40,7 +42,8 @@ const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
 
 /** Throws FlagError with the text of the Go function that refuses it. */
-export function readFlagValue({ name, kind, takesBytes }: Flag, text: string): FlagValue {
+export function readFlagValue(flag: Flag, text: string): FlagValue {
+  const { kind, takesBytes } = flag;
   if (!takesBytes && hasRawBytes(text)) throw new FlagError(NOT_UTF8);
   switch (kind) {
     case "string":
@@ -58,15 +61,15 @@ export function readFlagValue({ name, kind, takesBytes }: Flag, text: string): F
     }
     case "int":
     case "int64":
-      return readInteger(name, "ParseInt", text, -(1n << 63n), (1n << 63n) - 1n);
+      return readInteger(flag, "ParseInt", text, -(1n << 63n), (1n << 63n) - 1n);
     case "uint64":
-      return readInteger(name, "ParseUint", text, 0n, (1n << 64n) - 1n);
+      return readInteger(flag, "ParseUint", text, 0n, (1n << 64n) - 1n);
   }
 }
 
 /** Go's strconv with base 0: decimal, or 0x, 0o, 0b or 0 in front. A flag whose name says size or TTL also takes a unit. */
 function readInteger(
-  name: string,
+  { name, isOwn }: Flag,
   parser: "ParseInt" | "ParseUint",
   text: string,
   least: bigint,
@@ -74,6 +77,7 @@ function readInteger(
 ): bigint {
   const unit = /-(?:bytes|size)$/.test(name) ? "bytes" : /(?:^|-)ttl$/.test(name) ? "s" : undefined;
   const fail = (reason: string): never => {
+    if (isOwn && unit) throw new FlagError(`use ${UNIT_FORMS[unit]}`);
     throw new FlagError(
       `strconv.${parser}: parsing ${JSON.stringify(text)}: ${reason}${unit ? `\nUse ${UNIT_FORMS[unit]}.` : ""}`,
     );

@@ -83,7 +83,9 @@ test("put --ttl grants a lease", async () => {
   for (const flags of [["--ttl=0"], ["--ttl=5", "--lease=1"]]) {
     expect((await ctl(["put", "a", "b", ...flags])).code).toBe(128);
   }
-  expect((await ctl(["put", "a", "b", "--ttl=soon"])).error).toContain("a duration such as 90s");
+  const { error } = await ctl(["put", "a", "b", "--ttl=5min"]);
+  expect(error).toMatch(/"--ttl" flag: use .*a duration such as 90s/);
+  expect(error).not.toContain("strconv");
 });
 
 test("ls lists one level, over several pages", async () => {
@@ -115,4 +117,23 @@ test("only on a terminal, a get that finds nothing says that the key is a prefix
   expect((await ctl(["get", "folder"])).error + (await ctl(["get", "nothing"], { isOutputTerminal: true })).error).toBe(
     "",
   );
+});
+
+test.each(["KEELSON_SECRET_FIL", "KEELSON_SECRET", "ETCD_SECRET_FILE"])("%s draws a warning", async (name) => {
+  expect(await ctl(["put", "a", "b"], { environment: { ...environment, [name]: "s" } })).toMatchObject({
+    code: 0,
+    error: `Warning: ${name} has no effect, but looks like KEELSON_SECRET_FILE: rename or remove it\n`,
+  });
+});
+
+test("the warning about KEELSON_ENDPOINTS names the variable to use", async () => {
+  const { logged } = await ctl(["get", "a"], { environment: { ...environment, KEELSON_ENDPOINTS: server.url } });
+  expect(logged).toMatchObject([{ level: "warn", fields: { advice: "use ETCDCTL_ENDPOINTS" } }]);
+});
+
+test("only on a terminal, history says that a key has none", async () => {
+  const errorOf = async (isOutputTerminal: boolean) => (await ctl(["history", "nokey"], { isOutputTerminal })).error;
+  expect([await errorOf(true), await errorOf(false)]).toEqual([expect.stringContaining("has never existed"), ""]);
+  await ctl(["compaction", String(await etcd.put("a", "b"))]);
+  expect(await errorOf(true)).toMatch(/has no retained history\.\nChanges before revision \d+ have been compacted/);
 });

@@ -31,6 +31,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
     kind: "int",
     defaultValue: 0n,
     usage: "delete the key after this time: seconds, or a duration such as 5m",
+    isOwn: true,
   }],
   run: async (invocation) => (await import("../keys.ts")).put(invocation),
 }, {
