@@ -141,6 +141,8 @@ export class IndexWriter {
     this.#refusedSize = size > INDEX_SHARE_MAX * storedSize ? storedSize : 0;
     if (this.#refusedSize > 0) return;
     await requireSpace(disk, this.#directory.path, size);
+    // A start that finds this index without the rewrite's file takes the rewrite for complete, and drops the old index.
+    if (index === this.#directory.nextIndex) await disk.syncDirectory(this.#directory.snapshots.path);
     await write(index, state, open(store.openRevisions(0, endRow, compactRevision), new RowNumbers()), pace);
   }
 }
