@@ -73,6 +73,8 @@ describe("without one sync something acknowledged is lost", () => {
       if (operation.path.endsWith(".broken")) return false;
       // Nothing is ever read from a snapshot file.
       if (operation.path.endsWith(".snap")) return false;
+      // A directory with a damaged history opens, and is then known by its cluster ID alone.
+      if (operation.path.endsWith("member/tmp-history")) return false;
       if (!SYNCS.some(([, isListed]) => isListed(operation, phase))) unlisted.add(`${phase}: ${operation.path}`);
       return false;
     };
