@@ -2,7 +2,7 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { followOverview, isAlone, isHealthy, otherMembers, overview, overviewProblem } from "./cluster.ts";
-import { ask, ReceivedRequest } from "./parts/ask.tsx";
+import { ask, AskedQuestion } from "./parts/ask.tsx";
 import { showCommands, ShownCommands } from "./parts/command.tsx";
 import { drafts, dropDraft } from "./drafts.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
@@ -56,7 +56,7 @@ export function Frame() {
       <main class="main" id="main" ref={main} tabIndex={-1}>
         <Screen key={screen} />
       </main>
-      <ReceivedRequest />
+      <AskedQuestion />
       <ShownCommands />
       <ShortcutHelp />
       <ShownNotice />

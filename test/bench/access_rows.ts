@@ -1,7 +1,7 @@
 /** The rows of a member with access control on: what a token costs, and what logins cost those who have one. */
 import type { Server } from "../interop/process.ts";
 import { atLeast, atMost, bound, cpu, type Group, latency, mainThread, type Row, throughput } from "./definitions.ts";
-import { benchmark, load, type MemberMetrics, withCpu } from "./measure.ts";
+import { benchmark, type Figures, load, withCpu } from "./measure.ts";
 
 export const ACCESS_ROWS: Row[] = [
   {
@@ -49,7 +49,7 @@ export const ACCESS_GROUPS: Group[] = [{
   rows: ["access-put", "access-range", "access-login", "access-flood"],
   once: false,
   async run(server, scale, wanted) {
-    const figures: Record<string, MemberMetrics> = {};
+    const figures: Record<string, Figures> = {};
     await load(server, "users", ["--count", String(USERS)]);
     const logins = (more: string[]) => load(server, "login", ["--users", String(USERS), ...LOGIN_CLIENTS, ...more]);
     if (wanted("access-login")) {

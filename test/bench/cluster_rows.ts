@@ -13,7 +13,7 @@ import {
   type Scale,
   throughput,
 } from "./definitions.ts";
-import { benchmark, load, type MemberMetrics, memory, type Target, withCpu } from "./measure.ts";
+import { benchmark, type Figures, load, memory, type Target, withCpu } from "./measure.ts";
 import { BURST_CLIENTS, watchDelivery } from "./member_rows.ts";
 
 const totalCpu = (bar?: Bar): FigureDefinition => ({ ...cpu(bar), title: "CPU of all three per request" });
@@ -146,7 +146,7 @@ export const CLUSTER_GROUPS: ClusterGroup[] = [
     rows: ["cluster-kill"],
     rounds: (scale) => scale.killRounds,
     async runOnCluster(cluster, scale) {
-      const kills: MemberMetrics[] = [];
+      const kills: Figures[] = [];
       for (let kill = 0; kill < scale.killsPerRound; kill++) kills.push(await killLeader(cluster));
       return { "cluster-kill": kills };
     },
@@ -162,7 +162,7 @@ export const CLUSTER_GROUPS: ClusterGroup[] = [
 const FRESH_TOTAL = 15_000;
 
 /** Nothing warms the members up: restarts and new leaders come when a cluster is in trouble. */
-function firstPuts(cluster: Cluster): Promise<MemberMetrics> {
+function firstPuts(cluster: Cluster): Promise<Figures> {
   const endpoint = cluster.members.map((member) => member.endpoint).join(",");
   const puts = [...CLIENTS, ...PUT_SHAPE, "--total", String(FRESH_TOTAL)];
   return withCpu(cluster.members, FRESH_TOTAL, () => benchmark({ endpoint }, puts));
@@ -172,8 +172,8 @@ async function underLoad(
   cluster: Cluster,
   scale: Scale,
   wanted: (row: string) => boolean,
-): Promise<Record<string, MemberMetrics>> {
-  const figures: Record<string, MemberMetrics> = {};
+): Promise<Record<string, Figures>> {
+  const figures: Record<string, Figures> = {};
   const leader = await cluster.leader();
   const followers = cluster.members.filter((member) => member !== leader);
   // The tool spreads its connections over the endpoints in turn: the leader, first in both clusters, has one more.
@@ -218,7 +218,7 @@ async function underLoad(
   return figures;
 }
 
-async function underSecureLoad(cluster: Cluster, scale: Scale): Promise<Record<string, MemberMetrics>> {
+async function underSecureLoad(cluster: Cluster, scale: Scale): Promise<Record<string, Figures>> {
   const leader = await cluster.leader();
   const all = [leader, ...cluster.members.filter((member) => member !== leader)];
   const measured = (members: Server[], count: number, args: string[]) => {
@@ -255,7 +255,7 @@ async function sentBytes(cluster: Cluster): Promise<number | undefined> {
 /** A member that has just come back may not be connected to everybody yet. */
 const RECONNECT_MS = 1_000;
 
-async function killLeader(cluster: Cluster): Promise<MemberMetrics> {
+async function killLeader(cluster: Cluster): Promise<Figures> {
   await delay(RECONNECT_MS);
   const leader = await cluster.leader();
   const survivors = cluster.members.filter((member) => member !== leader).map((member) => member.endpoint);
@@ -267,7 +267,7 @@ async function killLeader(cluster: Cluster): Promise<MemberMetrics> {
 const JOIN_KEY_SIZE = 32;
 const MEMORY_POLL_MS = 50;
 
-async function joinCluster(cluster: Cluster, scale: Scale): Promise<MemberMetrics> {
+async function joinCluster(cluster: Cluster, scale: Scale): Promise<Figures> {
   const leader = await cluster.leader();
   await benchmark(leader, [
     ...CLIENTS,
@@ -276,7 +276,7 @@ async function joinCluster(cluster: Cluster, scale: Scale): Promise<MemberMetric
   ]);
   await delay(SETTLE_MS);
   const before = memory(leader.pid);
-  const figures: MemberMetrics = { rss: 0, anonymous: 0 };
+  const figures: Figures = { rss: 0, anonymous: 0 };
   const poll = setInterval(() => {
     const now = memory(leader.pid);
     figures["rss"] = Math.max(figures["rss"]!, now.rssMegabytes - before.rssMegabytes);
@@ -296,7 +296,7 @@ async function joinCluster(cluster: Cluster, scale: Scale): Promise<MemberMetric
 const SETTLE_MS = 3_000;
 
 /** Seconds from the request to add it. */
-async function timeToJoin(cluster: Cluster, leader: Server): Promise<MemberMetrics> {
+async function timeToJoin(cluster: Cluster, leader: Server): Promise<Figures> {
   const beganMs = Date.now();
   const member = await cluster.add();
   const started = member.start();

@@ -1,7 +1,7 @@
 /** The row of the console: what somebody who looks costs those who write. etcd has none. */
 import type { Server } from "../interop/process.ts";
 import type { Group, Row } from "./definitions.ts";
-import { benchmark, type MemberMetrics } from "./measure.ts";
+import { benchmark, type Figures } from "./measure.ts";
 
 export const CONSOLE_ROWS: Row[] = [{
   name: "console",
@@ -22,7 +22,7 @@ const PAIRS = 4;
 export const CONSOLE_GROUPS: Group[] = [{
   rows: ["console"],
   once: false,
-  async run(server, scale): Promise<Record<string, MemberMetrics>> {
+  async run(server, scale): Promise<Record<string, Figures>> {
     if (server.kind === "etcd") return {};
     const puts = async (total: number) => {
       const shape = ["--val-size", "256", "--key-space-size", "100000", "--total", String(total)];

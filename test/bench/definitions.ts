@@ -2,7 +2,7 @@
 import type { Server } from "../interop/process.ts";
 import type { Program } from "../interop/tools.ts";
 import type { Cluster } from "./cluster.ts";
-import type { MemberMetrics } from "./measure.ts";
+import type { Figures } from "./measure.ts";
 
 /** How much of everything. */
 export interface Scale {
@@ -156,7 +156,7 @@ export interface Group {
   readonly memoryLimit?: number;
   /** More flags for the server, whose client port is `port`; files for it go into `directory`. */
   flags?(directory: string, port: number): Promise<string[]>;
-  run(server: Server, scale: Scale, wanted: (row: string) => boolean): Promise<Record<string, MemberMetrics>>;
+  run(server: Server, scale: Scale, wanted: (row: string) => boolean): Promise<Record<string, Figures>>;
 }
 
 /** Rows that share a cluster of three: as above. */
@@ -173,5 +173,5 @@ export interface ClusterGroup {
     cluster: Cluster,
     scale: Scale,
     wanted: (row: string) => boolean,
-  ): Promise<Record<string, MemberMetrics | MemberMetrics[]>>;
+  ): Promise<Record<string, Figures | Figures[]>>;
 }

@@ -17,7 +17,7 @@ import {
   throughput,
 } from "./definitions.ts";
 import { callLightly, type LightTarget, watchLightly } from "./light_client.ts";
-import { benchmark, type MemberMetrics, withCpu } from "./measure.ts";
+import { benchmark, type Figures, withCpu } from "./measure.ts";
 
 const WATCHERS = 1000;
 /** The most of the core thread for one of each, in microseconds. */
@@ -62,8 +62,8 @@ function group(prefix: string, frontCount: number): Group {
         ...["--listen-client-urls", `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`],
       ]),
     async run(server, scale, wanted) {
-      const figures: Record<string, MemberMetrics> = {};
-      const add = async (work: string, measure: () => Promise<MemberMetrics>) => {
+      const figures: Record<string, Figures> = {};
+      const add = async (work: string, measure: () => Promise<Figures>) => {
         const name = `${prefix}-${work}`;
         if (this.rows.includes(name) && wanted(name)) figures[name] = await measure();
       };
@@ -95,7 +95,7 @@ function group(prefix: string, frontCount: number): Group {
 }
 
 /** `rest`: microseconds of all other threads, and of the client. */
-async function measured(server: Server, count: number, load: () => Promise<void>): Promise<MemberMetrics> {
+async function measured(server: Server, count: number, load: () => Promise<void>): Promise<Figures> {
   const startMs = performance.now(), before = process.cpuUsage();
   const figures = await withCpu(server, count, async () => {
     await load();
@@ -109,7 +109,7 @@ async function measured(server: Server, count: number, load: () => Promise<void>
  * Runs a load twice. The first time predicts what two processors serve if one has the core thread and one all the rest: the
  * busier of them is the limit. The second time the threads are pinned so.
  */
-async function pinned({ pid }: Server, load: () => Promise<MemberMetrics>): Promise<MemberMetrics> {
+async function pinned({ pid }: Server, load: () => Promise<Figures>): Promise<Figures> {
   const free = await load();
   const predicted = 1e6 / Math.max(free.main, free.rest);
   const allowed = /^Cpus_allowed_list:\s+(.*)/m.exec(readFileSync("/proc/self/status", "utf8"))![1];

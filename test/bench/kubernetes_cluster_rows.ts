@@ -15,7 +15,7 @@ import type { Cluster } from "./cluster.ts";
 import { atLeast, bound, type ClusterGroup, latency, type Row, type Scale } from "./definitions.ts";
 import { compact, etcdctl } from "./etcdctl.ts";
 import { figure, LARGE, PROFILE_FIGURES, QUOTA_FLAGS, runProfile } from "./kubernetes_rows.ts";
-import { load, type MemberMetrics, printProgress } from "./measure.ts";
+import { type Figures, load, printProgress } from "./measure.ts";
 
 const WRITES: Row["figures"] = { p99: latency("write p99"), longest: latency("longest write") };
 const snapshots = (most: number) => figure("snapshots sent", "", 0, bound(most));
@@ -58,7 +58,7 @@ interface Bench {
 }
 
 /** In this order: the last one leaves four members. */
-const MEASURES: Record<string, (bench: Bench) => Promise<MemberMetrics>> = {
+const MEASURES: Record<string, (bench: Bench) => Promise<Figures>> = {
   "kubernetes-large": ({ cluster, profile, scale }) => runProfile(storeOf(cluster), profile, scale),
   "kubernetes-rate": highestRate,
   "kubernetes-list": async ({ cluster, profile, scale }) =>
@@ -79,7 +79,7 @@ export const KUBERNETES_CLUSTER_GROUPS: ClusterGroup[] = [{
     const profile = scaled(LARGE, scale.kubernetesShare);
     requireSpace(storeOf(cluster), profile, wanted("kubernetes-large") ? 2 * scale.kubernetesSeconds : 0);
     await fill(storeOf(cluster), profile);
-    const figures: Record<string, MemberMetrics> = {};
+    const figures: Record<string, Figures> = {};
     for (const [row, measure] of Object.entries(MEASURES)) {
       if (!wanted(row)) continue;
       await compact(await cluster.leader());
@@ -96,7 +96,7 @@ function storeOf(cluster: Cluster, servers: readonly Server[] = [...cluster.memb
   return { servers, flags: ["--endpoints", endpoints, ...cluster.clientTlsFlags] };
 }
 
-function writesOf({ writes }: RunResult): MemberMetrics {
+function writesOf({ writes }: RunResult): Figures {
   return { p99: writes.p99!, longest: writes.max! };
 }
 
@@ -109,7 +109,7 @@ const FIRST_RATE_SHARE = 1 / 4;
 const LEASE_RENEWAL_SECONDS = 10;
 
 /** The rates of all kinds of writes vary together. 0 if no rate meets the limit. */
-async function highestRate({ cluster, profile, scale }: Bench): Promise<MemberMetrics> {
+async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures> {
   let [met, missed] = [0, Infinity];
   const fullRate = profile.podRate + profile.eventRate + profile.nodes / LEASE_RENEWAL_SECONDS;
   const runAt = (rate: number) => {
@@ -135,7 +135,7 @@ async function highestRate({ cluster, profile, scale }: Bench): Promise<MemberMe
   return { rate: met };
 }
 
-async function saveSnapshot({ cluster, profile }: Bench): Promise<MemberMetrics> {
+async function saveSnapshot({ cluster, profile }: Bench): Promise<Figures> {
   const leader = await cluster.leader();
   const path = `${leader.dataDirectory}.snapshot`;
   let time = NaN;
@@ -150,11 +150,11 @@ async function saveSnapshot({ cluster, profile }: Bench): Promise<MemberMetrics>
 /** With the nodes' leases and the events, about 4 MB/s. */
 const AWAY_POD_RATE_SHARE = 0.325;
 
-async function stopFollower({ cluster, profile, scale }: Bench): Promise<MemberMetrics> {
+async function stopFollower({ cluster, profile, scale }: Bench): Promise<Figures> {
   const leader = await cluster.leader();
   const follower = cluster.members.find((member) => member !== leader)!;
   const store = storeOf(cluster, cluster.members.filter((member) => member !== follower));
-  let figures: MemberMetrics = {};
+  let figures: Figures = {};
   const during = async () => {
     await follower.stop("SIGKILL");
     await delay(scale.awaySeconds * 1000);
@@ -167,7 +167,7 @@ async function stopFollower({ cluster, profile, scale }: Bench): Promise<MemberM
 /** The load runs for this long before and after the kill. */
 const AROUND_KILL_MS = 3000;
 
-async function killLeader({ cluster, profile }: Bench): Promise<MemberMetrics> {
+async function killLeader({ cluster, profile }: Bench): Promise<Figures> {
   const leader = await cluster.leader();
   const survivors = cluster.members.filter((member) => member !== leader);
   const during = async () => {
@@ -189,13 +189,13 @@ const CONNECTED_MS = 6000;
 const JOIN_SIZE_FACTOR = 4;
 const WIRE_BYTES = "keelson_snapshot_sent_wire_bytes_total";
 
-async function addMember({ cluster, profile }: Bench): Promise<MemberMetrics> {
+async function addMember({ cluster, profile }: Bench): Promise<Figures> {
   await delay(CONNECTED_MS);
   const leader = await cluster.leader();
   // The rows before this one have left free pages, which a snapshot would include.
   await etcdctl(leader, ["defrag"]);
   const fileSize = await metricSum(leader, "etcd_mvcc_db_total_size_in_bytes");
-  let figures: MemberMetrics = {};
+  let figures: Figures = {};
   const during = async () => {
     const before = await metricSum(leader, WIRE_BYTES);
     figures = await catchUp(await cluster.add(), leader);
@@ -216,7 +216,7 @@ async function addMember({ cluster, profile }: Bench): Promise<MemberMetrics> {
 const CATCH_UP_SECONDS_MAX = 180;
 
 /** Starts a member, and waits until it serves what the leader had a moment before. */
-async function catchUp(member: Server, leader: Server): Promise<MemberMetrics> {
+async function catchUp(member: Server, leader: Server): Promise<Figures> {
   const before = await snapshotsSent(leader);
   const startMs = Date.now();
   const [{ readyUnixMs }] = await Promise.all([

@@ -13,7 +13,7 @@ import {
   type Scale,
 } from "./definitions.ts";
 import { compact, endpointStatus, etcdctl } from "./etcdctl.ts";
-import { cpuMicroseconds, type MemberMetrics, printProgress } from "./measure.ts";
+import { cpuMicroseconds, type Figures, printProgress } from "./measure.ts";
 
 const SMALL: Profile = { nodes: 100, pods: 10_000, podSize: 10_000, podRate: 100, eventRate: 20 };
 /** Kubernetes' supported limit. */
@@ -172,7 +172,7 @@ export const KUBERNETES_GROUPS: Group[] = [
 function group(
   row: string,
   whole: Profile,
-  measure: (store: Store, profile: Profile, scale: Scale) => Promise<MemberMetrics>,
+  measure: (store: Store, profile: Profile, scale: Scale) => Promise<Figures>,
 ): Group {
   return {
     rows: [row],
@@ -199,7 +199,7 @@ function valueCache(size: number): (scale: Scale) => Record<string, string> {
  * A run of one interval then has one compaction, which removes an interval's history, and one list of all pods. See
  * PROFILE_FIGURES.
  */
-export async function runProfile(store: Store, profile: Profile, { kubernetesSeconds }: Scale): Promise<MemberMetrics> {
+export async function runProfile(store: Store, profile: Profile, { kubernetesSeconds }: Scale): Promise<Figures> {
   const interval = Math.min(COMPACTION_SECONDS, kubernetesSeconds);
   const compactTo = await age(store, profile, interval);
   await age(store, profile, (profile.historySeconds ?? 2 * interval) - interval);
@@ -223,10 +223,10 @@ export async function runProfile(store: Store, profile: Profile, { kubernetesSec
 }
 
 /** At this rate the JIT compiler is busy for the first minute, so that period is reported apart. */
-async function cpuAtFixedRate(store: Store, profile: Profile, { besideSeconds }: Scale): Promise<MemberMetrics> {
+async function cpuAtFixedRate(store: Store, profile: Profile, { besideSeconds }: Scale): Promise<Figures> {
   const { pid } = store.servers[0]!;
   const period = (seconds: number) => perSecond(() => cpuMicroseconds(pid) / 1e6, () => delay(seconds * 1000));
-  let figures: MemberMetrics = {};
+  let figures: Figures = {};
   const during = async () => {
     figures = { cold: await period(3 * besideSeconds), cpu: await period(besideSeconds) };
   };
@@ -239,9 +239,9 @@ async function inClosedLoop(
   store: Store,
   profile: Profile,
   compactionSeconds: number,
-  measure: (server: Server) => Promise<MemberMetrics>,
-): Promise<MemberMetrics> {
-  let figures: MemberMetrics = {};
+  measure: (server: Server) => Promise<Figures>,
+): Promise<Figures> {
+  let figures: Figures = {};
   const during = async () => {
     figures = await measure(store.servers[0]!);
     printProgress("before the checks", figures);

@@ -20,7 +20,7 @@ import { parseArgs } from "node:util";
 import { etcdCommand, Server, type ServerKind } from "../interop/process.ts";
 import { ETCD_TOOLS, goProgram } from "../interop/tools.ts";
 import { type Assignment, CACHE_ROOT, COMMON_OPTIONS, runSuite } from "../runner/mod.ts";
-import { type MemberMetrics, printProgress } from "./measure.ts";
+import { type Figures, printProgress } from "./measure.ts";
 import { MEMORY_CGROUP, MemoryCgroup } from "./memory_cgroup.ts";
 import { Cluster } from "./cluster.ts";
 import { type ClusterGroup, FULL, type Group, type Scale, SMOKE } from "./definitions.ts";
@@ -35,7 +35,7 @@ const READY_TIMEOUT_MS = 600_000;
 /** What one round measured on one server. */
 interface Round {
   readonly kind: ServerKind;
-  readonly figures: Record<string, MemberMetrics | MemberMetrics[]>;
+  readonly figures: Record<string, Figures | Figures[]>;
 }
 
 const { values: flags } = parseArgs({

@@ -6,7 +6,7 @@ import { delay, execute, executeOrThrow, type Server } from "../interop/process.
 import { programPath } from "../interop/tools.ts";
 
 /** A measured figure has a name within its row: "throughput", "p99", ... Units are in the row's definition. */
-export type MemberMetrics = Record<string, number>;
+export type Figures = Record<string, number>;
 
 const TICKS_PER_SECOND = Number(execFileSync("getconf", ["CLK_TCK"], { encoding: "utf8" }));
 
@@ -41,7 +41,7 @@ export function memory(pid: number): Memory {
 const SETTLE_MS = 3_000;
 
 /** What is resident when a load is over. */
-export async function settledMemory(server: Server): Promise<MemberMetrics> {
+export async function settledMemory(server: Server): Promise<Figures> {
   await delay(SETTLE_MS);
   const { rssMegabytes, anonymousMegabytes } = memory(server.pid);
   return { rss: rssMegabytes, anonymous: anonymousMegabytes };
@@ -71,8 +71,8 @@ export function diskUsage(directory: string): number {
 export async function withCpu(
   servers: Server | readonly Server[],
   count: number,
-  load: () => Promise<MemberMetrics>,
-): Promise<MemberMetrics> {
+  load: () => Promise<Figures>,
+): Promise<Figures> {
   const all = [servers].flat();
   const sum = (measure: (pid: number) => number) => all.reduce((sum, { pid }) => sum + measure(pid), 0);
   const cpuBefore = sum(cpuMicroseconds), mainBefore = sum(mainThreadMicroseconds);
@@ -91,7 +91,7 @@ export interface Target {
 const LOAD_TIMEOUT_MS = 20 * 60_000;
 
 /** etcd's own benchmark tool: requests per second, and latencies in milliseconds. */
-export async function benchmark(target: Target, args: string[]): Promise<MemberMetrics> {
+export async function benchmark(target: Target, args: string[]): Promise<Figures> {
   const { stdout } = await executeOrThrow(
     programPath("benchmark"),
     ["--endpoints", target.endpoint, "--precise", ...args],
@@ -167,7 +167,7 @@ export async function longestTurnMs(server: Server): Promise<number | undefined>
 }
 
 /** Prints results as soon as they are known, since a run may be interrupted. */
-export function printProgress(row: string, results: MemberMetrics | MemberMetrics[]): void {
+export function printProgress(row: string, results: Figures | Figures[]): void {
   for (const figures of [results].flat()) {
     const texts = Object.entries(figures).map(([name, value]) => `${name} ${Number(Number(value).toPrecision(4))}`);
     console.error(`  ${row}: ${texts.join(", ")}`);

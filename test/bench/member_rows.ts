@@ -12,15 +12,7 @@ import {
   type Scale,
   throughput,
 } from "./definitions.ts";
-import {
-  benchmark,
-  cpuMicroseconds,
-  load,
-  longestTurnMs,
-  type MemberMetrics,
-  settledMemory,
-  withCpu,
-} from "./measure.ts";
+import { benchmark, cpuMicroseconds, type Figures, load, longestTurnMs, settledMemory, withCpu } from "./measure.ts";
 
 const rss = { title: "RSS", unit: "MB", digits: 0, bar: atMost(1) };
 const anonymous = { title: "RssAnon", unit: "MB", digits: 0 };
@@ -126,7 +118,7 @@ export const MEMBER_GROUPS: Group[] = [
     rows: ["put", "put-deadline", "put-one", "range", "txn", "burst"],
     once: false,
     async run(server, scale, wanted) {
-      const figures: Record<string, MemberMetrics> = {};
+      const figures: Record<string, Figures> = {};
       const shape = ["--val-size", String(VALUE_SIZE), "--key-space-size", String(KEY_SPACE)];
       const total = ["--total", String(scale.putTotal)];
       await benchmark(server, [...CLIENTS, "put", ...shape, "--total", String(scale.warmUpTotal)]);
@@ -181,7 +173,7 @@ export const MEMBER_GROUPS: Group[] = [
     rows: ["million", "page-head", "page-walk", "page-old", "restart"],
     once: true,
     async run(server, scale, wanted) {
-      const figures: Record<string, MemberMetrics> = {};
+      const figures: Record<string, Figures> = {};
       const size = ["--key-size", String(LARGE_KEY_SIZE)];
       const count = String(scale.largeKeys);
       const keys = [...size, "--val-size", String(VALUE_SIZE), "--key-space-size", count];
@@ -263,7 +255,7 @@ export const MEMBER_GROUPS: Group[] = [
         "--duration",
         `${scale.largeRangeSeconds}s`,
       ]);
-      const figures: MemberMetrics = { p99: r.p99Ms, p50: r.p50Ms, ranges: (r.extra ?? 0) / r.seconds };
+      const figures: Figures = { p99: r.p99Ms, p50: r.p50Ms, ranges: (r.extra ?? 0) / r.seconds };
       const turn = await longestTurnMs(server);
       if (turn !== undefined) figures["turn"] = turn;
       return { "large-range": figures };
@@ -272,7 +264,7 @@ export const MEMBER_GROUPS: Group[] = [
 ];
 
 /** Watchers and puts on `target`. The CPU time is that of all `servers`. */
-export async function watchDelivery(target: Server, servers: readonly Server[], scale: Scale): Promise<MemberMetrics> {
+export async function watchDelivery(target: Server, servers: readonly Server[], scale: Scale): Promise<Figures> {
   const cpuSeconds = () => servers.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0) / 1e6;
   let before = 0;
   const r = await load(target, "watch", ["--rate", "200", "--duration", `${scale.watchSeconds}s`], () => {

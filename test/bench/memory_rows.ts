@@ -3,7 +3,7 @@ import { connect } from "../../src/client/grpc/mod.ts";
 import type { Server } from "../interop/process.ts";
 import { atMost, type Group, type Row } from "./definitions.ts";
 import { compact } from "./etcdctl.ts";
-import { benchmark, load, type MemberMetrics, memory, settledMemory } from "./measure.ts";
+import { benchmark, type Figures, load, memory, settledMemory } from "./measure.ts";
 
 const peak = (most: number) => ({ title: "peak of RSS", unit: "MB", digits: 0, bar: atMost(most) });
 
@@ -69,6 +69,6 @@ export const MEMORY_GROUPS: Group[] = [
   },
 ];
 
-function peakOf(server: Server): MemberMetrics {
+function peakOf(server: Server): Figures {
   return { peak: memory(server.pid).peakMegabytes };
 }

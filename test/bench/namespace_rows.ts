@@ -7,7 +7,7 @@ import { until } from "../interop/cluster/cluster.ts";
 import type { Server } from "../interop/process.ts";
 import { serverTlsFlags, writeCertificates } from "./certificates.ts";
 import { bound, type FigureDefinition, type Group, latency, type Row, type Scale, throughput } from "./definitions.ts";
-import { load, type MemberMetrics, withCpu } from "./measure.ts";
+import { type Figures, load, withCpu } from "./measure.ts";
 
 const relative = (title: string, bar?: FigureDefinition["bar"]): FigureDefinition => ({
   title,
@@ -76,7 +76,7 @@ const LARGE_VALUE_SIZE = 100_000;
 const MARGIN_SECONDS = 1;
 
 /** Both tenants call from one address and without a user, so only their namespaces tell them apart. */
-async function flood(server: Server, scale: Scale): Promise<Record<string, MemberMetrics>> {
+async function flood(server: Server, scale: Scale): Promise<Record<string, Figures>> {
   using etcd = connect(server.url);
   await define(etcd, ["/noisy/", "/quiet/"]);
   const count = String(scale.largeRangeMegabytes * 1e6 / LARGE_VALUE_SIZE);
@@ -104,7 +104,7 @@ async function flood(server: Server, scale: Scale): Promise<Record<string, Membe
  * The only limit is that on live bytes, so the five are held back by their fair shares alone. KEELSON_MISBEHAVIORS selects
  * some of them: "flood,rewrite,leases,watchers,list".
  */
-async function tenants(server: Server, { tenantSeconds: seconds }: Scale): Promise<Record<string, MemberMetrics>> {
+async function tenants(server: Server, { tenantSeconds: seconds }: Scale): Promise<Record<string, Figures>> {
   await addTenants(server);
   using root = connect(server.url, { user: "root", password: "root" });
   const target = { endpoint: `127.0.0.1:${Number(server.endpoint.split(":")[1]) + 2}` };
@@ -155,7 +155,7 @@ const KEYS_PER_NAMESPACE = 10;
 /** Whether each measurement has namespaces. The order is symmetric, so that the growing history slows both alike. */
 const ORDER = [false, true, true, false, true, false, false, true];
 
-async function many(server: Server, scale: Scale): Promise<Record<string, MemberMetrics>> {
+async function many(server: Server, scale: Scale): Promise<Record<string, Figures>> {
   using etcd = connect(server.url);
   const prefixes = Array.from({ length: NAMESPACE_COUNT }, (_, at) => `/tenants/${String(at).padStart(4, "0")}/`);
   const shape = [

@@ -4,7 +4,7 @@ import { connect } from "../../src/client/grpc/mod.ts";
 import { Server } from "../interop/process.ts";
 import { atMost, bound, type Group, type Row, type Scale } from "./definitions.ts";
 import { QUOTA_FLAGS } from "./kubernetes_rows.ts";
-import { cpuMicroseconds, type MemberMetrics, memory, settledMemory } from "./measure.ts";
+import { cpuMicroseconds, type Figures, memory, settledMemory } from "./measure.ts";
 import { MemoryCgroup } from "./memory_cgroup.ts";
 
 export const SMALL_VALUE_ROWS: Row[] = [{
@@ -38,7 +38,7 @@ export const SMALL_VALUE_GROUPS: Group[] = [{
   async run(server, scale) {
     const keyCount = keyCountOf(scale);
     await write(server, keyCount);
-    const figures: MemberMetrics = { loaded: (await settledMemory(server)).anonymous! };
+    const figures: Figures = { loaded: (await settledMemory(server)).anonymous! };
     await server.stop("SIGKILL");
     const startMs = performance.now();
     await server.start();

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { delay, type Server } from "../interop/process.ts";
 import { atMost, bound, type FigureDefinition, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { compact, endpointStatus, etcdctl } from "./etcdctl.ts";
-import { benchmark, diskUsage, load, longestTurnMs, median, type MemberMetrics, writtenBytes } from "./measure.ts";
+import { benchmark, diskUsage, type Figures, load, longestTurnMs, median, writtenBytes } from "./measure.ts";
 
 const seconds = (title: string, bar?: FigureDefinition["bar"]): FigureDefinition => ({
   title,
@@ -65,7 +65,7 @@ export const STORAGE_GROUPS: Group[] = [
     rows: STORAGE_ROWS.map((row) => row.name),
     once: true,
     async run(server, scale, wanted) {
-      const figures: Record<string, MemberMetrics> = { disk: await loadAndOverwrite(server, scale) };
+      const figures: Record<string, Figures> = { disk: await loadAndOverwrite(server, scale) };
       if (wanted("snapshot-save")) figures["snapshot-save"] = await saveSnapshots(server, scale.snapshotSaves);
       if (wanted("beside")) figures["beside"] = await besideWork(server, scale);
       if (wanted("restart-checkpoint")) figures["restart-checkpoint"] = await restarts(server);
@@ -79,7 +79,7 @@ function putArguments(keySpace: number, total: number): string[] {
   return [...CLIENTS, "put", ...shape, "--key-space-size", String(keySpace), "--total", String(total)];
 }
 
-async function loadAndOverwrite(server: Server, scale: Scale): Promise<MemberMetrics> {
+async function loadAndOverwrite(server: Server, scale: Scale): Promise<Figures> {
   const count = scale.largeKeys;
   const before = writtenBytes(server.pid);
   let peak = 0;
@@ -99,7 +99,7 @@ async function loadAndOverwrite(server: Server, scale: Scale): Promise<MemberMet
   };
 }
 
-async function saveSnapshots(server: Server, times: number): Promise<MemberMetrics> {
+async function saveSnapshots(server: Server, times: number): Promise<Figures> {
   const taken: number[] = [];
   let size = 0;
   for (let i = 0; i < times; i++) {
@@ -121,7 +121,7 @@ async function saveSnapshot(server: Server): Promise<{ durationMs: number; size:
 }
 
 /** Puts at a fixed rate: alone, and beside each kind of work, which is repeated for as long as they last. */
-async function besideWork(server: Server, scale: Scale): Promise<MemberMetrics> {
+async function besideWork(server: Server, scale: Scale): Promise<Figures> {
   const quiet = await putsBeside(server, scale, undefined);
   const snapshot = await putsBeside(server, scale, async () => void await saveSnapshot(server));
   // Every key was written twice: a compaction removes a revision of each.
@@ -132,7 +132,7 @@ async function besideWork(server: Server, scale: Scale): Promise<MemberMetrics> 
     await compact(server);
   });
   const defragmentation = await putsBeside(server, scale, async () => void await etcdctl(server, ["defrag"]));
-  const figures: MemberMetrics = {
+  const figures: Figures = {
     quiet,
     snapshot: snapshot - quiet,
     compaction: compaction - quiet,
@@ -158,7 +158,7 @@ async function putsBeside(server: Server, scale: Scale, work: (() => Promise<voi
  * Checkpoints are told by the `.snap` files that both leave, named after the applied index: the distance of the last two
  * says when the next is due.
  */
-async function restarts(server: Server): Promise<MemberMetrics> {
+async function restarts(server: Server): Promise<Figures> {
   const last = await nextSnapshot(server, 0);
   const interval = await nextSnapshot(server, last) - last;
   await server.stop("SIGKILL");

@@ -1,11 +1,11 @@
 /** The table: medians of etcd and of the subject side by side, their ratio, the bar, and whether it is reached. */
 import type { ServerKind } from "../interop/process.ts";
-import { median, type MemberMetrics } from "./measure.ts";
+import { type Figures, median } from "./measure.ts";
 import type { Bar, FigureDefinition, Scale } from "./definitions.ts";
 import { ROWS } from "./rows.ts";
 
 /** Per server and row, the figures of each round. */
-export type Measured = Record<ServerKind, Record<string, MemberMetrics[]>>;
+export type Measured = Record<ServerKind, Record<string, Figures[]>>;
 
 const COLUMNS = [52, 30, 12, 12, 9, 10] as const;
 
@@ -57,7 +57,7 @@ function line(cells: string[]): string {
 }
 
 function summary(
-  rounds: MemberMetrics[] | undefined,
+  rounds: Figures[] | undefined,
   name: string,
   definition: FigureDefinition,
 ): number | undefined {

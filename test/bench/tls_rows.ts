@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { clientTlsFlags, serverTlsFlags, writeCertificates } from "./certificates.ts";
 import { atLeast, atMost, cpu, type Group, latency, type Row, throughput } from "./definitions.ts";
-import { benchmark, load, type MemberMetrics, withCpu } from "./measure.ts";
+import { benchmark, type Figures, load, withCpu } from "./measure.ts";
 
 const CLIENTS = ["--clients", "100", "--conns", "10"];
 const SHAPE = ["--val-size", "256", "--key-space-size", "100000"];
@@ -37,7 +37,7 @@ export const TLS_GROUPS: Group[] = [{
     ];
   },
   async run(server, scale, wanted) {
-    const figures: Record<string, MemberMetrics> = {};
+    const figures: Record<string, Figures> = {};
     const directory = join(server.dataDirectory, "..");
     const port = Number(server.endpoint.split(":")[1]) + 2;
     const target = { endpoint: `https://127.0.0.1:${port}` };

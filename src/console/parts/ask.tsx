@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { explain } from "../session.ts";
 import { Dialog } from "./dialog.tsx";
 
-export interface PeerRequest {
+export interface Question {
   readonly title: string;
   /** What will happen, and whether it can be taken back. */
   readonly text: string;
@@ -20,18 +20,18 @@ export interface PeerRequest {
   readonly run: () => Promise<unknown>;
 }
 
-const asked = signal<PeerRequest | undefined>(undefined);
+const asked = signal<Question | undefined>(undefined);
 
-export function ask(question: PeerRequest): void {
+export function ask(question: Question): void {
   asked.value = question;
 }
 
-export function ReceivedRequest() {
+export function AskedQuestion() {
   const question = asked.value;
   return question === undefined ? null : <Form key={question} question={question} />;
 }
 
-function Form({ question }: { readonly question: PeerRequest }) {
+function Form({ question }: { readonly question: Question }) {
   const { title, text, action, confirmation, isHarmless = false, prefersCancel = false, run } = question;
   const [typed, setTyped] = useState("");
   const [problem, setProblem] = useState("");

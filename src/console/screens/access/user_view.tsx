@@ -90,7 +90,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
               </select>
             )}
           </section>
-          <PeerRequest user={user} />
+          <Question user={user} />
           {mayChange && (
             <section class="section">
               <h3>Password</h3>
@@ -109,7 +109,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
 }
 
 /** "What may alice read?" */
-function PeerRequest({ user }: { readonly user: User }) {
+function Question({ user }: { readonly user: User }) {
   const [text, setText] = useState("");
   const key = keyBytes(text);
   const answer = (what: string, roles: readonly string[]) => (
