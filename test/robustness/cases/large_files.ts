@@ -1,4 +1,5 @@
 /** Databases that are too large to be copied in a moment: rewritten and received, with and without disk space for it. */
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
@@ -13,20 +14,21 @@ const MIB = 2 ** 20;
 const VALUE_SIZE = 16 * 1024;
 const WRITERS = 16;
 const DISK_SIZE = 900 * MIB;
-/** A tenth of the disk. */
-const RESERVE_SIZE = 90 * MIB;
+/** A twentieth of the disk. */
+const RESERVE_SIZE = 45 * MIB;
 const DATA_SIZE = 80 * MIB;
 const FLAGS = ["--value-cache-bytes=8MiB", "--quota-backend-bytes=8000000000"];
 const WAIT_MS_MAX = 240_000;
 
 export const rewriteSpace: Case = {
   name: "rewrite_space",
-  about:
-    "a rewrite that would take the WAL's space is put off and leaves no file; with space it reads without blocking",
+  about: "a rewrite that does not fit is put off and leaves no file; one that fits may use the reserve",
   async run(context) {
     requireNamespaces();
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
-    const server = context.server({ wrapper: disk.wrapper, dataDirectory: join(disk.path, "data"), flags: FLAGS });
+    // Otherwise the member makes space by purging WAL segments.
+    const flags = [...FLAGS, "--max-wals=0"];
+    const server = context.server({ wrapper: disk.wrapper, dataDirectory: join(disk.path, "data"), flags });
     await server.start();
     const client = await Client.open(server.port);
     context.onEnd(() => client.close());
@@ -34,10 +36,15 @@ export const rewriteSpace: Case = {
     await client.call(Maintenance.method.defragment, {});
     const { hash, hashRevision: revision } = await client.call(Maintenance.method.hashKV, {});
 
-    // The new file would fit, but not beside the reserve.
-    await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);
+    await disk.fillUp(DATA_SIZE + RESERVE_SIZE);
+    await client.call(Maintenance.method.defragment, {});
+    // The replaced file is freed in the background.
+    await until("the old file to be freed", () => !hasDeletedFile(server));
+    await disk.makeRoom();
+
+    await disk.fillUp(DATA_SIZE);
     const refusal = await client.call(Maintenance.method.defragment, {}).catch((error) => error);
-    check(refusal instanceof CallError && /reserved for the WAL/.test(refusal.message), `it ended so: ${refusal}`);
+    check(refusal instanceof CallError && /no space left on device/.test(refusal.message), `it ended so: ${refusal}`);
     check(linesOf(server, "put off rewriting the database").length === 1, "the log has no warning");
     await checkNoLeftovers(disk, server);
     await write(context, client, DATA_SIZE, MIB);
@@ -112,7 +119,7 @@ export const snapshotSpace: Case = {
     context.onEnd(() => client.close());
     await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);
     follower.spawn();
-    await until("refusals", () => linesOf(follower, "reserved for the WAL").length >= 4);
+    await until("refusals", () => linesOf(follower, "no space left on device").length >= 4);
     check(follower.isRunning, `the follower has ended: ${follower.lastLogLine()}`);
     await checkNoLeftovers(disk, follower);
 
@@ -143,6 +150,10 @@ async function write({ random }: Context, client: Client, start: number, size: n
       await client.call(KV.method.put, { key: bytes(`/large/${next += VALUE_SIZE}`), value });
     }
   }));
+}
+
+function hasDeletedFile({ pid }: Server): boolean {
+  return execFileSync("ls", ["-l", `/proc/${pid}/fd`], { encoding: "utf8" }).includes("(deleted)");
 }
 
 function linesOf(server: Server, text: string): string[] {
