@@ -309,7 +309,7 @@ export const helmOperations: Case = {
     await worker.drain();
     await upgrade("--set=offline.ordinal=1", "--set=offline.args={recover,--yes}");
     await worker.completeJob("offline");
-    await upgrade("--set=replicas=null", "--set-json=offline.args=[]");
+    await upgrade("--set=replicas=3", "--set-json=offline.args=[]");
     await worker.settle(3);
     for (const pod of worker.members) {
       strictEqual((await pod.keelson("get", "kept", "--print-value-only")).output, "value\n");
