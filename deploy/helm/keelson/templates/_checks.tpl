@@ -2,7 +2,7 @@
 {{- define "keelson.checkValues" -}}
 {{- $replicas := include "keelson.replicas" . | int -}}
 {{- if and (gt $replicas 0) (lt $replicas (int .Values.size)) -}}
-  {{- fail "replicas must not be less than size, except for 0. To change the number of members, set size and leave replicas unset." -}}
+  {{- fail "replicas must not be less than size, except for 0. To change the number of members, set size, and set replicas to the same number or leave it unset." -}}
 {{- end -}}
 {{- if and (gt $replicas 0) (.Values.offline | default dict).args -}}
   {{- fail "offline.args needs replicas=0." -}}
@@ -83,7 +83,7 @@ Renders the Unix time at which voters' pods were last deleted, or nothing.
   {{- if and (lt $replicas $oldReplicas) (gt $voters $replicas) (not $isStopping) -}}
     {{- $quorum := div $voters 2 | add1 -}}
     {{- if lt $staying $quorum -}}
-      {{- fail (printf "Going from %d to %d pods now would lose the quorum: %d of %d voters are needed, and %d ready would remain. Shrink in stages. 1: upgrade with size=%d and replicas=%d. 2: wait until the pods from %s-%d on are no longer ready, because the cluster has removed them. 3: upgrade with size=%d and replicas=null." $oldReplicas $replicas $quorum $voters $staying $size $oldReplicas $name $size $size) -}}
+      {{- fail (printf "Going from %d to %d pods now would lose the quorum: %d of %d voters are needed, and %d ready would remain. Shrink in stages. 1: upgrade with size=%d and replicas=%d. 2: wait until the pods from %s-%d on are no longer ready, because the cluster has removed them. 3: upgrade with size=%d and replicas=%d." $oldReplicas $replicas $quorum $voters $staying $size $oldReplicas $name $size $size $size) -}}
     {{- end -}}
     {{- $shrunkAt = $now -}}
   {{- end -}}
