@@ -3,7 +3,8 @@ import { join } from "node:path";
 import { prefixEnd, utf8 } from "../../src/base/bytes.ts";
 import { Auth, KV, Namespaces } from "../../src/client/messages/mod.ts";
 import { type Client, connect } from "../../src/client/mod.ts";
-import { until } from "../interop/cluster/cluster.ts";
+import { until } from "../harness/until.ts";
+import { SETTLING } from "../interop/cluster/cluster.ts";
 import type { Server } from "../interop/process.ts";
 import { serverTlsFlags, writeCertificates } from "./certificates.ts";
 import { bound, type FigureDefinition, type Group, latency, type Row, type Scale, throughput } from "./definitions.ts";
@@ -212,8 +213,12 @@ async function define(etcd: Client, prefixes: readonly string[]): Promise<void> 
     request_put: { key: utf8(DEFINITIONS + prefix), value: utf8(JSON.stringify({ prefix, ...limits })) },
   }));
   while (puts.length > 0) await etcd.call(KV.txn, { success: puts.splice(0, DEFINITIONS_PER_TXN) });
-  await until("all namespaces are in effect and counted", async () => {
-    const { namespaces } = await etcd.call(Namespaces.list, {});
-    return namespaces.filter(({ is_counting }) => !is_counting).length === prefixes.length;
-  });
+  await until(
+    async () => {
+      const { namespaces } = await etcd.call(Namespaces.list, {});
+      return namespaces.filter(({ is_counting }) => !is_counting).length === prefixes.length;
+    },
+    "all namespaces are in effect and counted",
+    SETTLING,
+  );
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Client, EtcdError } from "../../src/client/mod.ts";
+import { delay, until } from "../harness/until.ts";
 
 export interface Setup {
   /** The client under test, as its users import it. */
@@ -28,18 +29,6 @@ function equal(what: string, found: unknown, expected: unknown): void {
   if (a !== b) throw new Error(`${what}: ${a?.slice(0, 500)} instead of ${b?.slice(0, 500)}`);
 }
 
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-async function until(what: string, condition: () => boolean): Promise<void> {
-  const untilMs = performance.now() + 30_000;
-  while (!condition()) {
-    if (performance.now() > untilMs) throw new Error(`still waiting until ${what}`);
-    await sleep(1);
-  }
-}
-
 /** The code of the EtcdError with which an action ends. */
 async function refusal({ library }: Setup, action: Promise<unknown>): Promise<string> {
   const error = await action.then(() => undefined, (reason: unknown) => reason);
@@ -51,8 +40,8 @@ async function refusal({ library }: Setup, action: Promise<unknown>): Promise<st
 async function cutAfterProgress({ cut, cuts }: Setup, progress: () => number): Promise<void> {
   for (let i = 0; i < cuts; i++) {
     const before = progress();
-    await until(`something happens after ${i} cuts`, () => progress() > before);
-    await sleep(5 * Math.random());
+    await until(() => progress() > before, `something happens after ${i} cuts`, { timeoutMs: 30_000, pollMs: 1 });
+    await delay(5 * Math.random());
     await cut();
   }
 }
@@ -142,7 +131,7 @@ const losesNoEvent: Check = async (etcd, setup) => {
       const [one, two] = [names[i % 3], names[(i + 1) % 3]];
       await etcd.txn().do((t) => t.put(key(one), String(i)).put(key(two), String(i))).commit();
       written.push(`${key(one)}=${i}`, `${key(two)}=${i}`);
-      await sleep(1);
+      await delay(1);
     }
   };
   await Promise.all([
@@ -220,7 +209,7 @@ const locksOnceForOneLease: Check = async (etcd, { prefix }) => {
   await Promise.all(Array.from({ length: 4 }, async () => {
     const lock = await etcd.lock(`${prefix}shared`, { lease });
     equal("holders", ++holders, 1);
-    await sleep(1);
+    await delay(1);
     holders--;
     await lock.release();
   }));
@@ -298,7 +287,7 @@ const keepsLeases: Check = async (etcd, { messages, prefix }) => {
   const lease = await etcd.lease(4);
   await etcd.put(`${prefix}leased`, "x", { lease });
   for (let leftSeconds = 0; (performance.now() - askedMs) / 1000 + leftSeconds <= lease.ttl;) {
-    await sleep(20);
+    await delay(20);
     leftSeconds = Number((await etcd.call(messages.Lease.timeToLive, { ID: lease.id })).TTL);
     if (leftSeconds < 0) throw new Error("the lease has run out");
   }

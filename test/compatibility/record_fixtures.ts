@@ -10,12 +10,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { freePorts } from "../harness/free_ports.ts";
+import { until } from "../harness/until.ts";
 import { BackgroundProcess } from "../interop/background.ts";
-import { delay, execute, executeOrThrow, Server } from "../interop/process.ts";
+import { execute, executeOrThrow, Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { FIXTURE_ADVERTISED_PORT, FIXTURE_DIRECTORY, revisionOf } from "./fixtures.ts";
-
-const ARCHIVE_TIMEOUT_MS = 60_000;
 
 const { values: flags, positionals: [commit, executable] } = parseArgs({
   options: { "without-archive": { type: "boolean" }, "without-auth": { type: "boolean" } },
@@ -102,12 +101,8 @@ async function recordArchives(server: Server, output: string): Promise<void> {
 
 /** Resolves once the archive can restore the revision. */
 async function waitForRevision(url: string, keyFlags: readonly string[], revision: number): Promise<void> {
-  const deadlineMs = performance.now() + ARCHIVE_TIMEOUT_MS;
   const restore = ["backup", "restore", "--from", url, "--to-revision", String(revision), "--dry-run", ...keyFlags];
-  while ((await execute(executable, restore)).code !== 0) {
-    if (performance.now() > deadlineMs) throw new Error(`${url} does not reach revision ${revision}`);
-    await delay(200);
-  }
+  await until(async () => (await execute(executable, restore)).code === 0, `revision ${revision} in ${url}`);
 }
 
 /** Random writes, compactions, leases and users, and a last put. Returns the state. */

@@ -59,8 +59,8 @@ export class Program implements Running {
     return isServing();
   }
 
-  logs(text: string): Promise<void> {
-    return until(() => this.output.includes(text), `the log holds ${text}`);
+  async logs(text: string): Promise<void> {
+    await until(() => this.output.includes(text), `the log holds ${text}`);
   }
 
   signal(name: NodeJS.Signals): void {

@@ -3,12 +3,14 @@ import { match, strictEqual } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../harness/until.ts";
 import type { Context } from "./context.ts";
 import { memberFlags, Program } from "./forms.ts";
-import { eventually } from "./kubernetes/api_server.ts";
 import { execute, executeOrThrow } from "./process.ts";
 
 const COMMAND_MS_MAX = 300_000;
+/** For an emulator. */
+const SLOW = { timeoutMs: COMMAND_MS_MAX };
 
 /**
  * With TLS, authentication and a backup: writes, reads, is killed, and is restored from a snapshot and from the backup.
@@ -43,9 +45,13 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
   const first = await start("data", `--backup-to=${backup}`, "--backup-interval=1s");
   await ask("user", "add", "ann:password");
   await ask("put", "large", value);
-  await eventually("the backup holds the put", async () => {
-    return /to 2\b/.test((await execute(program, [...words, "backup", "list", `--from=${backup}`], options)).stdout);
-  });
+  await until(
+    async () => {
+      return /to 2\b/.test((await execute(program, [...words, "backup", "list", `--from=${backup}`], options)).stdout);
+    },
+    "the backup holds the put",
+    SLOW,
+  );
   await ask("defrag");
   await ask("snapshot", "save", "snapshot.db");
   match(await ask("status"), /Healthy/);
@@ -82,9 +88,10 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
 
 /** Waits longer than `Program.serves`, for an emulator. */
 async function serves(member: Program): Promise<boolean> {
-  await eventually(
-    "the member serves or exits",
+  await until(
     () => member.end !== undefined || member.output.includes("serving client"),
+    "the member serves or exits",
+    SLOW,
   );
   return await member.serves();
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
 import { S3Objects } from "../../../src/io/stores/mod.ts";
 import { Authority } from "../../harness/certificates.ts";
+import { until } from "../../harness/until.ts";
 import { expectContract } from "../../io/stores/contract.ts";
 import { fromConda } from "../../runner/mod.ts";
 import { BackgroundProcess } from "../background.ts";
@@ -19,7 +20,7 @@ const WRITER = { AWS_ACCESS_KEY_ID: "writer", AWS_SECRET_ACCESS_KEY: "writer-sec
 const READER = { AWS_ACCESS_KEY_ID: "reader", AWS_SECRET_ACCESS_KEY: "reader-secret" };
 /** More than S3 lists per page. */
 const MANY = 1100;
-const WAIT_MS_MAX = 90_000;
+const WAITING = { timeoutMs: 90_000, pollMs: 300 };
 
 type Environment = Record<string, string>;
 
@@ -58,8 +59,9 @@ export const backupSeaweedfs: Case = {
     const environment = { ...WRITER, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` };
     const admin = new AwsClient({ accessKeyId: "writer", secretAccessKey: "writer-secret", service: "s3" });
     await until(
-      "a bucket",
       async () => (await admin.fetch(`${environment.AWS_ENDPOINT_URL}/bucket`, { method: "PUT" })).ok,
+      "a bucket",
+      WAITING,
     );
     await checkStore(environment);
     await checkBackup(context, environment, { ...environment, ...READER });
@@ -137,9 +139,13 @@ async function checkBackup(context: Context, writer: Environment, reader: Enviro
     "--backup-key-file",
     keyFile,
   ]);
-  await until("the first base", async () => (await backup("restore", ["--dry-run"])).code === 0);
+  await until(async () => (await backup("restore", ["--dry-run"])).code === 0, "the first base", WAITING);
   for (let i = 0; i < 12; i++) await ctl(member, ["put", `key${i}`], randomBytes(500_000).toString("hex"));
-  await until("the last write", async () => /revision 13\b/.test((await backup("restore", ["--dry-run"])).stdout));
+  await until(
+    async () => /revision 13\b/.test((await backup("restore", ["--dry-run"])).stdout),
+    "the last write",
+    WAITING,
+  );
   const { stdout: expected } = await ctl(member, ["get", "key", "--prefix"]);
   await member.stop();
 
@@ -154,10 +160,4 @@ async function checkBackup(context: Context, writer: Environment, reader: Enviro
 
 function expectSuccess({ code, stdout, stderr }: Execution): void {
   if (code !== 0) throw new Error(`exit status ${code}\n${stdout}${stderr}`);
-}
-
-async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + WAIT_MS_MAX; !await isDone(); await delay(300)) {
-    if (Date.now() > deadline) throw new Error(`timed out waiting for ${what}`);
-  }
 }

@@ -1,5 +1,6 @@
+import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import { gateway } from "../cluster/gateway.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 
@@ -52,10 +53,14 @@ async function logIn(
   const { token } = await gateway<{ token: string }>(clientUrl, "auth/authenticate", user);
   // A token names the entry before its own, and etcd waits only for that one.
   for (const member of cluster.members.filter(({ kind }) => kind === "etcd")) {
-    await until(`${member} knows the token`, async () => {
-      await gateway(member.clientUrl, "kv/range", { key: btoa(`${user.name}/`) }, token);
-      return true;
-    });
+    await until(
+      async () => {
+        await gateway(member.clientUrl, "kv/range", { key: btoa(`${user.name}/`) }, token);
+        return true;
+      },
+      `${member} knows the token`,
+      SETTLING,
+    );
   }
   return token;
 }
@@ -103,10 +108,14 @@ async function promoteThroughFollower(cluster: Cluster, leader: Member): Promise
   await cluster.caughtUp(learner);
   const ID = await cluster.idOf(learner);
   const through = followers.find(({ kind }) => kind !== leader.kind)!;
-  await until(`${through} has ${learner} promoted by ${leader}`, async () => {
-    await gateway(through.clientUrl, "cluster/member/promote", { ID }, cluster.token);
-    return true;
-  });
+  await until(
+    async () => {
+      await gateway(through.clientUrl, "cluster/member/promote", { ID }, cluster.token);
+      return true;
+    },
+    `${through} has ${learner} promoted by ${leader}`,
+    SETTLING,
+  );
   await cluster.remove(learner);
 }
 

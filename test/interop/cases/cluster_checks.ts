@@ -1,7 +1,8 @@
+import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
@@ -42,7 +43,7 @@ async function check(context: Context, kinds: readonly Kind[]): Promise<string> 
     }
     await cluster.moveLeader(member);
     await delay(context.settings.isLong ? LONG_CALM_MS : CALM_MS);
-    await until(`${member} has compared the hashes of compactions`, () => hashesComparedBy(member) > 0);
+    await until(() => hashesComparedBy(member) > 0, `${member} has compared the hashes of compactions`, SETTLING);
     hashesChecked += hashesComparedBy(member);
   }
   await expectNoAlarm(cluster);

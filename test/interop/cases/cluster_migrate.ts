@@ -1,7 +1,8 @@
+import { until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
 import { delay, executeOrThrow } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
@@ -90,10 +91,14 @@ async function exchange(cluster: Cluster, member: Member, kind: Kind, signal: "S
 
 async function expectClusterVersion(cluster: Cluster, version: string): Promise<void> {
   for (const member of cluster.members) {
-    await until(`${member} is in a cluster of version ${version}`, async () => {
-      const answer = await fetch(`${member.clientUrl}/version`);
-      return (await answer.json() as { etcdcluster: string }).etcdcluster === version;
-    }, () => member.logTail());
+    await until(
+      async () => {
+        const answer = await fetch(`${member.clientUrl}/version`);
+        return (await answer.json() as { etcdcluster: string }).etcdcluster === version;
+      },
+      `${member} is in a cluster of version ${version}`,
+      SETTLING,
+    );
   }
 }
 

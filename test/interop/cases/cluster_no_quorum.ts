@@ -1,5 +1,6 @@
+import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 
 /** Longer than any member lets a request wait, and some that etcd makes wait twice. */
 const TIMEOUT_MS = 30_000;
@@ -45,10 +46,14 @@ async function answersOfLastMember(context: Context, kind: "etcd" | "subject"): 
   const leader = await cluster.leader();
   const last = cluster.members.find((member) => member !== leader)!;
   for (const member of cluster.members) if (member !== last) await member.stop("SIGKILL");
-  await until(`${last} knows that there is no leader`, async () => {
-    const { leader } = await cluster.status(last);
-    return leader === undefined || leader === "0";
-  });
+  await until(
+    async () => {
+      const { leader } = await cluster.status(last);
+      return leader === undefined || leader === "0";
+    },
+    `${last} knows that there is no leader`,
+    SETTLING,
+  );
   return await Promise.all(REQUESTS.map(async ([path, request]) => {
     const answer = await fetch(`${last.clientUrl}/v3/${path}`, {
       method: "POST",

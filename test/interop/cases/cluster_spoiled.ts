@@ -1,8 +1,9 @@
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
 import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import { gateway } from "../cluster/gateway.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
@@ -40,19 +41,23 @@ async function mend(context: Context): Promise<string> {
   await cluster.compare();
   // A member that has never agreed with the others would not repair itself.
   await until(
-    `${victim} has verified its data`,
     () => Promise.resolve(victim.lastLog().includes("verified that")),
-    () => victim.logTail(),
+    `${victim} has verified its data`,
+    SETTLING,
   );
   await victim.stop("SIGTERM");
   await executeOrThrow(programPath("spoil"), [join(victim.dataDirectory, "member", "snap", "db")]);
   await cluster.restart(victim);
   const traffic = await Traffic.start(context, cluster);
   const figures = async () => await (await fetch(`${victim.clientUrl}/metrics`)).text();
-  await until(`${victim} has rebuilt its data`, async () => {
-    const text = await figures();
-    return /^keelson_data_rebuilds_total 1$/m.test(text) && /^keelson_quarantine 0$/m.test(text);
-  }, () => victim.logTail());
+  await until(
+    async () => {
+      const text = await figures();
+      return /^keelson_data_rebuilds_total 1$/m.test(text) && /^keelson_quarantine 0$/m.test(text);
+    },
+    `${victim} has rebuilt its data`,
+    SETTLING,
+  );
   await delay(AFTERWARDS_MS);
   const seen = await traffic.judge();
   await cluster.compare();
@@ -95,12 +100,18 @@ async function findOut(context: Context, leaderKind: Kind, victimKind: Kind): Pr
   // Without the check at its start the victim takes part, until the leader compares what compactions have hashed.
   await cluster.restart(victim);
   await cluster.moveLeader(leader);
-  await until(`the alarm of ${victim} is raised`, async () => {
-    const { alarms } = await cluster.ask<{ alarms?: { memberID: string; alarm: string }[] }>("maintenance/alarm", {});
-    const raised = alarms?.find(({ alarm }) => alarm === "CORRUPT");
-    if (raised !== undefined && raised.memberID !== victimId) throw new Error(`of ${raised.memberID}, not ${victimId}`);
-    return raised !== undefined;
-  }, () => leader.logTail());
+  await until(
+    async () => {
+      const { alarms } = await cluster.ask<{ alarms?: { memberID: string; alarm: string }[] }>("maintenance/alarm", {});
+      const raised = alarms?.find(({ alarm }) => alarm === "CORRUPT");
+      if (raised !== undefined && raised.memberID !== victimId) {
+        throw new Error(`of ${raised.memberID}, not ${victimId}`);
+      }
+      return raised !== undefined;
+    },
+    `the alarm of ${victim} is raised`,
+    SETTLING,
+  );
   await cluster.stop();
   return `${victimKind}, spoiled, is refused at its start with exit code ${code}, and found out by ${leaderKind}`;
 }

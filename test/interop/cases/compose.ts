@@ -1,10 +1,11 @@
 import { match, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { fromConda, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
-import { eventually } from "../kubernetes/api_server.ts";
+import { SLOW } from "../kubernetes/api_server.ts";
 import { executeOrThrow } from "../process.ts";
 
 const COMPOSE = fromConda("docker-compose=5.5.1", "docker-compose");
@@ -65,10 +66,10 @@ export const compose: Case = {
       members.push({ name, keelson, isHealthy: async () => (await keelson(...healthcheck.test.slice(2))).code === 0 });
     }
     strictEqual(members.length, 3);
-    for (const { name, isHealthy } of members) await eventually(`${name} is healthy`, isHealthy);
+    for (const { name, isHealthy } of members) await until(isHealthy, `${name} is healthy`, SLOW);
     strictEqual((await members[0]!.keelson("put", "greeting", "hello")).code, 0);
     strictEqual((await members[2]!.keelson("get", "greeting", "--print-value-only")).output, "hello\n");
     match((await members[1]!.keelson("auth", "status")).output, /Status: true/);
-    await eventually("status reports no problem", async () => (await members[1]!.keelson("status")).code === 0);
+    await until(async () => (await members[1]!.keelson("status")).code === 0, "status reports no problem", SLOW);
   },
 };

@@ -1,11 +1,12 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, executeOrThrow, Server } from "../process.ts";
+import { executeOrThrow, Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 const OPERATIONS = "200";
-const TIMEOUT_MS = 30_000;
+const WAITING = { timeoutMs: 30_000, pollMs: 200 };
 
 export const downgrade: Case = {
   name: "downgrade",
@@ -39,21 +40,21 @@ async function goBackAndForth(context: Context, signal: "SIGTERM" | "SIGKILL"): 
   const newer = await start("subject", context.settings.subject);
   await populate(newer, context.settings.seed);
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", newer.endpoint, "downgrade", "enable", "3.6"]);
-  await until("the server is ready", () => readFileSync(newer.logPath, "utf8").includes("ready to downgrade"));
+  await until(() => readFileSync(newer.logPath, "utf8").includes("ready to downgrade"), "the server is ready", WAITING);
   const left = await record(newer);
   await newer.stop(signal);
 
   const older = await start("etcd", programPath("etcd-3.6"));
   expectEqual("what etcd 3.6 finds", left, await record(older));
   // Once all members are of the older version the downgrade is over.
-  await until("the downgrade is over", async () => (await status(older)).includes(`"downgradeInfo":{}`));
+  await until(async () => (await status(older)).includes(`"downgradeInfo":{}`), "the downgrade is over", WAITING);
   await populate(older, context.settings.seed + 1);
   const leftByOlder = await record(older);
   await older.stop(signal);
 
   const again = await start("subject", context.settings.subject);
   expectEqual("what is found after etcd 3.6", leftByOlder, await record(again));
-  await until("the cluster is of version 3.7 again", async () => (await status(again)).includes(`"3.7.0"`));
+  await until(async () => (await status(again)).includes(`"3.7.0"`), "the cluster is of version 3.7 again", WAITING);
   await again.stop();
 }
 
@@ -70,9 +71,4 @@ async function record(server: Server): Promise<string> {
 
 async function status(server: Server): Promise<string> {
   return await (await fetch(`${server.url}/v3/maintenance/status`, { method: "POST", body: "{}" })).text();
-}
-
-async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = Date.now() + TIMEOUT_MS; Date.now() < endMs; await delay(200)) if (await isSo()) return;
-  throw new Error(`${what}: not after ${TIMEOUT_MS / 1000} s`);
 }

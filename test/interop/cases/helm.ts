@@ -5,6 +5,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { makeChart } from "../../../src/build/release/chart.ts";
+import { until } from "../../harness/until.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
@@ -12,7 +13,7 @@ import { claimPath, type Node, type PodObject, serviceHost } from "../helm/kubel
 import { entryPoint, IMAGE_USER, makeVolume, placeFile } from "../helm/pods.ts";
 import { CHART, CORE, HELM, NAME, NAMESPACE, Release, STATEFUL_SET } from "../helm/release.ts";
 import { Worker } from "../helm/worker.ts";
-import { eventually } from "../kubernetes/api_server.ts";
+import { SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER, CONTROLLER_MANAGER } from "../kubernetes/install.ts";
 import { delay, etcdCommand } from "../process.ts";
 import { ETCD_TOOLS, programPath } from "../tools.ts";
@@ -148,7 +149,7 @@ async function defineWithoutSchema(release: Release, kind: string): Promise<void
     },
   });
   const isServed = async () => JSON.stringify(await release.get(`/apis/${MONITORING}/v1`) ?? {}).includes(plural);
-  await eventually(`${kind} is served`, isServed);
+  await until(isServed, `${kind} is served`, SLOW);
 }
 
 async function expectAlerts(release: Release): Promise<void> {
@@ -393,7 +394,7 @@ async function leaveEtcdVolume({ context, network }: Node, size: number): Promis
     ], { user: BITNAMI_USER });
   }
   const etcdctl = async (command: string) => (await pods[0]!.exec(["/opt/etcdctl", ...command.split(" ")])).code;
-  await eventually("etcd takes a write", async () => await etcdctl("put old value") === 0);
+  await until(async () => await etcdctl("put old value") === 0, "etcd takes a write", SLOW);
   for (const command of ["user add root:bitnami", "user grant-role root root", "auth enable"]) {
     strictEqual(await etcdctl(command), 0, command);
   }

@@ -1,9 +1,10 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { fromConda } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { CONTAINER_NEEDS, startContainerd, VERSION } from "../deploy/images.ts";
-import { eventually, Sandbox } from "../deploy/sandbox.ts";
+import { IN_SANDBOX, Sandbox } from "../deploy/sandbox.ts";
 
 const PODMAN = fromConda("podman=5.8.2", "podman");
 const IMAGE = `docker.io/library/keelson:${VERSION}`;
@@ -94,7 +95,7 @@ export const image: Case = {
         name,
         ...command,
       );
-      await eventually(name, () => run("keelson", "put", "greeting", name, "--endpoints", endpoint));
+      await until(() => run("keelson", "put", "greeting", name, "--endpoints", endpoint), name, IN_SANDBOX);
       const etcdctl = [ENTRY_POINT, "etcdctl", "get", "greeting", "--endpoints", endpoint];
       const printed = await run("ctr", "run", "--rm", "--net-host", image, "client", ...etcdctl);
       if (printed !== `greeting\n${name}\n`) throw new Error(`etcdctl in the image printed ${printed}`);

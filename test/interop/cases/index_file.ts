@@ -1,14 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { type Case, expectEqual } from "../context.ts";
-import { delay, executeOrThrow, Server } from "../process.ts";
+import { executeOrThrow, Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** Together above the size from which a database has an index. */
 const VALUE_COUNT = 70;
 const VALUE_SIZE = 1 << 20;
-const WAIT_MS_MAX = 60_000;
 const USED = "restored rows from the index file";
 const IGNORED = "the index file does not match the database";
 
@@ -38,7 +38,7 @@ export const indexFile: Case = {
 
     await subject.start();
     await change(subject, VALUE_COUNT);
-    await until("no index file is written", () => existsSync(path) && readFileSync(path).includes("keelindx"));
+    await until(() => existsSync(path) && readFileSync(path).includes("keelindx"), "the index file");
     check((statSync(path).mode & 0o777) === 0o600, "other users can read the index file");
     await subject.stop("SIGKILL");
     check((await take(subject)).includes(USED), "the index is not used after a kill");
@@ -86,12 +86,6 @@ async function put(server: Server, key: string, value: Buffer): Promise<void> {
 async function hashOf(server: Server): Promise<string> {
   const { hash, hash_revision } = await post(server, "maintenance/hashkv", {});
   return `${hash} at ${hash_revision}`;
-}
-
-async function until(failure: string, isReached: () => boolean): Promise<void> {
-  for (const endMs = performance.now() + WAIT_MS_MAX; !isReached(); await delay(50)) {
-    check(performance.now() < endMs, failure);
-  }
 }
 
 function check(condition: boolean, failure: string): void {

@@ -1,5 +1,6 @@
+import { until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
-import { Cluster, type MemberInfo, until } from "../cluster/cluster.ts";
+import { Cluster, type MemberInfo, SETTLING } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
@@ -27,11 +28,19 @@ async function grow(context: Context, kind: Kind): Promise<string> {
   await joinInterrupted(cluster, first);
   const second = cluster.place("subject");
   cluster.join(second);
-  await until("the second one waits, or is in", () => /waiting to join|joining the cluster/.test(second.lastLog()));
-  await until("four members have votes", async () => {
-    const list = await cluster.list();
-    return list.length === 4 && list.every(({ name, isLearner }) => name !== undefined && !isLearner);
-  }, () => first.logTail() + second.logTail());
+  await until(
+    () => /waiting to join|joining the cluster/.test(second.lastLog()),
+    "the second one waits, or is in",
+    SETTLING,
+  );
+  await until(
+    async () => {
+      const list = await cluster.list();
+      return list.length === 4 && list.every(({ name, isLearner }) => name !== undefined && !isLearner);
+    },
+    "four members have votes",
+    SETTLING,
+  );
   for (const member of cluster.members) await cluster.ready(member);
   await traffic.follow(cluster);
   const verdict = await traffic.judge();
@@ -50,7 +59,7 @@ async function joinInterrupted(cluster: Cluster, member: Member): Promise<void> 
   ];
   for (const [step, isReached] of steps) {
     cluster.join(member);
-    await until(step, isReached, () => member.logTail());
+    await until(isReached, step, SETTLING);
     await member.stop("SIGKILL");
   }
   cluster.join(member);

@@ -1,11 +1,12 @@
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf } from "../../docs/page.ts";
+import { until } from "../../harness/until.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { API_SERVER, ControlPlane, KUBEADM, KUBECTL, type Node } from "../deploy/control_plane.ts";
 import { CONTAINER_NEEDS, startContainerd, VERSION } from "../deploy/images.ts";
-import { eventually, Sandbox } from "../deploy/sandbox.ts";
+import { IN_SANDBOX, Sandbox } from "../deploy/sandbox.ts";
 import { delay } from "../process.ts";
 import { goProgram } from "../tools.ts";
 
@@ -43,7 +44,11 @@ export const kubeadm: Case = {
       copyFileSync(join(PROJECT_DIRECTORY, "deploy/kubeadm-etcd.yaml"), join(context.directory, "kubeadm-etcd.yaml"));
       const hardened = block("kubeadm-etcd.yaml").replace("control-1", third.name).replace("10.0.0.1", third.address);
       await shell(third, `${hardened}mv etcd.yaml /etc/kubernetes/manifests`);
-      await eventually("a healthy cluster", () => shell(third, "keelson endpoint health --cluster").then(() => true));
+      await until(
+        () => shell(third, "keelson endpoint health --cluster").then(() => true),
+        "a healthy cluster",
+        IN_SANDBOX,
+      );
       await plane.reset(third);
       const left = readdirSync(third.file("/var/lib/etcd"));
       if (left.length > 0) throw new Error(`kubeadm reset left ${left} in the data directory`);
@@ -79,7 +84,7 @@ class Writer {
   /** Resolves once further writes have succeeded. */
   async advance(): Promise<void> {
     const goal = this.#acknowledged.length + 3;
-    await eventually("writes to succeed", () => this.#acknowledged.length >= goal);
+    await until(() => this.#acknowledged.length >= goal, "writes to succeed", IN_SANDBOX);
   }
 
   stop(): Promise<void> {

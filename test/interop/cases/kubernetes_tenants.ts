@@ -1,6 +1,7 @@
 import { deepStrictEqual, equal, match, ok } from "node:assert";
+import { until } from "../../harness/until.ts";
 import type { Case } from "../context.ts";
-import { ApiServer, eventually, type Resource } from "../kubernetes/api_server.ts";
+import { ApiServer, type Resource, SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
 import { delay } from "../process.ts";
 import { startDatastore } from "../tenants/datastore.ts";
@@ -24,7 +25,7 @@ export const kubernetesTenants: Case = {
     const [acme, other] = await Promise.all(["acme", "other"].map(async (schema) => {
       const flags = ["--etcd-prefix", `/${schema}`, "--etcd-compaction-interval", "0"];
       const api = await ApiServer.start(context, url, (await addTenant(schema)).files, flags);
-      await eventually("the default namespace exists", async () => await create(api, "kept", "old") === 201);
+      await until(async () => await create(api, "kept", "old") === 201, "the default namespace exists", SLOW);
       return api;
     })) as [ApiServer, ApiServer];
     const neighbor = await keepBusy(other);
@@ -48,11 +49,12 @@ export const kubernetesTenants: Case = {
     await root.keelson(...rollback, "--yes");
     const expected = contents(before.items!);
     deepStrictEqual(contents((await list(acme)).items!), expected);
-    await eventually(
-      "the API server's watch cache, and a watcher, have the old objects",
+    await until(
       async () =>
         [(await list(acme, "?resourceVersion=0")).items!, [...cache.objects.values()]]
           .every((items) => contents(items).join() === expected.join()),
+      "the API server's watch cache, and a watcher, have the old objects",
+      SLOW,
     );
     await cache.stop();
     equal(await create(acme, "after", "x".repeat(LARGE_SIZE)), 201);
@@ -147,7 +149,7 @@ async function keepBusy(api: ApiServer) {
     async stop(): Promise<number> {
       isStopped = true;
       equal(await failure, undefined);
-      await eventually("the other tenant has watched its writes", () => watcher.values.length >= written.length);
+      await until(() => watcher.values.length >= written.length, "the other tenant has watched its writes", SLOW);
       await watcher.stop();
       deepStrictEqual(watcher.values, written);
       return written.length;

@@ -1,6 +1,7 @@
 import { request } from "node:http";
+import { until } from "../../harness/until.ts";
+import { SETTLING } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { until } from "../cluster/cluster.ts";
 import { delay, etcdCommand, execute, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
@@ -119,9 +120,13 @@ class Story {
     const started = machine.server.start();
     started.catch(() => {});
     await delay(6000);
-    await until("the learner has caught up", async () => {
-      return (await etcdctl(machine.server, ["get", "a", "--consistency=s"])).stdout !== "";
-    });
+    await until(
+      async () => {
+        return (await etcdctl(machine.server, ["get", "a", "--consistency=s"])).stdout !== "";
+      },
+      "the learner has caught up",
+      SETTLING,
+    );
     await this.#do(machine, ["get", "a", "--consistency=s"]);
     await this.#do(machine, ["get", "a"]);
     await this.#do(machine, ["put", "a", "9"]);

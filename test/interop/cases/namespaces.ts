@@ -1,7 +1,8 @@
 import { deepStrictEqual, doesNotMatch, equal, match } from "node:assert";
 import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { until } from "../../harness/until.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
 import type { Case, Context } from "../context.ts";
 import { Commands } from "../tenants/commands.ts";
@@ -48,10 +49,14 @@ export const namespacesKamaji: Case = {
     await root.etcdctl("user", "delete", "early");
     await root.expectRecount("tenants", "after a deletion");
     await root.etcdctl("compaction", String(await revisionOf(root)), "--physical");
-    await until("the deleted tenant is no child any more", async () => {
-      const { children } = await root.namespace("tenants");
-      return children!.map(({ prefix }) => prefix).join() === "/late/,/moved/";
-    });
+    await until(
+      async () => {
+        const { children } = await root.namespace("tenants");
+        return children!.map(({ prefix }) => prefix).join() === "/late/,/moved/";
+      },
+      "the deleted tenant is no child any more",
+      SETTLING,
+    );
   },
 };
 
@@ -80,8 +85,9 @@ export const namespacesRecount: Case = {
     await churn(first, 1);
     await cluster.restart(away);
     await until(
-      "a snapshot was sent",
       () => cluster.members.some((one) => one.log().includes('"sent database snapshot')),
+      "a snapshot was sent",
+      SETTLING,
     );
     await expectEnforced(at(away), "after a snapshot");
 
@@ -129,10 +135,14 @@ export const namespacesEtcd: Case = {
     await cluster.compare();
     await expectEnforced(ours, "beside etcd");
     equal((await ours.namespace("full")).usage.keys, 2);
-    await until("status names etcd's member", async () => {
-      const line = (await ours.keelson("status")).split("\n").find((line) => NOT_ENFORCED.test(line));
-      return line?.includes(swapped.name) === true;
-    });
+    await until(
+      async () => {
+        const line = (await ours.keelson("status")).split("\n").find((line) => NOT_ENFORCED.test(line));
+        return line?.includes(swapped.name) === true;
+      },
+      "status names etcd's member",
+      SETTLING,
+    );
     await theirs.refused("keelson", ["namespace", "list"], /^Error: namespaces are not supported by 127\.0\.0\.1/);
     match(await commandsAt(context, swapped, leader).keelson("namespace", "list"), /acme/);
 

@@ -1,10 +1,11 @@
 import { match, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { BackgroundProcess } from "../background.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
 import type { Case } from "../context.ts";
-import { eventually } from "../kubernetes/api_server.ts";
+import { SLOW } from "../kubernetes/api_server.ts";
 import { executeOrThrow } from "../process.ts";
 
 export const preStop: Case = {
@@ -18,7 +19,7 @@ export const preStop: Case = {
     const startWaiting = async (member: Member): Promise<BackgroundProcess> => {
       const log = join(context.directory, `hook-${context.takePort()}.log`);
       const hook = context.adopt(new BackgroundProcess([program, ...hookOf(member)], log));
-      await eventually("the hook waits", () => hook.logTail().includes(`Waiting for ${first.name}.`));
+      await until(() => hook.logTail().includes(`Waiting for ${first.name}.`), "the hook waits", SLOW);
       strictEqual(hook.logTail().includes("may stop"), false);
       return hook;
     };
@@ -27,7 +28,7 @@ export const preStop: Case = {
     await first.stop("SIGKILL");
     const waiting = await startWaiting(third);
     await cluster.restart(first);
-    await eventually("the hook ends", () => waiting.logTail().includes("may stop: 2 of the 2"));
+    await until(() => waiting.logTail().includes("may stop: 2 of the 2"), "the hook ends", SLOW);
 
     // The first hook has left no lease behind.
     await first.stop("SIGKILL");

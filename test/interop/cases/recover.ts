@@ -1,7 +1,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { type Case, type Context } from "../context.ts";
-import { Cluster, until } from "../cluster/cluster.ts";
+import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import { gateway } from "../cluster/gateway.ts";
 import type { Member } from "../cluster/member.ts";
 import { delay, execute, type Execution } from "../process.ts";
@@ -48,7 +49,7 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
   await delay(BUSY_MS);
   await Promise.all(survivors.map((member) => member.stop("SIGKILL")));
   const before = writer.written.size;
-  await until("the others go on", () => writer.written.size > before + 50);
+  await until(() => writer.written.size > before + 50, "the others go on", SETTLING);
   const promised = [...writer.written];
   const lagMs = await untilStored(context, store, writer.revision);
   await writer.stop();
@@ -65,10 +66,14 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
     member.wipe();
     cluster.join(member);
   }
-  await until(`there are ${size} voters again`, async () => {
-    const list = await cluster.list();
-    return list.length === size && list.every(({ name, isLearner }) => name !== undefined && !isLearner);
-  }, () => cluster.members.map((member) => member.logTail()).join(""));
+  await until(
+    async () => {
+      const list = await cluster.list();
+      return list.length === size && list.every(({ name, isLearner }) => name !== undefined && !isLearner);
+    },
+    `there are ${size} voters again`,
+    SETTLING,
+  );
   for (const member of cluster.members) await cluster.ready(member);
   await cluster.compare();
   await cluster.stop();
@@ -81,7 +86,7 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
 async function recoverEtcd(context: Context): Promise<string> {
   const cluster = await Cluster.start(context, ["etcd", "etcd", "etcd"]);
   const writer = new Writer(cluster);
-  await until("there are writes", () => writer.written.size > 100);
+  await until(() => writer.written.size > 100, "there are writes", SETTLING);
   await cluster.stop();
   await writer.stop();
   const best = await newestOf(context, cluster.members);
@@ -146,10 +151,14 @@ async function untilStored(context: Context, store: string, revision: number): P
   const beganMs = performance.now();
   const [program, ...words] = context.settings.subject.split(/\s+/);
   let listed = "";
-  await until(`the backup has revision ${revision}`, async () => {
-    listed = (await execute(program!, [...words, "backup", "list", "--from", `file://${store}`])).stdout;
-    return [...listed.matchAll(/revision \d+ to (\d+)/g)].some(([, last]) => Number(last) >= revision);
-  }, () => listed);
+  await until(
+    async () => {
+      listed = (await execute(program!, [...words, "backup", "list", "--from", `file://${store}`])).stdout;
+      return [...listed.matchAll(/revision \d+ to (\d+)/g)].some(([, last]) => Number(last) >= revision);
+    },
+    () => `the backup has revision ${revision}\n${listed}`,
+    SETTLING,
+  );
   return performance.now() - beganMs;
 }
 

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import { until } from "../../harness/until.ts";
 import { BackgroundProcess } from "../background.ts";
-import { until } from "../cluster/cluster.ts";
+import { SETTLING } from "../cluster/cluster.ts";
 import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case, Context } from "../context.ts";
 import { execute, executeOrThrow } from "../process.ts";
@@ -17,7 +18,7 @@ export const secret: Case = {
     await cluster.found([m1, m2], "https", [...flags, "--tls-san", "etcd.example"]);
     await cluster.launch(m3, ["https"], [...flags, "--join", `${m1.client},${m2.client}`, "--front-threads=2"]);
     await cluster.ready(m3);
-    await until("m3 is a voter", async () => !(await cluster.asRoot("member", "list")).includes("true"));
+    await until(async () => !(await cluster.asRoot("member", "list")).includes("true"), "m3 is a voter", SETTLING);
 
     await cluster.asRoot("user", "add", "client:word");
     await cluster.asRoot("user", "grant-role", "client", "root");
@@ -60,8 +61,9 @@ async function checkClients(cluster: SecretCluster): Promise<void> {
     expectMatch("the peer port", await curl("--insecure", ...shown, `https://${m1.peer}/members`), /^curl: /);
   }
   await until(
-    "the refusal is logged",
     () => /peer endpoint.*unknown authority.*different secret/.test(cluster.log(m1)),
+    "the refusal is logged",
+    SETTLING,
   );
   expectMatch("status", await cluster.asRoot("status"), /Healthy/);
 }
@@ -70,7 +72,7 @@ async function checkConsole(context: Context, cluster: SecretCluster): Promise<v
   const command = cluster.command("console", "--endpoints", cluster.endpoints, "--secret-file", cluster.secretFile);
   const served = context.adopt(new BackgroundProcess(command, cluster.path("console.log")));
   const link = () => /(http:\S+)\/console\/#link=(\S+)\n/.exec(readFileSync(cluster.path("console.log"), "utf8"));
-  await until("the console prints its link", () => link() !== null);
+  await until(() => link() !== null, "the console prints its link", SETTLING);
   const [, origin, code] = link()!;
   const post = async (path: string, body: object) =>
     (await executeOrThrow("curl", [
@@ -98,8 +100,9 @@ async function rotate(cluster: SecretCluster, first: string): Promise<string> {
     const isLoaded = (log: string, reportCount: number) =>
       log.split("loaded the changed secret file").length > changeCount * reportCount;
     await until(
-      "all have loaded it",
       () => cluster.seats.every((seat, i) => isLoaded(cluster.log(seat), i < 2 ? 2 : 4)),
+      "all have loaded it",
+      SETTLING,
     );
   };
   await change(first, second);

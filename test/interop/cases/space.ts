@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { delay, etcdCommand, execute, type Server } from "../process.ts";
 
@@ -266,7 +267,7 @@ const CLUSTER_TIMEOUT_MS = 20_000;
 
 async function untilCluster(server: Server, version: string): Promise<void> {
   const wanted = `"etcdcluster":"${version}","storage":"${version}"`;
-  for (const endMs = Date.now() + CLUSTER_TIMEOUT_MS; Date.now() < endMs; await delay(200)) {
-    if ((await get(server, "/version")).includes(wanted)) return;
-  }
+  const isSettled = async () => (await get(server, "/version")).includes(wanted);
+  // If it never settles, the comparison of the responses shows how.
+  await until(isSettled, wanted, { timeoutMs: CLUSTER_TIMEOUT_MS, pollMs: 200 }).catch(() => {});
 }

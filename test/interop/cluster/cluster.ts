@@ -1,12 +1,14 @@
 /** A cluster of several programs on loopback, and what an operator does to one. */
+import { until, type Waiting } from "../../harness/until.ts";
 import type { Context } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { gateway } from "./gateway.ts";
 import { type Kind, Member } from "./member.ts";
 
 const WAIT_MS = 30_000;
-const POLL_MS = 50;
+/** For a cluster that is changing: its members may fail requests meanwhile. */
+export const SETTLING: Waiting = { timeoutMs: WAIT_MS, pollMs: 50, retriesErrors: true };
 
 export interface MemberInfo {
   readonly ID: string;
@@ -123,12 +125,16 @@ export class Cluster {
 
   /** Until the member, a learner perhaps, has a leader and has applied all that the leader has. */
   async caughtUp(member: Member): Promise<void> {
-    await until(`${member} has caught up`, async () => {
-      const leader = await this.leader();
-      const { raftAppliedIndex: head } = await this.status(leader);
-      const own = await this.status(member);
-      return own.leader !== undefined && own.leader !== "0" && Number(own.raftAppliedIndex ?? 0) >= Number(head);
-    }, () => member.logTail());
+    await until(
+      async () => {
+        const leader = await this.leader();
+        const { raftAppliedIndex: head } = await this.status(leader);
+        const own = await this.status(member);
+        return own.leader !== undefined && own.leader !== "0" && Number(own.raftAppliedIndex ?? 0) >= Number(head);
+      },
+      `${member} has caught up`,
+      SETTLING,
+    );
   }
 
   /** Ends all processes at once: nothing is asked of the cluster any more. */
@@ -143,14 +149,18 @@ export class Cluster {
   /** The member that a majority takes for the leader, once there is one that says so itself. */
   async leader(): Promise<Member> {
     let leader: Member | undefined;
-    await until("there is a leader", async () => {
-      for (const member of this.members) {
-        if (!member.isRunning) continue;
-        const status = await this.status(member).catch(() => undefined);
-        if (status?.leader !== undefined && status.leader === status.header.member_id) leader = member;
-      }
-      return leader !== undefined;
-    }, () => this.members.map((member) => member.logTail(8)).join(""));
+    await until(
+      async () => {
+        for (const member of this.members) {
+          if (!member.isRunning) continue;
+          const status = await this.status(member).catch(() => undefined);
+          if (status?.leader !== undefined && status.leader === status.header.member_id) leader = member;
+        }
+        return leader !== undefined;
+      },
+      "there is a leader",
+      SETTLING,
+    );
     return leader!;
   }
 
@@ -160,15 +170,19 @@ export class Cluster {
 
   /** Hands leadership over as `etcdctl move-leader` does, and waits until the member leads. */
   async moveLeader(to: Member): Promise<void> {
-    await until(`${to} leads`, async () => {
-      const leader = await this.leader();
-      if (leader === to) return true;
-      const request = { targetID: await this.idOf(to) };
-      await gateway(leader.clientUrl, "maintenance/transfer-leadership", request, this.token).catch(
-        () => undefined, // Another election may be under way.
-      );
-      return false;
-    }, () => to.logTail());
+    await until(
+      async () => {
+        const leader = await this.leader();
+        if (leader === to) return true;
+        const request = { targetID: await this.idOf(to) };
+        await gateway(leader.clientUrl, "maintenance/transfer-leadership", request, this.token).catch(
+          () => undefined, // Another election may be under way.
+        );
+        return false;
+      },
+      `${to} leads`,
+      SETTLING,
+    );
   }
 
   /** The list as one of the running members has it, asked linearizably. */
@@ -179,18 +193,22 @@ export class Cluster {
   /** Asks any running member, and another one if that cannot answer. */
   async ask<Answer>(path: string, request: unknown): Promise<Answer> {
     let answer: Answer | undefined, failure: unknown;
-    await until(path, async () => {
-      for (const member of this.members) {
-        if (!member.isRunning) continue;
-        try {
-          answer = await gateway<Answer>(member.clientUrl, path, request, this.token);
-          return true;
-        } catch (error) {
-          failure = error;
+    await until(
+      async () => {
+        for (const member of this.members) {
+          if (!member.isRunning) continue;
+          try {
+            answer = await gateway<Answer>(member.clientUrl, path, request, this.token);
+            return true;
+          } catch (error) {
+            failure = error;
+          }
         }
-      }
-      return false;
-    }, () => String(failure));
+        return false;
+      },
+      () => `${path}\n${String(failure)}`,
+      SETTLING,
+    );
     return answer!;
   }
 
@@ -242,21 +260,4 @@ export class Cluster {
     );
     return stdout.trim();
   }
-}
-
-/** Polls until it is so; what is shown if it never is comes from `explain`. */
-export async function until(
-  what: string,
-  isSo: () => boolean | Promise<boolean>,
-  explain: () => string = () => "",
-): Promise<void> {
-  let failure = "";
-  for (const endMs = Date.now() + WAIT_MS; Date.now() < endMs; await delay(POLL_MS)) {
-    try {
-      if (await isSo()) return;
-    } catch (error) {
-      failure = error instanceof Error ? error.message : String(error);
-    }
-  }
-  throw new Error(`not after ${WAIT_MS / 1000} s: ${what}\n${failure}\n${explain()}`);
 }

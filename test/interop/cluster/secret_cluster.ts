@@ -1,11 +1,12 @@
 /** Three members whose URLs and TLS flags change from one start to the next, and the programs that an operator runs on them. */
 import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { BackgroundProcess } from "../background.ts";
 import type { Context } from "../context.ts";
 import { execute, executeOrThrow, type Execution } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { until } from "./cluster.ts";
+import { SETTLING } from "./cluster.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface Seat {
@@ -120,8 +121,8 @@ export class SecretCluster {
     }
   }
 
-  ready(seat: Seat): Promise<void> {
-    return until(`${seat.name} serves`, () => this.log(seat).includes("now serving peer/client/metrics"));
+  async ready(seat: Seat): Promise<void> {
+    await until(() => this.log(seat).includes("now serving peer/client/metrics"), `${seat.name} serves`, SETTLING);
   }
 
   /** Of its last start. */

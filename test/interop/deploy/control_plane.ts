@@ -4,10 +4,11 @@
  */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { fromConda } from "../../runner/mod.ts";
 import { delay } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { eventually, type Sandbox } from "./sandbox.ts";
+import { IN_SANDBOX, type Sandbox } from "./sandbox.ts";
 
 const KUBERNETES = "1.34.3";
 const STATIC = { withoutDependencies: true };
@@ -126,7 +127,11 @@ export class Node {
   async passProbes(): Promise<void> {
     const [{ startupProbe, livenessProbe, readinessProbe }] = (await this.readPod("etcd")).spec.containers;
     for (const { httpGet: { path } } of [startupProbe, livenessProbe, readinessProbe]) {
-      await eventually(`${path} on ${this.name}`, () => this.run("curl", "-fsS", `http://127.0.0.1:2381${path}`));
+      await until(
+        () => this.run("curl", "-fsS", `http://127.0.0.1:2381${path}`),
+        `${path} on ${this.name}`,
+        IN_SANDBOX,
+      );
     }
   }
 
@@ -192,7 +197,7 @@ export class ControlPlane {
     for (const phase of ["certs all", "kubeconfig all", "etcd local", "control-plane all"]) await init(phase);
     await first.passProbes();
     await first.startApiServer();
-    await eventually("the API server", () => plane.kubectl("get", "--raw", "/readyz"));
+    await until(() => plane.kubectl("get", "--raw", "/readyz"), "the API server", IN_SANDBOX);
     await plane.#register(first);
     for (const phase of ["upload-config all", "bootstrap-token --skip-token-print"]) await init(phase);
     for (const node of others) await plane.join(node);
@@ -234,7 +239,11 @@ export class ControlPlane {
     await node.withKubelet("rm", `${MANIFESTS}/etcd.yaml`);
     // As a kubelet does. A pod cannot be changed, and the next join lists the members in a random order.
     const removal = ["delete", "pod", `etcd-${node.name}`, "--namespace=kube-system", "--force", "--ignore-not-found"];
-    await eventually(`the removal of ${node.name}'s mirror pod`, () => this.kubectl(...removal).then(() => true));
+    await until(
+      () => this.kubectl(...removal).then(() => true),
+      `the removal of ${node.name}'s mirror pod`,
+      IN_SANDBOX,
+    );
   }
 
   /** The objects that a kubelet creates, by which kubeadm finds a node's address and its member. */
@@ -249,7 +258,11 @@ export class ControlPlane {
       items.push(pod);
     }
     writeFileSync(node.file("objects.json"), JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-    await eventually(`the objects of ${node.name}`, () => this.kubectl("apply", "-f", node.file("objects.json")));
+    await until(
+      () => this.kubectl("apply", "-f", node.file("objects.json")),
+      `the objects of ${node.name}`,
+      IN_SANDBOX,
+    );
   }
 }
 

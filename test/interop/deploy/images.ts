@@ -2,6 +2,7 @@
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { imagePackages, makeImages } from "../../../src/build/release/image.ts";
+import { until } from "../../harness/until.ts";
 import { installOnce } from "../../runner/cache.ts";
 import {
   builtExecutable,
@@ -14,7 +15,7 @@ import {
   ROOT_USER,
   runSetup,
 } from "../../runner/mod.ts";
-import { eventually, type Sandbox } from "./sandbox.ts";
+import { IN_SANDBOX, type Sandbox } from "./sandbox.ts";
 
 export const VERSION = "1.2.3";
 const PACKAGES = join(CACHE_ROOT, "programs", "image-packages");
@@ -65,6 +66,6 @@ export async function startContainerd(sandbox: Sandbox): Promise<string> {
     'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n',
   );
   sandbox.launch("containerd", "env", path, "containerd", "--config", config);
-  await eventually("containerd", () => sandbox.run("env", path, "ctr", "version"));
+  await until(() => sandbox.run("env", path, "ctr", "version"), "containerd", IN_SANDBOX);
   return path;
 }

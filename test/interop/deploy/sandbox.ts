@@ -1,10 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { until, type Waiting } from "../../harness/until.ts";
 import { BackgroundProcess } from "../background.ts";
 import type { Context } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../process.ts";
 
 const WAIT_MS_MAX = 180_000;
+/** For commands in a sandbox, which fail until the programs that they call have started. */
+export const IN_SANDBOX: Waiting = { timeoutMs: WAIT_MS_MAX, pollMs: 250, retriesErrors: true };
 
 /**
  * Network, mount and PID namespaces for programs that need root. No packet can leave, /run and /var/lib are empty, and
@@ -33,7 +36,7 @@ export class Sandbox {
     context.adopt(new BackgroundProcess(command, log));
     return new Sandbox(
       context,
-      await eventually("the sandbox", () => /pid (\d+)\./.exec(readFileSync(log, "utf8"))?.[1]),
+      await until(() => /pid (\d+)\./.exec(readFileSync(log, "utf8"))?.[1], "the sandbox", IN_SANDBOX),
     );
   }
 
@@ -51,21 +54,4 @@ export class Sandbox {
     return () =>
       this.run("sh", "-c", 'pid=$(cat "$0"); kill $pid && tail -s 0.1 --pid $pid -f /dev/null', `${path}.pid`);
   }
-}
-
-/** The first result of `attempt` that is neither an error, false nor undefined. */
-export async function eventually<T>(
-  what: string,
-  attempt: () => T | Promise<T>,
-): Promise<Exclude<T, false | undefined>> {
-  let failure = "";
-  for (const deadline = Date.now() + WAIT_MS_MAX; Date.now() < deadline; await delay(250)) {
-    try {
-      const result = await attempt();
-      if (result !== undefined && result !== false) return result as Exclude<T, false | undefined>;
-    } catch (error) {
-      failure = `: ${(error as Error).message}`;
-    }
-  }
-  throw new Error(`timed out waiting for ${what}${failure}`);
 }

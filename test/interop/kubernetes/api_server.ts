@@ -1,13 +1,14 @@
 /** An API server of Kubernetes, and what its clients do: call, and follow what changes. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { until, type Waiting } from "../../harness/until.ts";
 import type { InstalledProgram } from "../../runner/mod.ts";
 import { BackgroundProcess } from "../background.ts";
 import type { Context, Running } from "../context.ts";
-import { delay } from "../process.ts";
 import { API_SERVER } from "./install.ts";
 
-const TIMEOUT_MS = 300_000;
+/** For a large program on a busy machine. */
+export const SLOW: Waiting = { timeoutMs: 300_000 };
 
 /** An object of the API, a list of them, or a refusal. */
 export interface Resource {
@@ -86,11 +87,15 @@ export class ApiServer implements Running {
     const server = context.adopt(new ApiServer(port, files, process));
     await process.listensAt(port);
     let report = "";
-    await eventually(() => `the API server is ready: ${report}`, async () => {
-      const answer = await server.#fetch("/readyz?verbose");
-      report = await answer.text();
-      return answer.ok;
-    });
+    await until(
+      async () => {
+        const answer = await server.#fetch("/readyz?verbose");
+        report = await answer.text();
+        return answer.ok;
+      },
+      () => `the API server is ready: ${report}`,
+      SLOW,
+    );
     return server;
   }
 
@@ -134,16 +139,5 @@ export class ApiServer implements Running {
 
   #fetch(path: string, init: RequestInit = {}): Promise<Response> {
     return fetch(this.url + path, { ...init, tls: this.#tls });
-  }
-}
-
-/** Asks again and again, for as long as there is time. */
-export async function eventually(
-  what: string | (() => string),
-  isSo: () => Promise<boolean> | boolean,
-): Promise<void> {
-  for (const endMs = performance.now() + TIMEOUT_MS; !await isSo(); await delay(20)) {
-    if (performance.now() < endMs) continue;
-    throw new Error(`not within ${TIMEOUT_MS / 1000} seconds: ${typeof what === "string" ? what : what()}`);
   }
 }

@@ -1,6 +1,7 @@
 /** Clients that work while the storage is compacted and killed, and what they must not be told. */
+import { until } from "../../harness/until.ts";
 import { delay, type Server } from "../process.ts";
-import { type ApiServer, eventually, type Resource } from "./api_server.ts";
+import { type ApiServer, type Resource, SLOW } from "./api_server.ts";
 import { define, widget, widgetsPath } from "./story.ts";
 
 const GROUP = "load";
@@ -37,7 +38,7 @@ export async function underLoad(storage: Server, servers: readonly ApiServer[]):
     await orFailure(work);
     const { body } = await servers[1]!.call("GET", PATH);
     const final = body.items!.map((item) => `${item.metadata!.name}=${countOf(item)}`).join();
-    for (const informer of informers) await orFailure(eventually("informers know all", () => informer.text === final));
+    for (const informer of informers) await orFailure(until(() => informer.text === final, "informers know all", SLOW));
     const sum = (count: (client: Writer) => number) => writers.reduce((total, writer) => total + count(writer), 0);
     const total = body.items!.reduce((count, item) => count + countOf(item), 0);
     const [written, uncertain] = [sum(({ written }) => written), sum(({ uncertain }) => uncertain)];
@@ -55,11 +56,15 @@ export async function underLoad(storage: Server, servers: readonly ApiServer[]):
 
 async function compactions(storage: Server): Promise<void> {
   const seen = new Set<string>();
-  await eventually("the API server has the storage compacted", async () => {
-    const page = await (await fetch(`${storage.url}/metrics`)).text();
-    seen.add(/^etcd_debugging_mvcc_compact_revision (.*)$/m.exec(page)![1]!);
-    return seen.size > COMPACTIONS;
-  });
+  await until(
+    async () => {
+      const page = await (await fetch(`${storage.url}/metrics`)).text();
+      seen.add(/^etcd_debugging_mvcc_compact_revision (.*)$/m.exec(page)![1]!);
+      return seen.size > COMPACTIONS;
+    },
+    "the API server has the storage compacted",
+    SLOW,
+  );
 }
 
 function countOf({ spec }: Resource): number {

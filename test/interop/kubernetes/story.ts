@@ -1,5 +1,6 @@
 /** What one client asks of an API server in a row, and the answers without what differs each time. */
-import { type Answer, type ApiServer, eventually, type Resource } from "./api_server.ts";
+import { until } from "../../harness/until.ts";
+import { type Answer, type ApiServer, type Resource, SLOW } from "./api_server.ts";
 
 const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const COUNT = 25;
@@ -34,9 +35,10 @@ export async function define(api: ApiServer, group: string): Promise<void> {
     },
   });
   if (code !== 201) throw new Error(`the definition of widgets: ${JSON.stringify(body)}`);
-  await eventually(
-    `widgets of ${group} are served`,
+  await until(
     async () => (await api.call("GET", widgetsPath(group))).code === 200,
+    `widgets of ${group} are served`,
+    SLOW,
   );
 }
 
@@ -139,7 +141,11 @@ export async function beginToRead(api: ApiServer, group: string): Promise<() => 
   const version = metadata!.resourceVersion!;
   return async () => {
     // The storage has been away meanwhile.
-    await eventually("the API server reads again", async () => (await api.call("GET", `${path}?limit=1`)).code === 200);
+    await until(
+      async () => (await api.call("GET", `${path}?limit=1`)).code === 200,
+      "the API server reads again",
+      SLOW,
+    );
     const expired = await api.call("GET", `${path}?limit=3&continue=${metadata!.continue}`);
     const rest = await api.call("GET", `${path}?continue=${expired.body.metadata?.continue}`);
     const exact = await api.call("GET", `${path}?resourceVersionMatch=Exact&resourceVersion=${version}`);

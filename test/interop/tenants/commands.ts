@@ -1,6 +1,7 @@
 /** The command lines of Keelson and etcdctl against one endpoint, and usage as they report it. */
 import { deepStrictEqual, ok } from "node:assert";
-import { until } from "../cluster/cluster.ts";
+import { until } from "../../harness/until.ts";
+import { SETTLING } from "../cluster/cluster.ts";
 import type { Context } from "../context.ts";
 import { execute, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
@@ -63,10 +64,14 @@ export class Commands {
   /** The first report after the member has finished counting. */
   async namespace(name: string): Promise<NamespaceReport> {
     let report!: NamespaceReport;
-    await until(`namespace ${name} is counted`, async () => {
-      report = JSON.parse(await this.keelson("namespace", "get", name, "-w", "json"));
-      return !report.isCounting;
-    });
+    await until(
+      async () => {
+        report = JSON.parse(await this.keelson("namespace", "get", name, "-w", "json"));
+        return !report.isCounting;
+      },
+      `namespace ${name} is counted`,
+      SETTLING,
+    );
     return report;
   }
 

@@ -110,8 +110,8 @@ async function overwrite(client: Client, ledger: Map<string, string>, from: numb
   }
 }
 
-function untilFull(client: Client, isFull: boolean): Promise<void> {
-  return until(async () => {
+async function untilFull(client: Client, isFull: boolean): Promise<void> {
+  await until(async () => {
     const { errors } = await client.call(Maintenance.method.status, {});
     return errors.some((error) => error.includes("puts are refused")) === isFull;
   }, `Status says that the disk is ${isFull ? "" : "not "}full`);

@@ -4,15 +4,16 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { bytes, Client, prefixEnd } from "../client.ts";
 import { type Case, check } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, probe, statusOf, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import {
   compareHashes,
-  eventually,
   load,
   PREFIX,
+  retry,
   seconds,
   SteadyWriter,
   STEP_MS_MAX,
@@ -55,9 +56,8 @@ export const clusterCatchUp: Case = {
     const logged = leader.logLines().slice(lineCount).join("\n");
     check(!logged.includes("sending database snapshot"), "the leader sent a snapshot");
     check(logged.includes("sending entries from the WAL"), "the writes did not outrun the log in the leader's memory");
-    await eventually("purging the retained segments", STEP_MS_MAX, () => {
-      check(!segmentsOf(leader).includes(retained[0]!), `${retained[0]} is still there`);
-      return Promise.resolve();
+    await until(() => !segmentsOf(leader).includes(retained[0]!), `${retained[0]} is purged`, {
+      timeoutMs: STEP_MS_MAX,
     });
     const written = writer.stop();
     await compareHashes(cluster.members);
@@ -73,7 +73,7 @@ function setting(name: string, usual: number, least: number): number {
 
 /** The first member is the guest, if there is one. */
 function leaderOtherThanFirst(cluster: Cluster): Promise<Server> {
-  return eventually("moving the leader", STEP_MS_MAX, async () => {
+  return retry("moving the leader", STEP_MS_MAX, async () => {
     const number = await cluster.untilLeader();
     if (number !== 0) return cluster.members[number]!;
     const targetID = (await statusOf(cluster.members[1]!))?.header?.memberId;
@@ -87,7 +87,7 @@ async function untilCurrent(member: Server, writer: SteadyWriter, keyCount: numb
   const expected = writer.revision;
   const range = { key: bytes(PREFIX), rangeEnd: prefixEnd(PREFIX), countOnly: true };
   const read = () => probe(member, (client) => client.call(KV.method.range, range));
-  const { count, header } = await eventually("a linearizable read on the follower", STEP_MS_MAX, read);
+  const { count, header } = await retry("a linearizable read on the follower", STEP_MS_MAX, read);
   check(count === BigInt(keyCount), `the follower has ${count} of ${keyCount} keys`);
   check(header!.revision >= expected, `the follower read at ${header!.revision} after ${expected} was acknowledged`);
 }

@@ -1,4 +1,5 @@
 /** SIGTERM to the leader, under load and with open watches: another one leads soon, and the process is gone soon. */
+import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client, encode, pathOf } from "../client.ts";
 import { Connection } from "../connection.ts";
 import { type Case, check, type Context } from "../context.ts";
@@ -83,13 +84,14 @@ async function handOver(
 }
 
 async function untilLeads(client: Client): Promise<void> {
-  const deadlineMs = performance.now() + CALL_MS_MAX;
-  while (performance.now() < deadlineMs) {
-    const { leader, header } = await client.call(Maintenance.method.status, {});
-    if (leader === header!.memberId) return;
-    await delay(POLL_MS);
-  }
-  throw new Error(`it does not lead after ${CALL_MS_MAX} ms`);
+  await until(
+    async () => {
+      const { leader, header } = await client.call(Maintenance.method.status, {});
+      return leader === header!.memberId;
+    },
+    "the member leads",
+    { timeoutMs: CALL_MS_MAX, pollMs: POLL_MS },
+  );
 }
 
 /** Writers at every member, each with keys of its own, whose numbers grow. */

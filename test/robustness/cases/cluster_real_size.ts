@@ -10,9 +10,9 @@ import { Cluster, CLUSTER_SIZE, probe } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import {
   compareHashes,
-  eventually,
   load,
   PREFIX,
+  retry,
   seconds,
   SteadyWriter,
   STEP_MS_MAX,
@@ -92,7 +92,7 @@ async function comeBack(who: string, member: Server, leader: Server, writer: Ste
   const acknowledgedCount = writer.acknowledgedCount;
   member.spawn();
   const tookMs = await timed(async () => {
-    const read = await eventually(
+    const read = await retry(
       `a linearizable read on ${who}`,
       AWAITED_MS_MAX,
       async () => {
@@ -129,11 +129,11 @@ async function replaceMember(leader: Server, peerUrl: string): Promise<void> {
   const client = await Client.open(leader.port);
   const find = async () =>
     (await client.call(memberList, { linearizable: true })).members.find(({ peerURLs }) => peerURLs.includes(peerUrl));
-  await eventually("removing the member", STEP_MS_MAX, async () => {
+  await retry("removing the member", STEP_MS_MAX, async () => {
     const member = await find();
     if (member !== undefined) await client.call(memberRemove, { ID: member.ID });
   });
-  await eventually("adding a member", STEP_MS_MAX, async () => {
+  await retry("adding a member", STEP_MS_MAX, async () => {
     if (await find() === undefined) await client.call(memberAdd, { peerURLs: [peerUrl] });
   });
   client.close();

@@ -3,11 +3,12 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client, pathOf } from "../client.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 
 const MIB = 2 ** 20;
@@ -19,6 +20,7 @@ const RESERVE_SIZE = 45 * MIB;
 const DATA_SIZE = 80 * MIB;
 const FLAGS = ["--value-cache-bytes=8MiB", "--quota-backend-bytes=8000000000"];
 const WAIT_MS_MAX = 240_000;
+const WAITING = { timeoutMs: WAIT_MS_MAX, pollMs: 100 };
 
 export const rewriteSpace: Case = {
   name: "rewrite_space",
@@ -39,7 +41,7 @@ export const rewriteSpace: Case = {
     await disk.fillUp(DATA_SIZE + RESERVE_SIZE);
     await client.call(Maintenance.method.defragment, {});
     // The replaced file is freed in the background.
-    await until("the old file to be freed", () => !hasDeletedFile(server));
+    await until(() => !hasDeletedFile(server), "the old file to be freed", WAITING);
     await disk.makeRoom();
 
     await disk.fillUp(DATA_SIZE);
@@ -119,7 +121,7 @@ export const snapshotSpace: Case = {
     context.onEnd(() => client.close());
     await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);
     follower.spawn();
-    await until("refusals", () => linesOf(follower, "no space left on device").length >= 4);
+    await until(() => linesOf(follower, "no space left on device").length >= 4, "refusals", WAITING);
     check(follower.isRunning, `the follower has ended: ${follower.lastLogLine()}`);
     await checkNoLeftovers(disk, follower);
 
@@ -129,7 +131,7 @@ export const snapshotSpace: Case = {
     const wireSize = await wireSizeOf(leader) - before;
     check(wireSize > 0 && wireSize < DATA_SIZE / 3, `${wireSize} bytes on the wire for ${DATA_SIZE}`);
     await write(context, client, DATA_SIZE, 40 * MIB);
-    await until("a checkpoint", () => linesOf(follower, "saved snapshot to disk").length > 0);
+    await until(() => linesOf(follower, "saved snapshot to disk").length > 0, "a checkpoint", WAITING);
     check(linesOf(follower, '"rewritten":true').length === 0, "the received database was rewritten");
     await follower.stop("SIGKILL");
     await follower.start();
@@ -168,10 +170,4 @@ async function wireSizeOf(server: Server): Promise<number> {
 async function checkNoLeftovers(disk: SmallDisk, { dataDirectory }: Server): Promise<void> {
   const found = await disk.run(["find", join(dataDirectory, "member", "snap"), "-name", "tmp*db", "-size", "+0"]);
   check(found === "", `a partial file is left: ${found}`);
-}
-
-async function until(what: string, isSo: () => boolean): Promise<void> {
-  for (const endMs = performance.now() + WAIT_MS_MAX; !isSo(); await delay(100)) {
-    check(performance.now() < endMs, `waited in vain for ${what}`);
-  }
 }

@@ -4,6 +4,7 @@
  * the files are gone once they are.
  */
 import { readdirSync, readlinkSync } from "node:fs";
+import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client, pathOf } from "../client.ts";
 import { type ClientStream, Connection } from "../connection.ts";
 import { type Case, check, megabytes } from "../context.ts";
@@ -191,11 +192,7 @@ class SlowReader {
 }
 
 async function untilReleased(server: Server, msMax: number): Promise<void> {
-  const beganMs = performance.now();
-  while (deletedDatabases(server) > 0) {
-    check(performance.now() - beganMs < msMax, `${deletedDatabases(server)} files are held for nobody`);
-    await delay(20);
-  }
+  await until(() => deletedDatabases(server) === 0, "deleted database files are closed", { timeoutMs: msMax });
 }
 
 /** Database files without a name that the process still holds. */

@@ -5,9 +5,10 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { until } from "../../harness/until.ts";
 import { bytes, Client } from "../client.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 
 const MIB = 1 << 20;
 const DATA_SIZE = Number(process.env.KEELSON_MEGABYTES ?? 1024) * MIB;
@@ -117,11 +118,9 @@ async function fill(server: Server, from: number, to: number): Promise<number> {
 }
 
 async function untilBackedUp(context: Context, url: string, revision: number): Promise<void> {
-  for (const endMs = performance.now() + BACKUP_MS_MAX; performance.now() < endMs; await delay(2000)) {
-    const listed = await new Measured(context, ["backup", "list", "--from", url]).succeeds().catch(() => "");
-    if (listed.includes(` to ${revision} `)) return;
-  }
-  throw new Error(`the backup does not reach revision ${revision}`);
+  const list = () => new Measured(context, ["backup", "list", "--from", url]).succeeds();
+  const waiting = { timeoutMs: BACKUP_MS_MAX, pollMs: 2000, retriesErrors: true };
+  await until(async () => (await list()).includes(` to ${revision} `), `revision ${revision} in the backup`, waiting);
 }
 
 /** A command whose anonymous memory is sampled while it runs. */

@@ -1,8 +1,9 @@
 /** Objects of Kubernetes' size, written at a steady 4 MB/s, and the waits that a cluster of that size needs. */
 import { randomBytes } from "node:crypto";
+import { until } from "../../harness/until.ts";
 import { bytes, Client } from "../client.ts";
 import { check } from "../context.ts";
-import { delay, type Server, within } from "../server.ts";
+import { type Server, within } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
@@ -32,7 +33,7 @@ export async function load(server: Server, keyCount: number): Promise<void> {
         request: { case: "requestPut" as const, value: { key: keyOf(next++), value } },
       }));
       // A busy machine may cost an election. Writing the same values again changes nothing that is checked.
-      await eventually("a transaction of the initial load", STEP_MS_MAX, () => client.call(KV.method.txn, { success }));
+      await retry("a transaction of the initial load", STEP_MS_MAX, () => client.call(KV.method.txn, { success }));
     }
     client.close();
   };
@@ -42,10 +43,10 @@ export async function load(server: Server, keyCount: number): Promise<void> {
 export async function compareHashes(members: readonly Server[]): Promise<void> {
   const clients = await Promise.all(members.map(({ port }) => Client.open(port)));
   const read = () => clients[0]!.call(KV.method.range, { key: keyOf(0) });
-  const { revision } = (await eventually("the last read", STEP_MS_MAX, read)).header!;
+  const { revision } = (await retry("the last read", STEP_MS_MAX, read)).header!;
   const hashes = await Promise.all(clients.map(async (client) => {
     const hashKv = () => client.call(Maintenance.method.hashKV, { revision });
-    return (await eventually("HashKV", STEP_MS_MAX, hashKv)).hash;
+    return (await retry("HashKV", STEP_MS_MAX, hashKv)).hash;
   }));
   for (const client of clients) client.close();
   check(new Set(hashes).size === 1, `the members' hashes at revision ${revision} differ: ${hashes.join(", ")}`);
@@ -93,18 +94,11 @@ export class SteadyWriter {
   }
 }
 
-/** Repeats a request until it succeeds. Throws with its last error after `limitMs`. */
-export async function eventually<T>(what: string, limitMs: number, request: () => Promise<T>): Promise<T> {
-  const endMs = performance.now() + limitMs;
-  for (;;) {
-    try {
-      return await within(endMs - performance.now(), request());
-    } catch (error) {
-      const isOver = performance.now() + POLL_MS >= endMs;
-      check(!isOver, `${what} did not succeed within ${seconds(limitMs)}: ${(error as Error).message}`);
-    }
-    await delay(POLL_MS);
-  }
+/** Repeats a request until it succeeds. Throws after `timeoutMs`, even if an attempt is still pending. */
+export async function retry<T>(what: string, timeoutMs: number, request: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + timeoutMs;
+  const attempt = async () => ({ result: await within(endMs - performance.now(), request()) });
+  return (await until(attempt, what, { timeoutMs, pollMs: POLL_MS, retriesErrors: true })).result;
 }
 
 export async function timed(work: () => Promise<void>): Promise<number> {

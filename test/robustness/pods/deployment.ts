@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { connect, type TlsOptions } from "../../../src/client/grpc/mod.ts";
 import { Cluster, KV, Maintenance, type Member } from "../../../src/client/messages/mod.ts";
 import { type Client, EtcdError } from "../../../src/client/mod.ts";
+import { until } from "../../harness/until.ts";
 import { bytes, prefixEnd } from "../client.ts";
 import { check, type Context } from "../context.ts";
-import { delay, type End } from "../server.ts";
+import type { End } from "../server.ts";
 import { Tool } from "../tool.ts";
 import type { CommandResult, Mount, Pod } from "./pod.ts";
 import { PodNetwork } from "./pod_network.ts";
@@ -227,14 +228,15 @@ export class Deployment {
   }
 
   /** Polls until `look` returns something. Throws if that takes too long, or if a member ends by itself. */
-  async until<T>(what: string, look: () => T | undefined | false | Promise<T | undefined | false>): Promise<T> {
-    for (const deadlineMs = performance.now() + AWAITED_MS_MAX;; await delay(POLL_MS)) {
+  until<T>(what: string, look: () => T | undefined | false | Promise<T | undefined | false>): Promise<T> {
+    const lookOrFail = async () => {
       const found = await look();
       if (found !== undefined && found !== false) return found;
       const ended = [...this.#pods.values()].find(({ isRunning }) => !isRunning);
       check(ended === undefined, `${ended?.name} has ended while waiting for ${what}\n${this.#logTails()}`);
-      check(performance.now() < deadlineMs, `timed out waiting for ${what}\n${this.#logTails()}`);
-    }
+      return false;
+    };
+    return until<T>(lookOrFail, () => `${what}\n${this.#logTails()}`, { timeoutMs: AWAITED_MS_MAX, pollMs: POLL_MS });
   }
 
   /** Waits until the member's present pod has logged a match. */
