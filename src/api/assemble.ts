@@ -3,7 +3,7 @@ import type { Clock } from "../io/clock.ts";
 import type { Crypto } from "../io/crypto.ts";
 import type { Logger } from "../io/log.ts";
 import { CallMetrics, type Method, type Tracer } from "../transport/rpc/call/mod.ts";
-import { ANYBODY, type Member } from "../member/mod.ts";
+import { ANONYMOUS, type Member } from "../member/mod.ts";
 import {
   withAccessChecks,
   withAudit,
@@ -49,7 +49,7 @@ export interface ServiceOptions {
   /** Where changes and refusals are written down. Default: nowhere. */
   readonly audit?: AuditLog;
   /** Counters for the metrics. Default: private ones. */
-  readonly figures?: ApiMetrics;
+  readonly metrics?: ApiMetrics;
   /** What is served at /console/. Default: nothing. */
   readonly console?: () => ConsoleSetting;
   /** Listed by the overview. Default: none. */
@@ -61,26 +61,26 @@ export interface ServiceOptions {
 /** Every method that this member serves. */
 export function services(member: Member, options: ServiceOptions): Method[] {
   const { clock, log, warningUnaryMs: warningMs, tracer, audit, measuresCalls = false } = options;
-  const figures = options.figures ?? new ApiMetrics();
+  const metrics = options.metrics ?? new ApiMetrics();
   const slowCalls = new SlowCalls(member.facade, clock);
-  const limited = withClientLimits(serviceMethods(member, { ...options, figures, slowCalls }), clock);
+  const limited = withClientLimits(serviceMethods(member, { ...options, metrics, slowCalls }), clock);
   const audited = audit === undefined ? limited : withAudit(limited, { log: audit, clock });
-  const checked = withMetadataChecks(audited, member, figures);
+  const checked = withMetadataChecks(audited, member, metrics);
   return withSlowCallWarning(checked, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })
-    .map((method) => ({ ...method, figures: new CallMetrics(measuresCalls ? clock : undefined) }));
+    .map((method) => ({ ...method, metrics: new CallMetrics(measuresCalls ? clock : undefined) }));
 }
 
 /** The same with who may call them, before the checks that all calls go through. */
 export function serviceMethods(
   member: Member,
-  options: ServiceOptions & { readonly figures: ApiMetrics; readonly slowCalls: SlowCalls },
+  options: ServiceOptions & { readonly metrics: ApiMetrics; readonly slowCalls: SlowCalls },
 ): ServiceMethod[] {
   const { facade } = member;
-  const { figures } = options;
+  const { metrics } = options;
   const methods = withAccessChecks([
     ...kvService(facade, options),
     ...watchService(facade, options),
-    ...leaseService(facade, figures),
+    ...leaseService(facade, metrics),
     ...clusterService(member),
     ...maintenanceService(member, options),
     ...authService(facade),
@@ -106,17 +106,17 @@ function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock): Servi
 /** For a server without a member of its own: `methods`, which find out themselves who asks, and what is built on them. */
 export function withBuiltOnServices(methods: readonly Method[], clock: Clock): Method[] {
   const asked = methods.map((method): ServiceMethod => ({ ...method, access: "open" }));
-  return [...methods, ...servicesBuiltOn(asked, clock).map(forAnybody)];
+  return [...methods, ...servicesBuiltOn(asked, clock).map(asAnonymous)];
 }
 
-function forAnybody(method: ServiceMethod): Method {
+function asAnonymous(method: ServiceMethod): Method {
   const { kind, path } = method;
   switch (kind) {
     case "unary":
-      return { kind, path, handle: (call, request) => method.handle(call, request, ANYBODY) };
+      return { kind, path, handle: (call, request) => method.handle(call, request, ANONYMOUS) };
     case "server_streaming":
-      return { kind, path, handle: (call, request) => method.handle(call, request, ANYBODY) };
+      return { kind, path, handle: (call, request) => method.handle(call, request, ANONYMOUS) };
     default:
-      return { kind, path, handle: (call) => method.handle(call, ANYBODY) };
+      return { kind, path, handle: (call) => method.handle(call, ANONYMOUS) };
   }
 }

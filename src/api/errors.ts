@@ -82,7 +82,7 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   // Two that no client's request comes to.
   invalid_request: new RpcError(Code.INVALID_ARGUMENT, "keelson: this request is in the WAL, but it is invalid"),
   password_not_hashed: new RpcError(Code.INVALID_ARGUMENT, "keelson: this password is in the WAL in plain text"),
-  answer_too_large: RESPONSE_DROPPED,
+  response_too_large: RESPONSE_DROPPED,
   root_user_not_exist: etcdError(Code.FAILED_PRECONDITION, "root user does not exist"),
   root_role_not_exist: etcdError(Code.FAILED_PRECONDITION, "root user does not have root role"),
   user_exists: etcdError(Code.FAILED_PRECONDITION, "user name already exists"),
@@ -213,7 +213,7 @@ const FROM_READ: Record<ReadError, RpcError> = {
   ...FROM_APPLY,
   ...FROM_MEMBER,
   // It changed nothing, so it may be tried again.
-  answer_too_large: RESULT_TOO_LARGE,
+  response_too_large: RESULT_TOO_LARGE,
 };
 
 export function fromRead(error: ReadError): RpcError {

@@ -12,24 +12,24 @@ const scratch = new WireWriter(4096);
 
 /**
  * Responds with a response header followed by the rest of the response. A revision of 0 is replaced by the store's current
- * one, as etcd does. `answer` holds what `body` needs, if that is more than bytes, and ends with the response.
+ * one, as etcd does. `reservation` holds what `body` needs, if that is more than bytes, and ends with the response.
  */
 export function replyWithHeader(
   call: UnaryCall,
   facade: StateFacade,
   revision: number,
   body: readonly BodyPart[],
-  answer?: Reservation,
+  reservation?: Reservation,
 ): void {
-  if (!isReady(body)) return replyAfterReads(call, facade, revision, body, answer);
+  if (!isReady(body)) return replyAfterReads(call, facade, revision, body, reservation);
   scratch.reset();
   facade.writeHeader(scratch, revision);
   // A copy would leave its reservation behind, and the next response could take the same space.
-  const mustHold = answer !== undefined && call.budget.isTight === true && sizeOf(body) > UNCOUNTED_SIZE_MAX;
-  if (mustHold || !isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], answer);
+  const mustHold = reservation !== undefined && call.budget.isTight === true && sizeOf(body) > UNCOUNTED_SIZE_MAX;
+  if (mustHold || !isSmall(body)) return replyWithParts(call, [scratch.finish(), ...body], reservation);
   for (const part of body) scratch.raw(part as Uint8Array);
   call.reply(scratch.view());
-  answer?.end();
+  reservation?.end();
 }
 
 /** Responds with a range of few records, which are copied only once on their way to the transport. */
@@ -57,12 +57,12 @@ function replyAfterReads(
   facade: StateFacade,
   revision: number,
   body: readonly BodyPart[],
-  answer: Reservation | undefined,
+  reservation: Reservation | undefined,
 ): void {
-  const held = answer ?? owedReservation(call);
+  const held = reservation ?? owedReservation(call);
   const copies = body.filter((part) => part instanceof DeferredCopy);
   for (const copy of copies) held.keep(copy);
-  if (answer === undefined && !held.tryHold(sizeOf(copies))) {
+  if (reservation === undefined && !held.tryHold(sizeOf(copies))) {
     held.end();
     return fail(call, RESPONSE_DROPPED);
   }
@@ -81,8 +81,8 @@ function isSmall(body: readonly Part[]): boolean {
   return true;
 }
 
-function replyWithParts(call: UnaryCall, parts: readonly Part[], answer: Reservation | undefined): void {
-  if (answer !== undefined) return call.replyBody(new Parts(parts, answer));
+function replyWithParts(call: UnaryCall, parts: readonly Part[], responseBudget: Reservation | undefined): void {
+  if (responseBudget !== undefined) return call.replyBody(new Parts(parts, responseBudget));
   const reservation = owedReservation(call);
   const message = new Parts(parts, reservation);
   if (reservation.tryHold(message.size)) call.replyBody(message);

@@ -3,7 +3,7 @@
 import { timeText } from "../base/text/time_text.ts";
 import { successorOf } from "../cluster/membership/mod.ts";
 import { BackupError } from "./error.ts";
-import type { History, Span } from "./history.ts";
+import type { ArchivedHistory, Span } from "./history.ts";
 import { ancestryOf } from "./summary.ts";
 import { exactTimeText, type Target } from "./target.ts";
 
@@ -13,13 +13,13 @@ const OVERLAP_MS = 3000;
 const LIVE_MS = 120_000;
 
 export interface Choice {
-  readonly history: History;
+  readonly history: ArchivedHistory;
   /** For a time: the span that contains it. */
   readonly span?: Span;
 }
 
 /** `histories` as `readHistories` orders them. Throws BackupError. */
-export function chooseHistory(histories: readonly History[], target: Target): Choice {
+export function chooseHistory(histories: readonly ArchivedHistory[], target: Target): Choice {
   const ordered = inSuccession(histories);
   if (!ordered.some(({ end }) => end !== undefined)) {
     throw new BackupError(["the backup has no complete base", ...ordered.flatMap(({ damage }) => damage)].join("\n"));
@@ -29,7 +29,7 @@ export function chooseHistory(histories: readonly History[], target: Target): Ch
 }
 
 /** Orders clusters by time. Clusters that followed each other, as after a restore, need no `--cluster`; concurrent ones do. */
-function inSuccession(histories: readonly History[]): History[] {
+function inSuccession(histories: readonly ArchivedHistory[]): ArchivedHistory[] {
   const clusters = [...Map.groupBy(histories, ({ timeline }) => timeline.name.cluster)]
     .map(([cluster, own]) => ({ cluster, own, ...lifetime(own) }))
     .sort((a, b) => a.fromMs - b.fromMs);
@@ -40,7 +40,7 @@ function inSuccession(histories: readonly History[]): History[] {
   throw new BackupError(`the backup holds several clusters\nIt has ${names}: select one with --cluster.`);
 }
 
-function lifetime(histories: readonly History[]): { fromMs: number; toMs: number } {
+function lifetime(histories: readonly ArchivedHistory[]): { fromMs: number; toMs: number } {
   const spans = histories.flatMap(({ spans }) => spans);
   return {
     fromMs: spans.reduce((ms, { from }) => Math.min(ms, from[2]), Infinity),
@@ -49,7 +49,7 @@ function lifetime(histories: readonly History[]): { fromMs: number; toMs: number
 }
 
 /** The history that began last. Throws BackupError if that is unreadable, or if another one may be as new. */
-export function newestHistory(histories: readonly History[]): History {
+export function newestHistory(histories: readonly ArchivedHistory[]): ArchivedHistory {
   const newest = histories.at(-1)!;
   const { end, spans, damage, timeline } = newest;
   if (end === undefined) {
@@ -73,7 +73,7 @@ export function newestHistory(histories: readonly History[]): History {
  * For a restore without an operator: the timeline that was written last, unless one that has replaced it ended about then.
  * Undefined if there is none.
  */
-export function latestHistory(histories: readonly History[]): History | undefined {
+export function latestHistory(histories: readonly ArchivedHistory[]): ArchivedHistory | undefined {
   const byCluster = Map.groupBy(histories, ({ timeline }) => timeline.name.cluster);
   const candidates = Array.from(byCluster.values(), (own) => {
     const last = own.at(-1)!;
@@ -87,7 +87,7 @@ export function latestHistory(histories: readonly History[]): History | undefine
   return (recent.find((one) => !isReplaced(one)) ?? recent.at(0))?.last;
 }
 
-function byTime(histories: readonly History[], ms: number): Choice {
+function byTime(histories: readonly ArchivedHistory[], ms: number): Choice {
   const all = histories.flatMap((history) => history.spans.map((span) => ({ history, span })))
     .filter(({ span }) => span.isTimed);
   const covering = all.filter(({ span }) => span.from[2] <= ms && ms <= span.to[2]);
@@ -133,7 +133,7 @@ function byTime(histories: readonly History[], ms: number): Choice {
   );
 }
 
-function byRevision(histories: readonly History[], revision: number): History {
+function byRevision(histories: readonly ArchivedHistory[], revision: number): ArchivedHistory {
   const readable = histories.filter(({ end }) => end !== undefined);
   const begun = readable.filter(({ bases }) => bases[0].revision <= revision);
   const containing = begun.filter(({ end }) => revision <= end!.revision);
@@ -146,13 +146,17 @@ function byRevision(histories: readonly History[], revision: number): History {
 }
 
 /** Whether `next` took over at this very revision, or ran next to an archiver of format 1 during a rolling upgrade. */
-function isContinuedBy({ timeline, end }: History, next: History | undefined, revision: number): boolean {
+function isContinuedBy(
+  { timeline, end }: ArchivedHistory,
+  next: ArchivedHistory | undefined,
+  revision: number,
+): boolean {
   if (next === undefined || next.timeline.isFormat1) return false;
   const [base] = next.bases;
   return (end!.revision === revision && base.revision === revision) || (timeline.isFormat1 && end!.ms > base.ms);
 }
 
-function selectOne(problem: string, histories: readonly History[]): BackupError {
+function selectOne(problem: string, histories: readonly ArchivedHistory[]): BackupError {
   const lines = histories.flatMap(({ id, bases, end }) =>
     end === undefined ? [] : [
       `  --timeline ${id}   revision ${bases[0].revision} of ${timeText(bases[0].ms)} to ` +

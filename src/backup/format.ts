@@ -14,11 +14,11 @@ import * as v from "valibot";
 import { concatBytes, hex, utf8, utf8Text } from "../base/bytes.ts";
 import type { Compression } from "../io/compression.ts";
 import type { Crypto } from "../io/crypto.ts";
-import { type History, isHistory } from "../cluster/membership/mod.ts";
+import { type ClusterHistory, isHistory } from "../cluster/membership/mod.ts";
 import type { Entry } from "../cluster/raft/mod.ts";
 import { decodeEntries, encodeEntries, WalError } from "../storage/wal/mod.ts";
 import { DamagedObjectError } from "./error.ts";
-import { NO_LINK, type Position, positionAfter } from "./link.ts";
+import { type ChainPosition, NO_LINK, positionAfter } from "./link.ts";
 import { chunkName, heartbeatName, indexText, parseChunkName } from "./names.ts";
 
 export const FORMAT = 2;
@@ -88,7 +88,7 @@ const OriginSchema = v.object({
   /** The cluster that this one was restored from or replaced; empty if there is none. */
   previousCluster: v.string(),
   /** The identity and the ancestors of its history. Missing for etcd, and in archives of earlier releases. */
-  history: v.optional(v.custom<History>(isHistory)),
+  history: v.optional(v.custom<ClusterHistory>(isHistory)),
 });
 export type Origin = Readonly<v.InferOutput<typeof OriginSchema>>;
 
@@ -135,15 +135,15 @@ export interface EncodedObject {
 }
 
 export interface NewChunk extends Pick<ChunkHead, "notes" | "breaks" | "current"> {
-  readonly previous: Position;
+  readonly previous: ChainPosition;
   readonly entries: readonly Entry[];
 }
 
-export function startOf(head: ChunkHead): Position {
+export function startOf(head: ChunkHead): ChainPosition {
   return { index: head.first - 1, term: head.previousTerm, link: head.previousLink };
 }
 
-export function endOf(head: ChunkHead): Position {
+export function endOf(head: ChunkHead): ChainPosition {
   return { index: head.last, term: head.lastTerm, link: head.lastLink };
 }
 

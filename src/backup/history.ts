@@ -4,7 +4,7 @@ import type { Archive } from "./archive.ts";
 import { unlessDamaged } from "./error.ts";
 import { type Break, type ChunkHead, endOf, type Manifest, type Note } from "./format.ts";
 import { separateHistories } from "./format1.ts";
-import type { Position } from "./link.ts";
+import type { ChainPosition } from "./link.ts";
 import type { ChunkName, HeartbeatName } from "./names.ts";
 import type { HistoryObjects, Timeline } from "./timeline.ts";
 import { pathFrom } from "./walk.ts";
@@ -25,13 +25,13 @@ export interface Span {
 }
 
 /** The newest entry of a history that can be read. */
-export interface End extends Position {
+export interface End extends ChainPosition {
   readonly revision: number;
   /** The last time at which the cluster is known to have been there. */
   readonly ms: number;
 }
 
-export interface History extends HistoryObjects {
+export interface ArchivedHistory extends HistoryObjects {
   /** Oldest first. Empty if no base can be read. */
   readonly spans: readonly Span[];
   readonly end: End | undefined;
@@ -42,21 +42,21 @@ export interface History extends HistoryObjects {
 }
 
 /** The histories of one cluster or of all, in the order in which they began within each cluster. */
-export async function readHistories(archive: Archive, cluster?: string): Promise<History[]> {
-  const found: History[] = [];
+export async function readHistories(archive: Archive, cluster?: string): Promise<ArchivedHistory[]> {
+  const found: ArchivedHistory[] = [];
   for (const timeline of await archive.timelines(cluster)) found.push(...await readTimeline(timeline));
   return found;
 }
 
 /** Empty for a timeline whose first base was never completed. */
-export async function readTimeline(timeline: Timeline): Promise<History[]> {
+export async function readTimeline(timeline: Timeline): Promise<ArchivedHistory[]> {
   const damage = new Set<string>();
   const onDamage = (error: Error) => void damage.add(error.message);
   const bases = await timeline.bases(onDamage);
   const { chunks, heartbeats } = await timeline.log();
   if (bases.length + chunks.length + damage.size === 0) return [];
   const whole: HistoryObjects = { timeline, id: timeline.name.id, bases, chunks, isMixed: false };
-  const found: History[] = [];
+  const found: ArchivedHistory[] = [];
   for (const objects of timeline.isFormat1 ? await separateHistories(whole) : [whole]) {
     const described = await describe(objects, heartbeats, onDamage);
     const lastIndex = objects.chunks.reduce(
@@ -72,7 +72,7 @@ async function describe(
   { timeline, bases, chunks: listed }: HistoryObjects,
   heartbeats: readonly HeartbeatName[],
   onDamage: (error: Error) => void,
-): Promise<Pick<History, "spans" | "end">> {
+): Promise<Pick<ArchivedHistory, "spans" | "end">> {
   const breaks: Break[] = [];
   const unreadable = new Set<ChunkName>();
   const readHead = async (chunk: ChunkName) => {

@@ -18,14 +18,14 @@ export const NO_LINK = "";
 /** Hexadecimal digits of a link (frozen). */
 const LINK_DIGITS = 32;
 
-export interface Position {
+export interface ChainPosition {
   readonly index: number;
   readonly term: number;
   readonly link: string;
 }
 
 /** The position after `entries`, which follow `from` without a gap. */
-export function positionAfter(crypto: Crypto, from: Position, entries: readonly Entry[]): Position {
+export function positionAfter(crypto: Crypto, from: ChainPosition, entries: readonly Entry[]): ChainPosition {
   const last = entries.at(-1);
   if (last === undefined) return from;
   const start = entries.findLastIndex(isRequest);
@@ -38,7 +38,7 @@ export function positionAfter(crypto: Crypto, from: Position, entries: readonly 
 }
 
 /** Compares two positions with the same index. */
-export function compareHistories(a: Position, b: Position): "same" | "different" | "unknown" {
+export function compareHistories(a: ChainPosition, b: ChainPosition): "same" | "different" | "unknown" {
   if (a.term !== b.term) return "different";
   if (a.link === NO_LINK || b.link === NO_LINK) return "unknown";
   return a.link === b.link ? "same" : "different";

@@ -5,20 +5,20 @@ import type { Disk } from "../io/disk.ts";
 import type { Entry } from "../cluster/raft/mod.ts";
 import { LogFollower, type WalMetadata, type WalPosition } from "../storage/wal/mod.ts";
 import { CHUNK_SIZE } from "./format.ts";
-import { NO_LINK, type Position, positionAfter } from "./link.ts";
+import { type ChainPosition, NO_LINK, positionAfter } from "./link.ts";
 
 /** Reading begins this many entries early, to find the request that a link is computed from. */
 export const LOOKBACK_ENTRIES = 100;
 
 /** "gone": the WAL no longer has the entry. "ahead": it does not show the entry as committed yet. */
-export type Sought = Position | "gone" | "ahead";
+export type Sought = ChainPosition | "gone" | "ahead";
 
 /** All methods reject with WalError, LogGoneError and DiskError. */
 export class LogCursor {
   readonly #crypto: Crypto;
   readonly #follower: LogFollower;
   /** The last entry that was passed; undefined before the first, and after a gap. */
-  #position: Position | undefined;
+  #position: ChainPosition | undefined;
   /** Committed entries that were read but not passed. */
   #pending: readonly Entry[] = [];
 

@@ -25,7 +25,7 @@ export type { LoadParts } from "./database_file.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
 export { latestHistory } from "./choice.ts";
-export { type End, type History, readHistories, type Span } from "./history.ts";
+export { type ArchivedHistory, type End, readHistories, type Span } from "./history.ts";
 export { caveatOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./archiver/source.ts";
 export { ancestryOf, summarizeTimelines, type TimelineSummary } from "./summary.ts";

@@ -12,7 +12,7 @@ import { loadBase, type LoadParts } from "./database_file.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest, Note } from "./format.ts";
 import { RevisionCheck } from "./format1.ts";
-import type { History, Span } from "./history.ts";
+import type { ArchivedHistory, Span } from "./history.ts";
 import { TIME_PRECISION_MS } from "./archiver/notes.ts";
 import type { Target } from "./target.ts";
 import { walkLog } from "./walk.ts";
@@ -24,7 +24,7 @@ export type Goal =
   | { readonly kind: "index"; readonly index: number };
 
 export interface Replayed {
-  readonly history: History;
+  readonly history: ArchivedHistory;
   /** The caller closes it. */
   readonly state: OfflineState;
   readonly base: Manifest;
@@ -45,7 +45,7 @@ export type OnProgress = (index: number) => void;
 
 /** The state of a cluster at a moment. Rejects with BackupError if the histories cannot vouch for it. */
 export async function stateAt(
-  histories: readonly History[],
+  histories: readonly ArchivedHistory[],
   target: Target,
   parts: LoadParts,
   onProgress?: OnProgress,
@@ -64,7 +64,7 @@ export async function stateAt(
 
 /** Replays from the newest readable base before the goal, as far as the log allows. Rejects with BackupError. */
 export async function replay(
-  history: History,
+  history: ArchivedHistory,
   goal: Goal,
   parts: LoadParts,
   onProgress?: OnProgress,
@@ -92,7 +92,7 @@ export async function replay(
 
 /** Applies the log to the state of `base`, up to the goal or the end of the readable log. */
 export async function advance(
-  history: History,
+  history: ArchivedHistory,
   base: Manifest,
   state: OfflineState,
   goal: Goal,
@@ -150,7 +150,7 @@ function isBefore(base: Manifest, goal: Goal): boolean {
 }
 
 /** Throws BackupError if the log ended before the goal. */
-function requireGoal(replayed: Replayed, goal: Goal, histories: readonly History[]): void {
+function requireGoal(replayed: Replayed, goal: Goal, histories: readonly ArchivedHistory[]): void {
   const { history, state, ms, isReached, damage } = replayed;
   const isBroken = history.lastIndex > state.index;
   if (isReached || (goal.kind === "newest" && !isBroken)) return;

@@ -1,6 +1,6 @@
 /** The identity and the end of each timeline, at the cost of a few requests each. A member checks its own data against them. */
 
-import type { History as Ancestry } from "../cluster/membership/mod.ts";
+import type { ClusterHistory as Ancestry } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
 import { unlessDamaged } from "./error.ts";
 import type { Manifest } from "./format.ts";

@@ -14,8 +14,8 @@ import type { WalPosition } from "../storage/wal/mod.ts";
 import { newestHistory } from "./choice.ts";
 import type { LoadParts } from "./database_file.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
-import type { End, History } from "./history.ts";
-import { compareHistories, NO_LINK, type Position } from "./link.ts";
+import type { ArchivedHistory, End } from "./history.ts";
+import { type ChainPosition, compareHistories, NO_LINK } from "./link.ts";
 import { LogCursor } from "./log_cursor.ts";
 import { replay, stateAt } from "./replay.ts";
 import { positionIn, walkLog } from "./walk.ts";
@@ -31,7 +31,7 @@ export interface StoppedLog {
 
 /** The archive of the survivor's cluster, and the evidence for comparing the two. */
 export interface Archived {
-  readonly histories: readonly History[];
+  readonly histories: readonly ArchivedHistory[];
   /** The survivor's WAL. */
   readonly walDirectory: string;
   /** When the survivor applied one of its last revisions; undefined if that is not known. */
@@ -90,12 +90,12 @@ export async function completeLog(
 
 /** The survivor's committed entry `index`; undefined if its WAL no longer has it. */
 async function ownPosition(
-  { timeline }: History,
+  { timeline }: ArchivedHistory,
   { walDirectory }: Archived,
   index: number,
   state: OfflineState,
   { disk }: LoadParts,
-): Promise<Position | undefined> {
+): Promise<ChainPosition | undefined> {
   const cursor = await LogCursor.open({ disk, crypto: timeline.parts.crypto }, [walDirectory], index);
   try {
     const found = await cursor.seek(index, { index: state.index, term: state.term });
@@ -107,7 +107,7 @@ async function ownPosition(
 }
 
 /** The archive has nothing to add. It is still refused if it is another history: the survivor may be the stale one. */
-function requireSameEnd(history: History, own: Position | undefined, state: OfflineState): void {
+function requireSameEnd(history: ArchivedHistory, own: ChainPosition | undefined, state: OfflineState): void {
   const end = history.end!;
   if (own !== undefined && compareHistories(own, end) === "different") throw contradiction(history, end.index);
   // Format 1 has no links, and may have noted the revision a moment late.
@@ -115,7 +115,12 @@ function requireSameEnd(history: History, own: Position | undefined, state: Offl
 }
 
 /** False if the timeline does not contain the survivor's last committed entry. Throws BackupError if it has another. */
-async function isProvenAt(history: History, own: Position, state: OfflineState, parts: LoadParts): Promise<boolean> {
+async function isProvenAt(
+  history: ArchivedHistory,
+  own: ChainPosition,
+  state: OfflineState,
+  parts: LoadParts,
+): Promise<boolean> {
   const { timeline, chunks, bases } = history;
   const name = chunks.find(({ first, last }) => first - 1 <= own.index && own.index <= last);
   const chunk = name && await unlessDamaged(timeline.readChunk(name));
@@ -137,7 +142,7 @@ async function isProvenAt(history: History, own: Position, state: OfflineState, 
 }
 
 /** The archive's state will replace the survivor's. No entry connects them, so everything else must say that it is later. */
-function requirePlausible(history: History, { histories, appliedMs }: Archived, state: OfflineState): void {
+function requirePlausible(history: ArchivedHistory, { histories, appliedMs }: Archived, state: OfflineState): void {
   const next = history.bases.find(({ index }) => index > state.index) ?? history.end!;
   if (next.term < state.term || next.revision < state.revision) throw contradiction(history, state.index);
   const isRestoredSince = (ms: number) =>
@@ -154,14 +159,14 @@ function requirePlausible(history: History, { histories, appliedMs }: Archived, 
 const ALTERNATIVES =
   "Omit --archive to keep the member's own data, or restore the backup with `keelson backup restore`.";
 
-function contradiction({ id }: History, index: number): BackupError {
+function contradiction({ id }: ArchivedHistory, index: number): BackupError {
   return new BackupError(
     `timeline ${id} of the backup contradicts what this member has committed at entry ${index}: it is another history ` +
       `of the same cluster ID, from before or after a restore\n${ALTERNATIVES}`,
   );
 }
 
-async function newestState(history: History, parts: LoadParts): Promise<OfflineState> {
+async function newestState(history: ArchivedHistory, parts: LoadParts): Promise<OfflineState> {
   try {
     return (await stateAt([history], { kind: "newest" }, parts)).state;
   } catch (error) {

@@ -9,7 +9,7 @@ import type { OfflineState, StateDigest } from "../member/mod.ts";
 import { digestOf, loadBase, type LoadParts } from "./database_file.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest } from "./format.ts";
-import type { History } from "./history.ts";
+import type { ArchivedHistory } from "./history.ts";
 import { advance, type OnProgress } from "./replay.ts";
 
 export interface Finding {
@@ -21,7 +21,7 @@ type Report = (kind: Finding["kind"], text: string) => void;
 
 /** Reports findings as it goes. Needs only read access. Returns whether there was no problem. */
 export async function verifyHistory(
-  history: History,
+  history: ArchivedHistory,
   parts: LoadParts,
   onFinding: (finding: Finding) => void,
   onProgress?: OnProgress,
@@ -71,7 +71,12 @@ function agrees(base: Manifest, digest: StateDigest, replayed: StateDigest, repo
 }
 
 /** Returns false if the store does not accept the record. */
-async function record({ timeline }: History, base: Manifest, digest: StateDigest, report: Report): Promise<boolean> {
+async function record(
+  { timeline }: ArchivedHistory,
+  base: Manifest,
+  digest: StateDigest,
+  report: Report,
+): Promise<boolean> {
   try {
     await timeline.storeVerified(base.index, { ...digest });
     return true;
@@ -84,7 +89,7 @@ async function record({ timeline }: History, base: Manifest, digest: StateDigest
 
 /** Returns false if there is no next base, or if the log does not lead there. */
 async function replayToNext(
-  history: History,
+  history: ArchivedHistory,
   base: Manifest,
   state: OfflineState,
   next: Manifest | undefined,

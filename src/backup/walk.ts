@@ -3,7 +3,7 @@
 import type { Entry } from "../cluster/raft/mod.ts";
 import { DamagedObjectError, isDamage } from "./error.ts";
 import { type Chunk, endOf, type Note, startOf } from "./format.ts";
-import { compareHistories, type Position, positionAfter } from "./link.ts";
+import { type ChainPosition, compareHistories, positionAfter } from "./link.ts";
 import type { ChunkName } from "./names.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -12,7 +12,7 @@ const READS_AHEAD = 6;
 
 /** Entries that follow a position without a gap. */
 export interface Stretch {
-  readonly previous: Position;
+  readonly previous: ChainPosition;
   readonly entries: readonly Entry[];
   readonly notes: readonly Note[];
 }
@@ -24,7 +24,7 @@ export interface Stretch {
 export async function* walkLog(
   timeline: Timeline,
   chunks: readonly ChunkName[],
-  from: Position,
+  from: ChainPosition,
   onDamage: (error: Error) => void,
 ): AsyncGenerator<Stretch> {
   const reads = new Map<ChunkName, Promise<Chunk>>();
@@ -63,7 +63,7 @@ export async function* walkLog(
 }
 
 /** The position of entry `index`, which is in the chunk or right before it. */
-export function positionIn(timeline: Timeline, { head, entries }: Chunk, index: number): Position {
+export function positionIn(timeline: Timeline, { head, entries }: Chunk, index: number): ChainPosition {
   return positionAfter(timeline.parts.crypto, startOf(head), entries.slice(0, index - head.first + 1));
 }
 

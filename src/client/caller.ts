@@ -59,12 +59,12 @@ export class Caller {
     if (!method.isRepeatable && !this.#endpoints.isTrusted) {
       await this.call({ ...Auth.status, isRepeatable: true }, {}, options);
     }
-    const answer = await this.#attempt(
+    const response = await this.#attempt(
       method,
       options,
       (transport, headers) => callUnary(transport, method.path, bytes, headers, options.signal, method.isRepeatable),
     );
-    return decode(method, answer);
+    return decode(method, response);
   }
 
   /** The responses of a call that has many. Once the first has come it is not made again. */
@@ -150,9 +150,9 @@ function randomKey(): string {
   return hex(crypto.getRandomValues(new Uint8Array(16)));
 }
 
-function decode<Response>(method: Method<unknown, Response>, answer: Uint8Array): Response {
+function decode<Response>(method: Method<unknown, Response>, response: Uint8Array): Response {
   try {
-    return method.response.decode(answer);
+    return method.response.decode(response);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     throw new EtcdError("INTERNAL", `the server sent a malformed response: ${error.message}`, { cause: error });

@@ -13,7 +13,7 @@ export class Endpoints {
   /** Index of the endpoint that the next call asks. */
   #current = 0;
   /** The endpoint that has responded last. */
-  #answered: Transport | undefined;
+  #lastResponder: Transport | undefined;
   /** The search for an endpoint that accepts a connection, which concurrent calls share. */
   #reaching: Promise<void> | undefined;
   readonly #closing = new AbortController();
@@ -36,7 +36,7 @@ export class Endpoints {
   /** Whether a call that must not be made twice may go to the present endpoint without a look whether it is there. */
   get isTrusted(): boolean {
     const { transport } = this;
-    return this.#transports.length === 1 || transport.tellsUnsent || transport === this.#answered;
+    return this.#transports.length === 1 || transport.tellsUnsent || transport === this.#lastResponder;
   }
 
   /** Whether no server has been reached since `sinceMs` for longer than the client waits, or there is no point in waiting. */
@@ -92,7 +92,7 @@ export class Endpoints {
       const { transport } = this;
       try {
         const result = await call(transport);
-        this.#answered = transport;
+        this.#lastResponder = transport;
         return result;
       } catch (error) {
         if (this.closed.aborted) throw abortError(this.closed);

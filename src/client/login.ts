@@ -88,12 +88,12 @@ export class Login {
     const { path, request, response } = Auth.authenticate;
     const bytes = request.encode({ name: this.#options.user, password: this.#options.password });
     try {
-      const answer = await this.#endpoints.attempt(
+      const reply = await this.#endpoints.attempt(
         (transport) => callUnary(transport, path, bytes, [], undefined),
         () => false,
         undefined,
       );
-      this.#use(response.decode(answer).token);
+      this.#use(response.decode(reply).token);
     } catch (error) {
       // Without authentication no token is needed.
       if (!(error instanceof EtcdError) || error.code !== "etcdserver: authentication is not enabled") throw error;

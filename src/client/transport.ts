@@ -68,19 +68,19 @@ export function callUnary(
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(abortError(signal));
-    let answer: Uint8Array | undefined;
+    let response: Uint8Array | undefined;
     const onAbort = () => {
       call.cancel();
       reject(abortError(signal!));
     };
     const call = transport.open(path, headers, {
       isRepeatable,
-      onMessage: (message) => void (answer = message),
+      onMessage: (message) => void (response = message),
       onEnd(error) {
         signal?.removeEventListener("abort", onAbort);
         if (error !== undefined) reject(error);
-        else if (answer === undefined) reject(new EtcdError("INTERNAL", "the server sent no response"));
-        else resolve(answer);
+        else if (response === undefined) reject(new EtcdError("INTERNAL", "the server sent no response"));
+        else resolve(response);
       },
     });
     signal?.addEventListener("abort", onAbort);

@@ -76,8 +76,8 @@ function keyLoader({ issuer, keys, caFile }: ProviderSettings, log: Logger): () 
     explained("jwks", () => readKeySet(readFile()));
     return () => Promise.resolve().then(readFile);
   }
-  const authorities = explained("ca-file", () => caBundleIn(caFile, log));
-  return () => keys === "" ? discoverKeys(issuer, authorities()) : getDocument(keys, authorities());
+  const caBundle = explained("ca-file", () => caBundleIn(caFile, log));
+  return () => keys === "" ? discoverKeys(issuer, caBundle()) : getDocument(keys, caBundle());
 }
 
 /** As PEM; of this machine where no file is given. */

@@ -33,13 +33,15 @@ export async function begin(): Promise<void> {
 
 /** Rejects with an EtcdError. */
 export async function logIn(name: string, password: string): Promise<void> {
-  const answer = await fetch(`${API}/session`, {
+  const response = await fetch(`${API}/session`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ name, password }),
   });
-  if (!answer.ok) {
-    const { message = `HTTP status ${answer.status}` } = await answer.json().catch(() => ({})) as { message?: string };
+  if (!response.ok) {
+    const { message = `HTTP status ${response.status}` } = await response.json().catch(() => ({})) as {
+      message?: string;
+    };
     throw new EtcdError("UNAUTHENTICATED", message);
   }
   await learnWho();

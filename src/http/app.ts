@@ -61,7 +61,7 @@ type Environment = { Bindings: RequestInfo };
 
 export function createHttpApp(options: HttpAppOptions): HttpApp {
   const access = new AccessControl(options);
-  const door = createConnectHandler({ ...options, services: options.descriptors });
+  const connect = createConnectHandler({ ...options, services: options.descriptors });
   const gateway = options.hasGateway ? createGateway({ ...options, services: options.descriptors }) : undefined;
   const { central, log } = options;
   const console = options.console && new ConsoleHandler({ ...options, ...options.console, access });
@@ -102,7 +102,7 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
       else if (clean !== dirty) context.res = redirect(method, clean + rawPath.slice(dirty.length));
       else await next();
     }
-    access.addHeaders(context.res.headers, origin, door.has(path));
+    access.addHeaders(context.res.headers, origin, connect.has(path));
   });
 
   for (const [path, page] of Object.entries(options.pages ?? {})) {
@@ -114,13 +114,17 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   }
   app.all("*", (context) => {
     const { path, raw } = context.req;
-    if (!door.has(path)) return central.page(path, raw, context.env);
-    return respondOnce(raw, (key) => central.isRepeated(key, context.env), () => door.handle(path, raw, context.env));
+    if (!connect.has(path)) return central.page(path, raw, context.env);
+    return respondOnce(
+      raw,
+      (key) => central.isRepeated(key, context.env),
+      () => connect.handle(path, raw, context.env),
+    );
   });
   app.onError((error) => {
     // A front could not ask the core thread: the client has left, or holds too much already.
     if (error instanceof RpcError && error.code !== Code.UNKNOWN) return textError(503, error.message);
-    log.error("failed to answer an HTTP request", { error });
+    log.error("failed to respond to an HTTP request", { error });
     return textError(500, "Internal Server Error");
   });
 

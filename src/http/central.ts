@@ -85,9 +85,9 @@ export class OwnCentral implements Central {
     // Counts until it is known to be right: many at once are no way around.
     this.#attempts.failed(keys);
     const request = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
-    let answer: Uint8Array;
+    let response: Uint8Array;
     try {
-      answer = await callUnary(this.#authenticate, request, { peer, budget });
+      response = await callUnary(this.#authenticate, request, { peer, budget });
     } catch (reason) {
       const { code, message, details } = statusOf(reason);
       // etcd's status for a wrong password is that of any bad request.
@@ -96,6 +96,6 @@ export class OwnCentral implements Central {
       throw new RpcError(isWrong ? Code.UNAUTHENTICATED : code, message, details);
     }
     this.#attempts.succeeded(keys);
-    return fromBinary(AuthenticateResponseSchema, answer).token;
+    return fromBinary(AuthenticateResponseSchema, response).token;
   }
 }

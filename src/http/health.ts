@@ -32,7 +32,7 @@ export interface ServerStatus {
 /** What is looked at, and where that is counted and written down. */
 export interface HealthOptions {
   readonly status: ServerStatus;
-  readonly figures: OperationsMetrics;
+  readonly statistics: OperationsMetrics;
   readonly log: Logger;
 }
 
@@ -70,12 +70,12 @@ const CHECKS_OF_PATH: Readonly<Record<string, readonly string[]>> = {
 export function healthResponse(
   method: string,
   query: URLSearchParams,
-  { status, figures, log }: HealthOptions,
+  { status, statistics, log }: HealthOptions,
 ): Promise<Response> {
   return serveHealth(method, async () => {
     const problem = await healthProblem(query, status, log);
-    if (problem === "") figures.healthyCount++;
-    else figures.unhealthyCount++;
+    if (problem === "") statistics.healthyCount++;
+    else statistics.unhealthyCount++;
     return problem;
   }, log);
 }
@@ -154,7 +154,7 @@ async function runChecks(
   path: string,
   names: readonly string[],
   query: URLSearchParams,
-  { status, figures, log }: HealthOptions,
+  { status, statistics, log }: HealthOptions,
 ): Promise<Response> {
   if (method !== "GET") {
     log.warn("Health request error", { path, "status-code": 405 });
@@ -166,7 +166,7 @@ async function runChecks(
   let isHealthy = true;
   for (const name of names) {
     const problem = await problemOf(CHECKS[name], status);
-    figures.checked(type, name, problem === undefined);
+    statistics.checked(type, name, problem === undefined);
     if (problem === undefined) {
       if (!OWN_CHECKS.has(name)) report += `[+]${name} ok\n`;
       continue;

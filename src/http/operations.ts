@@ -15,7 +15,7 @@ export interface OperationsOptions {
   /** The same for `--listen-metrics-urls`, with what clients must not see. Default: `metrics`. */
   readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
   /** Counters of these pages, which the metrics show. */
-  readonly figures: OperationsMetrics;
+  readonly statistics: OperationsMetrics;
   readonly log: Logger;
 }
 
@@ -39,9 +39,9 @@ export function operationsResponse(
 /** Served for any method, as by etcd. */
 async function metricsResponse(
   { headers }: Request,
-  { metrics, figures }: OperationsOptions,
+  { metrics, statistics }: OperationsOptions,
 ): Promise<Response> {
-  figures.scrapesInFlight++;
+  statistics.scrapesInFlight++;
   let status: 200 | 500 = 500;
   try {
     const text = await metrics();
@@ -56,8 +56,8 @@ async function metricsResponse(
       },
     });
   } finally {
-    figures.scrapesInFlight--;
-    figures.scraped(status);
+    statistics.scrapesInFlight--;
+    statistics.scraped(status);
   }
 }
 

@@ -79,41 +79,44 @@ const LINE_FEED = 0x0a;
 
 function centralMethods(central: Central): Method[] {
   return [
-    answering("page", async ({ path, url, ...init }: PageRequest, call) => {
+    relayedMethod("page", async ({ path, url, ...init }: PageRequest, call) => {
       const gone = new AbortController();
       call.onCancel(() => gone.abort());
       const response = await central.page(path, new Request(url, { ...init, signal: gone.signal }), call);
       const head = JSON.stringify({ status: response.status, headers: [...response.headers] });
       return concatBytes([utf8(head), Uint8Array.of(LINE_FEED), new Uint8Array(await response.arrayBuffer())]);
     }),
-    answering("isRepeated", async (key: string, call) => Uint8Array.of(await central.isRepeated(key, call) ? 1 : 0)),
-    answering("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
+    relayedMethod(
+      "isRepeated",
+      async (key: string, call) => Uint8Array.of(await central.isRepeated(key, call) ? 1 : 0),
+    ),
+    relayedMethod("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
   ];
 }
 
-function answering<PeerRequest>(
+function relayedMethod<Input>(
   path: string,
-  answer: (question: PeerRequest, call: UnaryCall) => Promise<Uint8Array>,
+  respond: (request: Input, call: UnaryCall) => Promise<Uint8Array>,
 ): Method {
   const handle = async (call: UnaryCall, request: Uint8Array) =>
-    call.reply(await answer(JSON.parse(utf8Text(request)), call));
+    call.reply(await respond(JSON.parse(utf8Text(request)), call));
   return { path, kind: "unary", handle };
 }
 
 async function ask(
   method: Method,
-  question: unknown,
+  request: unknown,
   { peer, budget }: CentralClient,
   signal?: AbortSignal,
 ): Promise<Uint8Array> {
-  const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(question)), { peer, budget });
+  const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(request)), { peer, budget });
   signal?.addEventListener("abort", () => call.cancel(new RpcError(Code.CANCELED, "context canceled")));
   return await gatherMessage(await call.response);
 }
 
 async function askForPage(page: Method, path: string, request: Request, client: CentralClient): Promise<Response> {
   const { url, method, headers, signal } = request;
-  const answer = await ask(page, { path, url, method, headers: [...headers] } satisfies PageRequest, client, signal);
-  const end = answer.indexOf(LINE_FEED);
-  return new Response(answer.slice(end + 1), JSON.parse(utf8Text(answer.subarray(0, end))));
+  const response = await ask(page, { path, url, method, headers: [...headers] } satisfies PageRequest, client, signal);
+  const end = response.indexOf(LINE_FEED);
+  return new Response(response.slice(end + 1), JSON.parse(utf8Text(response.subarray(0, end))));
 }

@@ -23,10 +23,10 @@ export class SeenRequests {
 export async function respondOnce(
   request: Request,
   isRepeated: (key: string) => Promise<boolean>,
-  answer: () => Promise<Response>,
+  respond: () => Promise<Response>,
 ): Promise<Response> {
   const key = request.headers.get("idempotency-key")?.slice(0, IDEMPOTENCY_KEY_SIZE_MAX);
-  return key !== undefined && await isRepeated(key) ? repeatedRequest() : await answer();
+  return key !== undefined && await isRepeated(key) ? repeatedRequest() : await respond();
 }
 
 /** In the form of Connect. It is unknown whether the first request was executed: its client has to check. */

@@ -66,7 +66,7 @@ export interface TlsSettings {
   /**
    * CAs that may have signed the other side's certificate. A client without them trusts those of the system.
    */
-  readonly authorities?: string;
+  readonly caBundle?: string;
   readonly versionMin: TlsVersion;
   readonly versionMax: TlsVersion;
   /** OpenSSL's names, separated by colons, for TLS 1.2. Undefined: the runtime's choice. */

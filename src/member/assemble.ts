@@ -9,14 +9,14 @@ import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import type { CompactionJob } from "../state/mvcc/mod.ts";
 import { assembleCluster, type ClusterSubsystem, PeerClient } from "./cluster/mod.ts";
-import { assembleCore, type Core, NO_PROCESS_FIGURES, type OpenedState } from "./core/mod.ts";
+import { assembleCore, type Core, NO_PROCESS_STATISTICS, type OpenedState } from "./core/mod.ts";
 import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
 import { Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
-import { type Bootstrapped, Publication } from "./startup/mod.ts";
+import { AttributePublication, type Bootstrapped } from "./startup/mod.ts";
 import { MemberMetrics } from "./stats/mod.ts";
 
 export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "membership" | "statistics"> {
@@ -35,9 +35,9 @@ export interface Subsystems {
   readonly cluster: ClusterSubsystem;
   readonly leading: LeadershipSubsystem;
   readonly requests: Requests;
-  readonly publication: Publication;
+  readonly publication: AttributePublication;
   readonly serving: FacadeSubsystem;
-  readonly figures: MemberMetrics;
+  readonly metrics: MemberMetrics;
   readonly loop: Loop;
 }
 
@@ -79,11 +79,11 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
 
   const space = assembleSpace(core, { databaseSizes: database.sizes, onAwaited: () => checkpointer.hurry() });
 
-  const questions = new PeerClient({ transport: options.transport, memberId, requestTimeoutMs: core.timeoutMs });
+  const peerClient = new PeerClient({ transport: options.transport, memberId, requestTimeoutMs: core.timeoutMs });
 
   const integrity: IntegritySubsystem = assembleIntegrity(core, {
     checkpointer,
-    ask: questions,
+    ask: peerClient,
     data: bootstrapped.data,
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),
@@ -98,14 +98,14 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   const cluster: ClusterSubsystem = assembleCluster(core, {
     checkpointer,
     integrity,
-    questions,
+    peerClient,
     learnerProgress: (id) => leadership.learnerProgress(id),
     onGone: (id) => leadership.onGone(id),
     renewLease: (id) => serving.leaseDuties.renewLeaseFor(id),
     isAdministrator: (token) => facade.isAdministrator(token),
-    state: () => figures.state(),
+    state: () => metrics.state(),
     revisionAt: (ms) => serving.revisionAt(ms),
-    series: (isDay) => figures.series(isDay),
+    series: (isDay) => metrics.series(isDay),
     onConfState: (confState) => loop.onConfState(confState),
     onRemoved: (reason) => loop.isStopped || onFatal(reason),
   });
@@ -126,7 +126,12 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     addAsLeader: (data) => loop.proposer.addAsLeader(data),
   });
 
-  const publication = new Publication({ ...core, name: options.name, clientUrls: options.clientUrls, requests });
+  const publication = new AttributePublication({
+    ...core,
+    name: options.name,
+    clientUrls: options.clientUrls,
+    requests,
+  });
 
   const serving: FacadeSubsystem = assembleFacade(core, {
     space,
@@ -137,11 +142,11 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
   });
   const { facade, appliedOperations } = serving;
 
-  const figures: MemberMetrics = new MemberMetrics({
+  const metrics: MemberMetrics = new MemberMetrics({
     ...core,
     isDamaged: () => integrity.hasKnownDamage(),
     diskError: () => database.space.error,
-    host: options.processStatistics ?? (() => NO_PROCESS_FIGURES),
+    host: options.processStatistics ?? (() => NO_PROCESS_STATISTICS),
     sources: () => ({
       usage: facade.usage,
       statistics: core.statistics,
@@ -224,7 +229,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     requests,
     publication,
     serving,
-    figures,
+    metrics,
     loop,
   };
 }

@@ -191,12 +191,12 @@ export class Lifecycle {
   #startDuties(): void {
     const { leaseDuties: duties, revisionTimes } = this.#parts.serving;
     const { monitor: space, autoCompaction, compactions } = this.#parts.space;
-    const { figures, bootstrapped } = this.#parts;
+    const { metrics, bootstrapped } = this.#parts;
     this.#parts.integrity.start();
     const { compaction } = bootstrapped;
     duties.start();
     space.start();
-    figures.start();
+    metrics.start();
     void revisionTimes.start();
     autoCompaction?.start();
     if (compaction !== undefined) compactions.start(compaction);

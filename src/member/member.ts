@@ -210,10 +210,10 @@ export class Member implements MemberDatabase {
    * version is known.
    */
   async stateOf(id: bigint): Promise<MemberState | undefined> {
-    const { figures } = this.#parts;
-    const { questions, peers } = this.#parts.cluster;
-    if (id === this.id) return figures.state();
-    const state = await questions.state(id);
+    const { metrics } = this.#parts;
+    const { peerClient, peers } = this.#parts.cluster;
+    if (id === this.id) return metrics.state();
+    const state = await peerClient.state(id);
     if (state !== undefined) return state;
     const version = peers.versionOf(id);
     return version === undefined ? undefined : create(MemberStateSchema, { memberId: id, isUp: true, version });
@@ -226,16 +226,16 @@ export class Member implements MemberDatabase {
 
   /** The revisions that the cluster has recorded around a time in milliseconds since 1970. */
   async revisionAt(ms: number): Promise<RevisionAtResponse> {
-    const { serving, cluster: { questions } } = this.#parts;
+    const { serving, cluster: { peerClient } } = this.#parts;
     const own = serving.revisionAt(ms), others = this.members.filter(({ id }) => id !== this.id);
-    return bestRecords(own, await Promise.all(others.map(({ id }) => questions.revisionAt(id, ms))));
+    return bestRecords(own, await Promise.all(others.map(({ id }) => peerClient.revisionAt(id, ms))));
   }
 
   /** How a member has done in the last hour, or day. */
   async seriesOf(id: bigint, isDay: boolean): Promise<SeriesResponse | undefined> {
-    const { figures } = this.#parts;
-    const { questions } = this.#parts.cluster;
-    return id === this.id ? create(SeriesResponseSchema, figures.series(isDay)) : await questions.series(id, isDay);
+    const { metrics } = this.#parts;
+    const { peerClient } = this.#parts.cluster;
+    return id === this.id ? create(SeriesResponseSchema, metrics.series(isDay)) : await peerClient.series(id, isDay);
   }
 
   /** Writes the header of a response that is not about the keyspace, as field 1: it has no revision. */

@@ -75,7 +75,7 @@ export {
 } from "./database/mod.ts";
 export { Member } from "./member.ts";
 export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
-export { ANYBODY, type Caller } from "./core/mod.ts";
+export { ANONYMOUS, type Caller } from "./core/mod.ts";
 export {
   LEASES_PER_STEP,
   type LoginError,

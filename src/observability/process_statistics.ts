@@ -21,12 +21,12 @@ export function processStatistics(parts: ProcessStatisticsParts): ProcessStatist
   const { methods, budget, expiries, backup, autopilot, peers } = parts;
   const { user, system } = process.cpuUsage();
   const sums = { callCount: 0, failedCallCount: 0, receivedSize: 0, sentSize: 0 };
-  for (const { figures } of methods) {
-    if (figures === undefined) continue;
-    sums.callCount += figures.startedCount;
-    figures.endedCounts.forEach((count, code) => sums.failedCallCount += code === Code.OK ? 0 : count);
-    sums.receivedSize += figures.receivedSize;
-    sums.sentSize += figures.sentSize;
+  for (const { metrics } of methods) {
+    if (metrics === undefined) continue;
+    sums.callCount += metrics.startedCount;
+    metrics.endedCounts.forEach((count, code) => sums.failedCallCount += code === Code.OK ? 0 : count);
+    sums.receivedSize += metrics.receivedSize;
+    sums.sentSize += metrics.sentSize;
   }
   return {
     ...sums,

@@ -95,7 +95,7 @@ async function listingOf(config: Config, parts: ClusterParts): Promise<string> {
 function checkName(name: string, initial: readonly InitialMember[]): void {
   const problem = nameProblem(name, initial);
   if (problem === undefined) return;
-  const names = initial.length === 0 ? "nobody" : initial.map((member) => member.name).join(",");
+  const names = initial.length === 0 ? "no member" : initial.map((member) => member.name).join(",");
   throw new ConfigError(
     `${problem}: --initial-cluster names ${names}; name this member there, or give it one of these names with --name`,
   );

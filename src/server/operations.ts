@@ -22,7 +22,7 @@ import {
 } from "../observability/mod.ts";
 import { type AuthenticationSetup, usersFileMetrics } from "./authentication/mod.ts";
 import { autopilotMetrics, type Pilot } from "./autopilot/mod.ts";
-import type { BackupProcess } from "./backup/mod.ts";
+import type { BackupSupervisor } from "./backup/mod.ts";
 import type { Fronts } from "./fronts/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { processVars } from "./process_vars.ts";
@@ -34,7 +34,7 @@ export interface OperationsParts {
   readonly peers: PeerStatistics;
   readonly certificates: CertificateWatch;
   readonly audit: AuditTrail | undefined;
-  readonly backup: BackupProcess | undefined;
+  readonly backup: BackupSupervisor | undefined;
   readonly pilot: Pilot | undefined;
   readonly authentication: AuthenticationSetup;
   readonly fronts: Fronts | undefined;
@@ -45,10 +45,10 @@ export interface OperationsParts {
 
 export function operationsOptions(parts: OperationsParts): OperationsOptions {
   const { config, log, certificates, audit, backup, pilot, authentication, fronts } = parts;
-  const figures = new OperationsMetrics();
+  const statistics = new OperationsMetrics();
   const sources = {
     ...parts,
-    operations: figures,
+    operations: statistics,
     process: new ProcessMetrics(),
     featureGates: config.featureGates,
     gateStage,
@@ -64,7 +64,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
         ...logMetrics(log),
         ...auditMetrics(audit),
         ...backup?.metrics() ?? [],
-        ...autopilotMetrics(pilot?.figures),
+        ...autopilotMetrics(pilot?.statistics),
         ...usersFileMetrics(authentication.isFileFailing),
         ...fronts?.metrics() ?? [],
       ],
@@ -73,7 +73,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
   return {
     clock: systemClock,
     log,
-    figures,
+    statistics,
     metrics: () => page.read(),
     operatorMetrics: () => operatorPage.read(),
     status: serverStatus(parts),

@@ -33,7 +33,7 @@ import {
   type Tracing,
 } from "../observability/mod.ts";
 import { openPilot, type Pilot, type Start, waitingPage } from "./autopilot/mod.ts";
-import { type BackupProcess, startBackup } from "./backup/mod.ts";
+import { type BackupSupervisor, startBackup } from "./backup/mod.ts";
 import {
   type BackupSettings,
   chooseValueCacheSize,
@@ -87,7 +87,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   let monitoring: OperationsServer | undefined;
   let member: Member | undefined;
   let handlers: Handlers | undefined;
-  let backup: BackupProcess | undefined;
+  let backup: BackupSupervisor | undefined;
   let pilot: Pilot | undefined;
   /** After a failed start, too. Calls in progress get `drainMs`, and the member's last checkpoint may last until `endMs`. */
   const close = async (drainMs: number, endMs: number): Promise<void> => {
@@ -132,13 +132,13 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     member = await startMember({
       config,
       piloted,
-      figures: () =>
+      statistics: () =>
         processStatistics({
           methods: handlers?.methods ?? [],
           budget,
           expiries: expiries(),
-          backup: backup?.figures,
-          autopilot: pilot?.figures,
+          backup: backup?.statistics,
+          autopilot: pilot?.statistics,
           peers: peers.transport.statistics,
         }),
       live,
@@ -200,7 +200,7 @@ interface Running {
   readonly events: ClusterEvents;
   readonly tracing: Tracing | undefined;
   readonly audit: AuditTrail | undefined;
-  readonly backup: BackupProcess | undefined;
+  readonly backup: BackupSupervisor | undefined;
 }
 
 function urlFields(config: Config) {
@@ -235,7 +235,12 @@ function openFront(
   });
 }
 
-function backUp(config: Config, settings: BackupSettings, member: Member, log: ProcessLogger): Promise<BackupProcess> {
+function backUp(
+  config: Config,
+  settings: BackupSettings,
+  member: Member,
+  log: ProcessLogger,
+): Promise<BackupSupervisor> {
   const walDirectory = config.isWalDirDedicated ? config.walDir : "";
   return startBackup({ settings, member, walDirectory, dataDirectory: config.dataDir, log: log.named("backup") });
 }
@@ -248,14 +253,14 @@ interface MemberStart {
   readonly security: Security;
   readonly log: ProcessLogger;
   readonly transport: Transport;
-  readonly figures: () => ProcessStatistics;
+  readonly statistics: () => ProcessStatistics;
   readonly onFatal: (reason: Error) => void;
   /** Throws if this member must not found a cluster. */
   readonly checkFounding: () => void;
 }
 
 function startMember(start: MemberStart): Promise<Member> {
-  const { config, live, security, log, transport, figures, onFatal, piloted } = start;
+  const { config, live, security, log, transport, statistics, onFatal, piloted } = start;
   const memorySize = memoryLimit();
   const valueCacheSize = chooseValueCacheSize(config, memorySize, log);
   return Member.start({
@@ -312,7 +317,7 @@ function startMember(start: MemberStart): Promise<Member> {
     keepsOldValues: valueCacheSize === Infinity,
     valueCacheSize,
     memoryLimit: memorySize,
-    processStatistics: figures,
+    processStatistics: statistics,
     onFatal,
   });
 }
@@ -353,7 +358,7 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
     audit,
     console: () => consoleSetting(config, member),
     events: parts.events,
-    figures: api,
+    metrics: api,
     measuresCalls: config.metrics === "extensive",
   });
   const fronts = front instanceof Fronts ? front : undefined;

@@ -28,17 +28,17 @@ test("a store that is away for long costs nothing but the disk: no entry is miss
   }
   const wal = (await world.server.disk.list("data/member/wal")).filter((name) => name.endsWith(".wal"));
   expect(wal[0]).not.toStartWith("0000000000000000-");
-  expect(world.archiver.figures.lagMs).toBeGreaterThanOrEqual(10 * 60_000);
+  expect(world.archiver.statistics.lagMs).toBeGreaterThanOrEqual(10 * 60_000);
   expect(world.failures.length).toBeGreaterThan(20);
   world.objects.fault = undefined;
   await world.archive(true);
-  expect(world.archiver.figures.lagMs).toBe(0);
+  expect(world.archiver.statistics.lagMs).toBe(0);
   const spans = await spansOf(world);
   await expectNoGap(world);
   await world.expectNewest();
   // What was held is let go of.
   await world.archive();
-  expect(world.archiver.figures.firstMs).toBe(spans[0].from[2]);
+  expect(world.archiver.statistics.firstMs).toBe(spans[0].from[2]);
   const held = (await world.server.disk.list("data/backup")).find((name) => name.startsWith("log-"))!;
   expect((await world.server.disk.list(`data/backup/${held}`)).length).toBeLessThanOrEqual(4);
   await world.server.stop();
@@ -59,7 +59,7 @@ test("a slow store delays the backup, and no client", async () => {
   world.objects.delay = undefined;
   await world.archive(true);
   expect(world.failures).toEqual([]);
-  expect(world.archiver.figures.lagMs).toBe(0);
+  expect(world.archiver.statistics.lagMs).toBe(0);
   await world.expectNewest();
   await world.server.stop();
 });
@@ -81,7 +81,7 @@ test("where more log is kept than allowed, a new timeline begins after the gap",
   const spans = (await spansOf(world)).filter(({ after }) => after === "start");
   expect((await world.histories()).map(({ bases }) => bases[0].origin.reason)).toEqual(["first", "gap"]);
   // Of what operators see, too.
-  expect(world.archiver.figures.firstMs).toBe(spans[1].from[2]);
+  expect(world.archiver.statistics.firstMs).toBe(spans[1].from[2]);
   expect(spans[0].lastRevision).toBe(before.revision);
   await world.expectNewest();
   const missing = before.revision + 5;
@@ -162,15 +162,15 @@ test("an archiver beside a follower works only where no leader has one", async (
     }
   };
   await rounds(40);
-  expect(follower.figures.isOnDuty).toBe(false);
+  expect(follower.statistics.isOnDuty).toBe(false);
   isLeaderThere = false;
   await rounds(30);
-  expect(follower.figures.isOnDuty).toBe(true);
+  expect(follower.statistics.isOnDuty).toBe(true);
   await server.clock.run(follower.finish());
   await world.expectNewest();
   isLeaderThere = true;
   await rounds(5);
-  expect(follower.figures.isOnDuty).toBe(false);
+  expect(follower.statistics.isOnDuty).toBe(false);
   await server.stop();
 });
 
@@ -221,7 +221,7 @@ test("when the disk runs short, held segments are released and no base is copied
   world.startArchiver();
   await world.pass(2);
   expect(world.failures.at(-1)).toContain("not enough free space for a base");
-  expect(world.archiver.figures.restorableMs).toBe(0);
+  expect(world.archiver.statistics.restorableMs).toBe(0);
   world.freeSize = 1e12;
   await world.pass(1);
   await world.expectNewest();
@@ -274,7 +274,7 @@ test("what idle archivers ask of the store does not grow with the archive", asyn
     await idle();
     const before = [objects.requestCount, objects.listedCount];
     await idle();
-    expect(follower.figures.isOnDuty).toBe(false);
+    expect(follower.statistics.isOnDuty).toBe(false);
     await server.stop();
     return [objects.requestCount - before[0], objects.listedCount - before[1]];
   };

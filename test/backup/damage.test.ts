@@ -149,7 +149,7 @@ test.each<[string, (world: BackupWorld) => void]>([
     await world.pass(14, 1);
     await world.archive(true);
     await world.expectNewest();
-    expect(world.archiver.figures.restorableMs).toBe(Math.floor(world.wallMs));
+    expect(world.archiver.statistics.restorableMs).toBe(Math.floor(world.wallMs));
     await world.server.stop();
   }
 });

@@ -1,16 +1,21 @@
 import { expect, test } from "bun:test";
-import { type History, latestHistory } from "../../src/backup/mod.ts";
+import { type ArchivedHistory, latestHistory } from "../../src/backup/mod.ts";
 import { ancestorsAfter } from "../../src/cluster/membership/mod.ts";
 
 /** Only what the choice looks at. */
-function timeline(cluster: string, endMs: number | undefined, parent?: string): History {
+function timeline(cluster: string, endMs: number | undefined, parent?: string): ArchivedHistory {
   const fork = { memberIds: [], term: 2, index: 9, revision: 5, ms: 1 };
   const ancestors = parent === undefined ? [] : ancestorsAfter({ clusterId: parent, marks: {}, ancestors: [] }, fork);
   const bases = [{ origin: { history: { clusterId: cluster, marks: {}, ancestors } } }];
-  return { id: cluster, timeline: { name: { cluster } }, bases, end: endMs && { ms: endMs } } as unknown as History;
+  return {
+    id: cluster,
+    timeline: { name: { cluster } },
+    bases,
+    end: endMs && { ms: endMs },
+  } as unknown as ArchivedHistory;
 }
 
-test.each<[string, History[], string]>([
+test.each<[string, ArchivedHistory[], string]>([
   ["the cluster that wrote last", [timeline("a", 900_000), timeline("b", 500_000)], "a"],
   [
     "a descendant, if its ancestor ended about the same time",

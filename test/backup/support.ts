@@ -3,10 +3,10 @@ import { expect } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import {
   Archive,
+  type ArchivedHistory,
   Archiver,
   type ArchiverOptions,
   type BackupSource,
-  type History,
   type LoadParts,
   readHistories,
   stateAt,
@@ -294,7 +294,7 @@ export class BackupWorld {
     return { disk: this.server.disk, log: silentLogger, temporaryPath: "restored.db" };
   }
 
-  async histories(): Promise<History[]> {
+  async histories(): Promise<ArchivedHistory[]> {
     const archive = new Archive({ ...TOOLS, objects: this.objects });
     await archive.open();
     return await readHistories(archive);

@@ -55,7 +55,7 @@ test("an idle cluster can be restored up to its last heartbeat, and not beyond",
   const world = await BackupWorld.start(3);
   await world.pass(2, 2);
   await world.pass(45);
-  const { restorableMs } = world.archiver.figures;
+  const { restorableMs } = world.archiver.statistics;
   expect(world.wallMs - restorableMs).toBeLessThan(20_000);
   expect((await at(world, restorableMs)).text).toBe(world.moments.at(-1)!.text);
   await expect(at(world, restorableMs + 1)).rejects.toThrow("the last state that it can vouch for");

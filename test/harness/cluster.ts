@@ -2,7 +2,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { LeaseGrantRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
-import { ANYBODY, Member, type MemberOptions } from "../../src/member/mod.ts";
+import { ANONYMOUS, Member, type MemberOptions } from "../../src/member/mod.ts";
 import type {
   PeerRequest,
   PeerResponse,
@@ -130,7 +130,7 @@ class MemoryTransport implements Transport {
     return new Promise((resolve) => {
       // A process that has ended answers nothing any more.
       const timer = clock.after(timeoutMs, () => resolve(undefined));
-      void endpoints.get(to)!.handler.answer(question).then((answer) => {
+      void endpoints.get(to)!.handler.respond(question).then((answer) => {
         timer.cancel();
         resolve(answer);
       });
@@ -284,7 +284,7 @@ export class Cluster {
   /** Puts a question to a machine, as whoever reaches its peer port. */
   ask(machine: ClusterMember, question: Partial<PeerRequest> & Pick<PeerRequest, "path">): Promise<PeerResponse> {
     const { handler } = this.network.endpoints.get(machine.running.id)!;
-    return this.wait(handler.answer({ method: "GET", contentType: "", body: EMPTY_BYTES, ...question }));
+    return this.wait(handler.respond({ method: "GET", contentType: "", body: EMPTY_BYTES, ...question }));
   }
 
   /** Lets time pass until a promise has settled. */
@@ -335,7 +335,7 @@ export class Cluster {
     const body = toBinary(LeaseGrantRequestSchema, request);
     const error = await this.clockUntilSettled<string | undefined>((settle) =>
       running.facade.propose(
-        ANYBODY,
+        ANONYMOUS,
         RaftOperation.LEASE_GRANT,
         body,
         (outcome, reason) => settle(reason ?? outcome?.error),

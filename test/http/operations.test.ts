@@ -14,7 +14,7 @@ let isInQuarantine = false;
 let isDiskFull = false;
 let readProblem: Error | undefined;
 let quorumProblem: Error | undefined;
-const figures = new OperationsMetrics();
+const statistics = new OperationsMetrics();
 
 const status: ServerStatus = {
   alarms: () => alarms,
@@ -31,7 +31,7 @@ const status: ServerStatus = {
 };
 
 beforeAll(async () => {
-  server = await startDoors([], { status, figures });
+  server = await startDoors([], { status, statistics });
 });
 afterAll(() => server.stop());
 beforeEach(() => {
@@ -169,22 +169,29 @@ test("metrics are given as text, packed for those who can read that", async () =
 });
 
 test("looks at health and metrics are counted", async () => {
-  const before = { healthy: figures.healthyCount, unhealthy: figures.unhealthyCount, scrapes: figures.scrapes[200] };
+  const before = {
+    healthy: statistics.healthyCount,
+    unhealthy: statistics.unhealthyCount,
+    scrapes: statistics.scrapes[200],
+  };
   await get("/health");
   hasLeader = false;
   await get("/health");
   await get("/metrics");
   isLearner = true;
   await get("/readyz/non_learner");
-  expect([figures.healthyCount, figures.unhealthyCount, figures.scrapes[200], figures.scrapesInFlight])
+  expect([statistics.healthyCount, statistics.unhealthyCount, statistics.scrapes[200], statistics.scrapesInFlight])
     .toEqual([before.healthy + 1, before.unhealthy + 1, before.scrapes + 1, 0]);
-  expect(figures.checks.find(({ name }) => name === "non_learner")).toMatchObject({ type: "readyz", isHealthy: false });
+  expect(statistics.checks.find(({ name }) => name === "non_learner")).toMatchObject({
+    type: "readyz",
+    isHealthy: false,
+  });
 });
 
 test("metrics and health have ports of their own, on which nothing else is served", async () => {
   const monitoring = await OperationsServer.open({ network: systemNetwork, urls: [tcpUrl(0)] });
   const metrics = () => Promise.resolve(new TextEncoder().encode("keelson_test 1\n"));
-  monitoring.start({ status, figures: new OperationsMetrics(), log: silentLogger, metrics, clock: systemClock });
+  monitoring.start({ status, statistics: new OperationsMetrics(), log: silentLogger, metrics, clock: systemClock });
   const url = `http://${monitoring.addresses[0]}`;
   expect((await ask(url, "/metrics")).body).toBe("keelson_test 1\n");
   expect((await ask(url, "/health")).body).toBe('{"health":"true","reason":""}');

@@ -57,7 +57,7 @@ export async function startDoors(
     ownHosts: [],
     log: silentLogger,
     metrics: () => Promise.resolve(new TextEncoder().encode("keelson_test 1\n")),
-    figures: new OperationsMetrics(),
+    statistics: new OperationsMetrics(),
     debug: { vars: () => ({ cmdline: ["keelson"], limit: 3 }), hasProfiles: true, log: silentLogger },
     status: {
       alarms: () => [],

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { ReconfigurationError } from "../../src/member/mod.ts";
-import { ANYBODY, MemberRemovedError } from "../../src/member/mod.ts";
+import { ANONYMOUS, MemberRemovedError } from "../../src/member/mod.ts";
 import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 import { Cluster, type ClusterMember, peerUrl } from "../harness/cluster.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
@@ -62,7 +62,7 @@ describe("three members", () => {
     await cluster.until(() => leader.running.raftStatus.leader === 0n);
     expect(await put(cluster, leader, "key", "refused")).toBe("not_taken");
     let reason: string | undefined;
-    leader.running.facade.leases.renew(ANYBODY, 7n, (_ttl, error) => reason = error);
+    leader.running.facade.leases.renew(ANONYMOUS, 7n, (_ttl, error) => reason = error);
     await cluster.until(() => reason !== undefined);
     expect(reason).toBe("no_leader");
     cluster.network.heal();
@@ -547,7 +547,7 @@ describe("leadership", () => {
     const [follower] = cluster.others(leader);
     await cluster.grant(follower, 7n, 10);
     const renew = () =>
-      cluster.clockUntilSettled<number>((settle) => follower.running.facade.leases.renew(ANYBODY, 7n, settle));
+      cluster.clockUntilSettled<number>((settle) => follower.running.facade.leases.renew(ANONYMOUS, 7n, settle));
     for (let i = 0; i < 3; i++) {
       await cluster.clock.advance(6000);
       expect(await renew()).toBe(10);

@@ -1,7 +1,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { PutRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { ANYBODY, type CorruptionOptions, type MemberError } from "../../src/member/mod.ts";
+import { ANONYMOUS, type CorruptionOptions, type MemberError } from "../../src/member/mod.ts";
 import { NO_ROW, RecordView } from "../../src/state/mvcc/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
@@ -18,7 +18,7 @@ export function beginPut({ running }: ClusterMember, key: string, value: string)
   const put: Put = { key, value, answer: undefined };
   const body = toBinary(PutRequestSchema, create(PutRequestSchema, { key: utf8(key), value: utf8(value) }));
   running.facade.propose(
-    ANYBODY,
+    ANONYMOUS,
     RaftOperation.PUT,
     body,
     (outcome, error) => put.answer = error ?? outcome?.error as never ?? "done",

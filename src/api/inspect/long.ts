@@ -11,7 +11,7 @@ import { Code, RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts
 import type { Caller, SearchProgress, SpaceProgress, SpaceUse, StateFacade } from "../../member/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import { delimiterOf, keyValueOf, limitOf } from "./keys.ts";
-import type { LongWorks, Reporting } from "./progress.ts";
+import type { LongOperations, Reporting } from "./progress.ts";
 
 /** Size of the text that is searched for. */
 const SEARCH_TEXT_SIZE_MAX = 1024;
@@ -51,7 +51,7 @@ const MEASURING: Reporting<SpaceProgress> = {
 
 export function search(
   facade: StateFacade,
-  works: LongWorks,
+  works: LongOperations,
   call: StreamCall,
   bytes: Uint8Array,
   caller: Caller,
@@ -66,7 +66,7 @@ export function search(
 
 export function space(
   facade: StateFacade,
-  works: LongWorks,
+  works: LongOperations,
   call: StreamCall,
   bytes: Uint8Array,
   caller: Caller,

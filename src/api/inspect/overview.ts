@@ -218,7 +218,7 @@ function healthOf(seen: readonly Seen[], alarms: ClusterHealth["alarms"]): Clust
       isLearner: member.isLearner,
       problem: problemOf(member),
       measured: state?.isKeelson ? measurementsOf(state, atMs - tookMs, atMs) : undefined,
-      answer: state && {
+      response: state && {
         leader: state.isKeelson ? state.leaderId : leader,
         commitIndex: state.isKeelson ? Number(state.commitIndex) : newest,
         appliedIndex: state.isKeelson ? Number(state.appliedIndex) : newest,

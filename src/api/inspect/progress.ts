@@ -23,7 +23,7 @@ export interface Reporting<T> {
 const TOO_MANY = tryLater("keelson: too many searches and space surveys are running; retry in a few seconds");
 
 /** Works that go through all that is stored, a step at a time, and tell their clients how far they are. */
-export class LongWorks {
+export class LongOperations {
   readonly #facade: StateFacade;
   readonly #clock: Clock;
   /** How many each client address has under way. */

@@ -15,7 +15,7 @@ import type { ClusterEvents } from "./events.ts";
 import { history, listFolder } from "./keys.ts";
 import { search, space } from "./long.ts";
 import { Overviews } from "./overview.ts";
-import { LongWorks } from "./progress.ts";
+import { LongOperations } from "./progress.ts";
 import type { SlowCalls } from "./slow_calls.ts";
 import { type ConsoleSetting, whoAmI } from "./who_am_i.ts";
 
@@ -31,7 +31,7 @@ const SERVICE = "/keelson.v1.Inspect/";
 
 export function inspectService(member: Member, { clock, console, slowCalls, events }: InspectOptions): ServiceMethod[] {
   const { facade } = member;
-  const works = new LongWorks(facade, clock);
+  const works = new LongOperations(facade, clock);
   const overviews = new Overviews(member, clock, events);
   const unary = (
     name: string,

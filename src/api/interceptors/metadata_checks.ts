@@ -1,6 +1,6 @@
 import { bytesFromLatin1 } from "../../base/bytes.ts";
 import type { Call, Method, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
-import { ANYBODY, type Caller, type Member } from "../../member/mod.ts";
+import { ANONYMOUS, type Caller, type Member } from "../../member/mod.ts";
 import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
@@ -27,7 +27,7 @@ const QUARANTINE_METHODS: ReadonlySet<string> = new Set([
  * The same methods as the transports call them. Calls that etcd refuses for what this member is, or for their metadata, are refused
  * in its order, before the request is looked at; the others are told who asks.
  */
-export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, figures: ApiMetrics): Method[] {
+export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
   const streams = new Streams(member);
   return methods.map((method): Method => {
     // One case per shape of a call: their handlers differ in type.
@@ -36,7 +36,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         const handle = (call: UnaryCall, request: Uint8Array) => {
           checkQuarantine(call, member);
           if (member.isLearner) checkLearnerUnary(method.path, request);
-          check(call, member, figures.unaryCalls);
+          check(call, member, metrics.unaryCalls);
           const caller = callerOf(method, call, member);
           if (!(caller instanceof Promise)) return method.handle(call, request, caller);
           const kept = request.slice();
@@ -46,7 +46,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       }
       case "server_streaming": {
         const handle = (call: StreamCall, request: Uint8Array) => {
-          checkStream(call, member, streams, figures);
+          checkStream(call, member, streams, metrics);
           const caller = callerOf(method, call, member);
           if (!(caller instanceof Promise)) return method.handle(call, request, caller);
           const kept = request.slice();
@@ -56,7 +56,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       }
       default: {
         const handle = (call: StreamCall) => {
-          checkStream(call, member, streams, figures);
+          checkStream(call, member, streams, metrics);
           const caller = callerOf(method, call, member);
           return method.handle(call, caller instanceof Promise ? new AwaitedCaller(call, caller) : caller);
         };
@@ -67,7 +67,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
 }
 
 function callerOf({ access }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
-  return access === "open" ? ANYBODY : member.facade.callerOf(call);
+  return access === "open" ? ANONYMOUS : member.facade.callerOf(call);
 }
 
 /** A caller whose token is still being verified: meanwhile no message of the call is read. */
@@ -120,12 +120,12 @@ function checkLearnerUnary(path: string, request: Uint8Array): void {
   throw ApiError.LEARNER_UNSUPPORTED;
 }
 
-function checkStream(call: StreamCall, member: Member, streams: Streams, figures: ApiMetrics): void {
+function checkStream(call: StreamCall, member: Member, streams: Streams, metrics: ApiMetrics): void {
   checkQuarantine(call, member);
   if (member.isLearner && call.path !== LEARNER_STREAM && !call.path.startsWith(INSPECT)) {
     throw ApiError.LEARNER_UNSUPPORTED;
   }
-  check(call, member, figures.streamCalls);
+  check(call, member, metrics.streamCalls);
   streams.all.add(call);
   if (wantsLeader(call) && call.path !== LEARNER_STREAM) streams.leaderless.add(call);
 }

@@ -67,7 +67,7 @@ class TimedCall extends ForwardedUnaryCall {
   override reply(message: Uint8Array): void {
     const { isClosed } = this.target;
     this.target.reply(message);
-    if (!isClosed) this.#answered(Code.OK, message.length);
+    if (!isClosed) this.#onResponse(Code.OK, message.length);
   }
 
   /** A large response is sent while its client reads, so the call lasts until the body is closed. */
@@ -77,7 +77,7 @@ class TimedCall extends ForwardedUnaryCall {
     const ready = { atMs: this.#options.clock.monotonicMs(), phases: this.#options.phases(this.#startMs) };
     const close = (): void => {
       body.close();
-      this.#answered(Code.OK, size, ready);
+      this.#onResponse(Code.OK, size, ready);
     };
     this.target.replyBody({
       size,
@@ -90,10 +90,10 @@ class TimedCall extends ForwardedUnaryCall {
   override fail(code: Code, message: string, details?: Uint8Array): void {
     const { isClosed } = this.target;
     this.target.fail(code, message, details);
-    if (!isClosed) this.#answered(code, 0);
+    if (!isClosed) this.#onResponse(code, 0);
   }
 
-  #answered(code: Code, responseSize: number, ready?: ReadyResponse): void {
+  #onResponse(code: Code, responseSize: number, ready?: ReadyResponse): void {
     const { clock, warningMs, slowCalls } = this.#options;
     const head = this.#head;
     const nowMs = clock.monotonicMs();

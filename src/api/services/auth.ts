@@ -24,7 +24,7 @@ import { Code, RpcError, type UnaryCall } from "../../transport/rpc/call/mod.ts"
 import type { Caller, StateFacade } from "../../member/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { fromApply, fromLogin, fromMember } from "../errors.ts";
-import { answer, propose } from "./kv.ts";
+import { propose, respond } from "./kv.ts";
 import { decodeMessage, fail } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
@@ -96,7 +96,7 @@ async function authenticate(facade: StateFacade, call: UnaryCall, bytes: Uint8Ar
   const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
   const result = await facade.logins.logIn(name, password);
   if (typeof result === "string") fail(call, fromLogin(result));
-  else answer(facade, call, result);
+  else respond(facade, call, result);
 }
 
 /** The log gets the hash of a password, never the password. */

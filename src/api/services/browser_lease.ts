@@ -19,8 +19,8 @@ async function renew(keepAlive: StreamMethod, call: UnaryCall, request: Uint8Arr
   call.onCancel((cause) => renewal.cancel(cause));
   renewal.write(request);
   renewal.halfClose();
-  const answer = await renewal.receive();
-  if (answer === undefined) throw ApiError.STOPPED;
-  call.reply(wholeMessage(answer));
+  const response = await renewal.receive();
+  if (response === undefined) throw ApiError.STOPPED;
+  call.reply(wholeMessage(response));
   renewal.cancel(ApiError.STOPPED);
 }

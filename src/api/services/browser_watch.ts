@@ -67,7 +67,7 @@ class BrowserWatch {
   readonly #creates: Iterable<Uint8Array>;
   readonly #timer: Timer;
   /** Creates without a response yet, and watchers that were created and not canceled. */
-  #unanswered: number;
+  #pendingCount: number;
   #open = 0;
   #lastSentMs: number;
   /** A progress request was sent for this silence. */
@@ -88,7 +88,7 @@ class BrowserWatch {
     this.#clock = clock;
     this.#scheduler = Scheduler.of(clock);
     this.#creates = creates;
-    this.#unanswered = createCount;
+    this.#pendingCount = createCount;
     this.#lastSentMs = clock.monotonicMs();
     this.#timer = clock.every(BROWSER_WATCH_TICK_MS, () => this.#tick());
     call.onDrain(() => {
@@ -104,7 +104,7 @@ class BrowserWatch {
   async run(): Promise<void> {
     try {
       void this.#sendCreates();
-      while (this.#unanswered + this.#open > 0) {
+      while (this.#pendingCount + this.#open > 0) {
         const message = await this.#watch.receive();
         if (message === undefined) break;
         if (message instanceof Uint8Array) this.#forward(message);
@@ -148,7 +148,7 @@ class BrowserWatch {
       return;
     }
     if (isCreated) {
-      this.#unanswered--;
+      this.#pendingCount--;
       if (!isCanceled) this.#open++;
     } else if (isCanceled) this.#open--;
     const size = 1 + varintSize(message.length);
@@ -164,7 +164,7 @@ class BrowserWatch {
     if (this.#isBlocked) return; // the client has bytes to read: it is not silence that it sees
     if (silentMs >= BROWSER_WATCH_HEARTBEAT_MS) {
       this.#heartbeat(0);
-    } else if (silentMs >= BROWSER_WATCH_PROGRESS_MS && !this.#asksProgress && this.#unanswered === 0) {
+    } else if (silentMs >= BROWSER_WATCH_PROGRESS_MS && !this.#asksProgress && this.#pendingCount === 0) {
       this.#asksProgress = true;
       this.#watch.write(PROGRESS_REQUEST);
     }

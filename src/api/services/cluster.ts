@@ -49,7 +49,7 @@ function memberAdd(member: Member, call: UnaryCall, bytes: Uint8Array): void {
 
 function memberRemove(member: Member, call: UnaryCall, bytes: Uint8Array): void {
   const { ID } = decodeMessage(MemberRemoveRequestSchema, bytes);
-  member.removeMember(ID, answering(member, call));
+  member.removeMember(ID, responder(member, call));
 }
 
 /**
@@ -59,14 +59,14 @@ function memberRemove(member: Member, call: UnaryCall, bytes: Uint8Array): void 
 function memberUpdate(member: Member, call: UnaryCall, bytes: Uint8Array): void {
   const { ID, peerURLs } = decodeMessage(MemberUpdateRequestSchema, bytes);
   const peerUrls = urlsOf(peerURLs);
-  if (peerUrls !== undefined) member.updateMember(ID, peerUrls, answering(member, call));
+  if (peerUrls !== undefined) member.updateMember(ID, peerUrls, responder(member, call));
   else if (!member.members.some(({ id }) => id === ID)) fail(call, fromReconfiguration("member_not_found"));
   else fail(call, ApiError.MEMBER_BAD_URLS);
 }
 
 function memberPromote(member: Member, call: UnaryCall, bytes: Uint8Array): void {
   const { ID } = decodeMessage(MemberPromoteRequestSchema, bytes);
-  member.promoteMember(ID, shownToken(call), answering(member, call));
+  member.promoteMember(ID, shownToken(call), responder(member, call));
 }
 
 function memberList(member: Member, call: UnaryCall, bytes: Uint8Array): void {
@@ -79,7 +79,7 @@ function memberList(member: Member, call: UnaryCall, bytes: Uint8Array): void {
 }
 
 /** Responds with the members after a change. */
-function answering(member: Member, call: UnaryCall): ReconfigurationSettle {
+function responder(member: Member, call: UnaryCall): ReconfigurationSettle {
   return (members, error) => {
     if (error !== undefined) fail(call, fromReconfiguration(error));
     else serveMembers(member, call, members!);

@@ -198,8 +198,8 @@ function* txn(
   facade.readTxn(caller, call, isCopy ? request : decodeTxnRequest(kept), held, (outcome, _, error) => {
     if (outcome === undefined) fail(call, fromMember(error!));
     // It changed nothing, so it can start again.
-    else if (outcome.error === "answer_too_large") retry(facade, caller, call, kept, held, handleTxn);
-    else answer(facade, call, outcome, held);
+    else if (outcome.error === "response_too_large") retry(facade, caller, call, kept, held, handleTxn);
+    else respond(facade, call, outcome, held);
   });
 }
 
@@ -231,7 +231,7 @@ function compact(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Ui
   const { physical } = decode(decodeCompactionRequest, bytes);
   facade.compact(caller, bytes, physical, (outcome, error) => {
     if (outcome === undefined) fail(call, fromMember(error!));
-    else answer(facade, call, outcome);
+    else respond(facade, call, outcome);
   });
 }
 
@@ -293,7 +293,7 @@ export function propose(
     facade.endWrite(call, estimatedMs);
     admitted?.end();
     if (outcome === undefined) fail(call, fromMember(error!));
-    else answer(facade, call, outcome);
+    else respond(facade, call, outcome);
   });
 }
 
@@ -316,7 +316,7 @@ function proposeForRecords(
     admitted?.end();
     // A put copies its record without counting it.
     const isHeld = outcome === undefined || operation !== RaftOperation.PUT || held.tryHold(sizeOf(outcome.body));
-    if (outcome !== undefined && isHeld) return answer(facade, call, outcome, held);
+    if (outcome !== undefined && isHeld) return respond(facade, call, outcome, held);
     // The entry may still be applied, or be half applied at this moment: it then holds nothing any more.
     held.end();
     fail(call, isHeld ? fromMember(error!) : RESPONSE_DROPPED);
@@ -324,7 +324,7 @@ function proposeForRecords(
 }
 
 /** Responds with an outcome, which may be an error. */
-export function answer(facade: StateFacade, call: UnaryCall, outcome: Outcome, held?: Reservation): void {
+export function respond(facade: StateFacade, call: UnaryCall, outcome: Outcome, held?: Reservation): void {
   if (outcome.error === undefined) return replyWithHeader(call, facade, outcome.revision, outcome.body, held);
   held?.end();
   fail(call, fromApply(outcome.error));
@@ -392,7 +392,7 @@ class RangeStream {
     this.#facade.rangePart(this.#caller, this.#call, request, { withCount, held }, (found, error) => {
       if (found !== undefined) return onFound(found);
       // Only the read of a chunk needs space; a count holds nothing.
-      if (error === "answer_too_large" && retryWithRoom(this.#call, held, this.#facade, (room) => this.next(room))) {
+      if (error === "response_too_large" && retryWithRoom(this.#call, held, this.#facade, (room) => this.next(room))) {
         return;
       }
       fail(this.#call, fromRead(error!));

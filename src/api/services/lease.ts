@@ -41,7 +41,7 @@ export const LEASE_RENEWALS_MAX = 1024;
 
 const SERVICE = "/etcdserverpb.Lease/";
 
-export function leaseService(facade: StateFacade, figures: ApiMetrics): ServiceMethod[] {
+export function leaseService(facade: StateFacade, metrics: ApiMetrics): ServiceMethod[] {
   return [
     {
       kind: "unary",
@@ -71,7 +71,7 @@ export function leaseService(facade: StateFacade, figures: ApiMetrics): ServiceM
       kind: "bidi_streaming",
       path: `${SERVICE}LeaseKeepAlive`,
       access: "request",
-      handle: (call, caller) => keepAlive(facade, caller, figures, call),
+      handle: (call, caller) => keepAlive(facade, caller, metrics, call),
     },
   ];
 }
@@ -205,7 +205,7 @@ function respondInSteps(
  * a revision at which the lease was already revoked. Requests are not read while too many of them wait for a response, or
  * while the client does not read the responses it has.
  */
-function keepAlive(facade: StateFacade, caller: Caller, figures: ApiMetrics, call: StreamCall): void {
+function keepAlive(facade: StateFacade, caller: Caller, metrics: ApiMetrics, call: StreamCall): void {
   let waiting = 0;
   let isBlocked = false;
   let isPaused = false;
@@ -230,14 +230,14 @@ function keepAlive(facade: StateFacade, caller: Caller, figures: ApiMetrics, cal
     const writer = new WireWriter(64);
     facade.writeHeader(writer, 0);
     writer.integer64Field(2, ID);
-    const answer: { bytes: Uint8Array | undefined } = { bytes: undefined };
-    queue.push(answer);
+    const response: { bytes: Uint8Array | undefined } = { bytes: undefined };
+    queue.push(response);
     waiting++;
     facade.leases.renew(caller, ID, (ttl, error) => {
       waiting--;
       if (error !== undefined) return fail(call, fromRead(error));
       writer.integerField(3, ttl);
-      answer.bytes = writer.view();
+      response.bytes = writer.view();
       flush();
       pauseOrResume();
     });
@@ -253,6 +253,6 @@ function keepAlive(facade: StateFacade, caller: Caller, figures: ApiMetrics, cal
   });
   call.onCancel((cause) => {
     queue = [];
-    figures.streamCancelled("lease-keepalive", cause);
+    metrics.streamCancelled("lease-keepalive", cause);
   });
 }

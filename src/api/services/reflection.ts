@@ -16,7 +16,7 @@ import { Code, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import { decodeStreamMessage } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 
-type Answer = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
+type ReflectionResponse = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
 
 /**
  * Server reflection, v1 and v1alpha (they differ in name only), as grpc-go implements it: each file once per stream, what it
@@ -40,7 +40,7 @@ function serve(call: StreamCall, registry: Registry): void {
     const response = create(ServerReflectionResponseSchema, {
       validHost: request.host,
       originalRequest: request,
-      messageResponse: registry.answer(request, sent),
+      messageResponse: registry.respond(request, sent),
     });
     if (!call.send(toBinary(ServerReflectionResponseSchema, response))) call.pause();
   });
@@ -87,7 +87,7 @@ class Registry {
     for (const nested of message.nestedMessages) this.#addMessage(nested, file);
   }
 
-  answer({ messageRequest }: ServerReflectionRequest, sent: Set<DescFile>): Answer {
+  respond({ messageRequest }: ServerReflectionRequest, sent: Set<DescFile>): ReflectionResponse {
     switch (messageRequest.case) {
       case "fileByFilename":
         return this.#fileResponse(this.#files.get(messageRequest.value), sent);
@@ -119,7 +119,7 @@ class Registry {
     return bytes;
   }
 
-  #fileResponse(file: DescFile | undefined, sent: Set<DescFile>): Answer {
+  #fileResponse(file: DescFile | undefined, sent: Set<DescFile>): ReflectionResponse {
     if (file === undefined) return notFound();
     const fileDescriptorProto: Uint8Array[] = [];
     const add = (each: DescFile, isAsked: boolean) => {
@@ -133,6 +133,6 @@ class Registry {
   }
 }
 
-function notFound(): Answer {
+function notFound(): ReflectionResponse {
   return { case: "errorResponse", value: { errorCode: Code.NOT_FOUND, errorMessage: "proto: not found" } };
 }

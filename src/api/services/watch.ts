@@ -42,7 +42,7 @@ export interface WatchOptions {
   /** `--watch-progress-notify-interval` in milliseconds. */
   readonly watchProgressIntervalMs: number;
   readonly clock: Clock;
-  readonly figures: ApiMetrics;
+  readonly metrics: ApiMetrics;
 }
 
 export function watchService(facade: StateFacade, options: WatchOptions): ServiceMethod[] {
@@ -100,7 +100,7 @@ class WatchSession implements WatchOwner {
     // A client that has sent its last request still gets its events, as etcd sees it: the call ends when the client does.
     call.onHalfClose(() => {});
     call.onCancel((cause) => {
-      options.figures.streamCancelled("watch", cause);
+      options.metrics.streamCancelled("watch", cause);
       facade.endWatch(this.#stream);
       this.#tenantWatchers.close();
       this.#watchers.end();
@@ -111,14 +111,14 @@ class WatchSession implements WatchOwner {
   drain(): void {
     this.#tenantWatchers.prune();
     if (!this.#facade.maySend(this.#stream)) return;
-    const { clock, figures } = this.#options;
+    const { clock, metrics } = this.#options;
     const startMs = clock.monotonicMs();
     const eventCount = this.#send();
     if (this.#stream.hasFailed) return this.#call.abort(fromApply("unreadable"));
     if (eventCount > 0) {
       const seconds = (clock.monotonicMs() - startMs) / 1000;
-      figures.watchSendSeconds.observe(seconds);
-      figures.watchSendSecondsPerEvent.observe(seconds / eventCount);
+      metrics.watchSendSeconds.observe(seconds);
+      metrics.watchSendSecondsPerEvent.observe(seconds / eventCount);
     }
     if (this.#isPaused && !this.#stream.isFull) {
       this.#isPaused = false;
@@ -182,7 +182,7 @@ class WatchSession implements WatchOwner {
   }
 
   #take(bytes: Uint8Array): void {
-    const { clock, figures } = this.#options;
+    const { clock, metrics } = this.#options;
     const startMs = clock.monotonicMs();
     const request = decodeStreamed(decodeWatchRequest, bytes);
     switch (request.kind) {
@@ -202,7 +202,7 @@ class WatchSession implements WatchOwner {
       this.#isPaused = true;
       this.#call.pause();
     }
-    const seconds = request.kind === "progress" ? figures.watchProgressSeconds : figures.watchControlSeconds;
+    const seconds = request.kind === "progress" ? metrics.watchProgressSeconds : metrics.watchControlSeconds;
     seconds.observe((clock.monotonicMs() - startMs) / 1000);
   }
 

@@ -113,7 +113,7 @@ export class Archiver {
     this.#standby = this.#newStandby();
   }
 
-  get figures(): ArchiverMetrics {
+  get statistics(): ArchiverMetrics {
     const end = this.#isOnDuty ? (this.#writer ?? this.#previous)?.end : undefined;
     const run = this.#observer.last?.run;
     return {
@@ -463,7 +463,7 @@ export class Archiver {
 
   #warnOfLag(): void {
     const { clock, log } = this.#options;
-    const { lagMs } = this.figures;
+    const { lagMs } = this.statistics;
     const nowMs = clock.monotonicMs();
     if (lagMs < BACKUP_LAG_WARNING_MS || nowMs - this.#warnedMs < BACKUP_LAG_WARNING_MS) return;
     this.#warnedMs = nowMs;

@@ -6,7 +6,7 @@ import { Detour } from "./detour.ts";
 import { BackupError, unlessDamaged } from "../error.ts";
 import { endOf, type Tools } from "../format.ts";
 import type { HeldLogParts } from "./held_log.ts";
-import { compareHistories, type Position } from "../link.ts";
+import { type ChainPosition, compareHistories } from "../link.ts";
 import { LogCursor } from "../log_cursor.ts";
 import type { Seen } from "./observer.ts";
 import type { MemberStatus } from "./source.ts";
@@ -22,7 +22,7 @@ export type WalParts = Tools & Pick<HeldLogParts, "disk" | "walDirectory">;
 export interface FoundEnd {
   readonly end: TimelineEnd;
   /** Where other recent chunks end, in order. A copy of the cluster may have stored one of them. */
-  readonly others: readonly Position[];
+  readonly others: readonly ChainPosition[];
 }
 
 /** `sinceIndex`: chunks after this entry are unchecked. Rejects with Detour, and with the error of a damaged object. */
@@ -41,7 +41,7 @@ export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<F
   const heartbeat = beat && await unlessDamaged(timeline.readHeartbeat(beat));
   const recent = chunks.filter((chunk) => chunk !== last && chunk.last > Math.min(sinceIndex, (last?.first ?? 0) - 1))
     .sort((a, b) => a.last - b.last).slice(-COMPARED_MAX);
-  const others: Position[] = [];
+  const others: ChainPosition[] = [];
   for (const chunk of recent) others.push(endOf(await timeline.readHead(chunk)));
   const end: TimelineEnd = {
     timeline,

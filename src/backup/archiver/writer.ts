@@ -13,7 +13,7 @@ import {
   encodeHeartbeat,
   type Manifest,
 } from "../format.ts";
-import { type Position, positionAfter } from "../link.ts";
+import { type ChainPosition, positionAfter } from "../link.ts";
 import type { LogCursor } from "../log_cursor.ts";
 import { type HeartbeatName, indexText } from "../names.ts";
 import type { Vouched } from "./notes.ts";
@@ -31,7 +31,7 @@ export interface TimelineEnd {
   readonly base: Manifest;
   /** Bytes of the chunks after `base`. */
   readonly logSize: number;
-  readonly position: Position;
+  readonly position: ChainPosition;
   /** Reached by `position`. */
   readonly revision: number;
   readonly vouched: Vouched;

@@ -10,7 +10,7 @@ const STREAMS = {
   bidi_streaming: "of both",
 } as const;
 
-const RIGHTS = { open: "anybody", user: "any user", request: "by request", admin: "root" } as const;
+const RIGHTS = { open: "no login", user: "any user", request: "by request", admin: "root" } as const;
 
 /** `contracts`: the texts of the files in proto, whose comments say what methods do. */
 export function methodsPage(contracts: readonly string[]): string {

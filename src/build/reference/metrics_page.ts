@@ -40,7 +40,7 @@ function everyMetric(): Metric[] {
   return [
     ...allMetrics({
       ...{ member: anything(), peers: anything(), budget: anything(), api: anything(), operations: anything() },
-      methods: [{ path: "/service/method", kind: "unary", handle: anything(), figures: anything() }],
+      methods: [{ path: "/service/method", kind: "unary", handle: anything(), metrics: anything() }],
       process: new ProcessMetrics(),
       featureGates: new Map([["StopGRPCServiceOnDefrag", true]]),
       gateStage,
@@ -52,7 +52,7 @@ function everyMetric(): Metric[] {
     ...autopilotMetrics({ events: [], refusal: undefined }),
     ...usersFileMetrics(false),
     ...auditMetrics(anything()),
-    ...frontMetrics([{ relay: undefined, figures: undefined }]),
+    ...frontMetrics([{ relay: undefined, statistics: undefined }]),
   ];
 }
 

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
   Archive,
+  type ArchivedHistory,
   BackupError,
   DamagedObjectError,
-  type History,
   type LoadParts,
   readHistories,
   summarizeTimelines,
@@ -56,7 +56,7 @@ export async function highestRevision(archive: Archive): Promise<number> {
 }
 
 /** The histories of one cluster, or of all. Rejects with a CommandError if there are none of that cluster. */
-export async function historiesIn(archive: Archive, cluster?: string): Promise<History[]> {
+export async function historiesIn(archive: Archive, cluster?: string): Promise<ArchivedHistory[]> {
   const histories = await readHistories(archive, cluster);
   if (cluster === undefined || histories.length > 0) return histories;
   const others = new Set((await archive.timelines()).map(({ name }) => name.cluster).filter((id) => id !== cluster));
@@ -67,7 +67,7 @@ export async function historiesIn(archive: Archive, cluster?: string): Promise<H
 /** `all`: the histories that `--cluster` allows. `selected`: those among them that `--timeline` allows. */
 export async function selectedHistories(
   { flags, console }: Invocation,
-): Promise<{ archive: Archive; all: History[]; selected: History[] }> {
+): Promise<{ archive: Archive; all: ArchivedHistory[]; selected: ArchivedHistory[] }> {
   const [address, wanted] = [flags.string("from"), flags.string("timeline")];
   const archive = await openArchive(address, flags.string("backup-key-file"), console);
   const all = await historiesIn(archive, flags.string("cluster") || undefined);

@@ -6,12 +6,12 @@
 import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import process from "node:process";
-import type { History } from "../../cluster/membership/mod.ts";
+import type { ClusterHistory } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { HistoryFile } from "../../member/mod.ts";
 
 /** Undefined for etcd, and where the archiver may not read the file: the timeline is then known by its cluster ID. */
-export async function historyOf(dataDirectory: string, cluster: string): Promise<History | undefined> {
+export async function historyOf(dataDirectory: string, cluster: string): Promise<ClusterHistory | undefined> {
   const history = await HistoryFile.open(systemDisk, dataDirectory, cluster).then(
     ({ record }) => record.history,
     () => {},

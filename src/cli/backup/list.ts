@@ -2,8 +2,8 @@
 
 import {
   type Archive,
+  type ArchivedHistory,
   exactTimeText,
-  type History,
   NoBackupError,
   type Origin,
   type Span,
@@ -33,7 +33,7 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
     const histories = await historiesIn(await opening);
     if (histories.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
     const clusters = [...Map.groupBy(histories, ({ timeline }) => timeline.name.cluster)];
-    const startOf = (own: History[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
+    const startOf = (own: ArchivedHistory[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
     for (const [cluster, own] of clusters.sort((a, b) => startOf(a[1]) - startOf(b[1]))) {
       console.out(`cluster ${cluster}\n`);
       for (const history of own) {
@@ -57,7 +57,7 @@ async function summariesOf(opening: Promise<Archive>): Promise<TimelineSummary[]
   }
 }
 
-function linesOf(history: History, proven: ReadonlySet<number>, isFirst: boolean): string[] {
+function linesOf(history: ArchivedHistory, proven: ReadonlySet<number>, isFirst: boolean): string[] {
   const { id, bases, spans, end, lastIndex, damage, isMixed, timeline } = history;
   const lines: string[] = [];
   const origin = isFirst || bases.length === 0 ? "" : ORIGINS[bases[0].origin.reason];

@@ -25,24 +25,29 @@ export class ParentMember implements BackupSource {
   }
 
   async status(waitMs: number) {
-    const answer = (await this.#ask((id) => send(process.stdout, { kind: "status", id, waitMs })))!;
+    const response = (await this.#ask((id) => send(process.stdout, { kind: "status", id, waitMs })))!;
     // This process does not outlive the member.
-    return { ...answer, connection: "parent", clusterId: BigInt(answer.clusterId), memberId: BigInt(answer.memberId) };
+    return {
+      ...response,
+      connection: "parent",
+      clusterId: BigInt(response.clusterId),
+      memberId: BigInt(response.memberId),
+    };
   }
 
   async saveDatabase({ path }: { readonly path: string }): Promise<void> {
     await this.#ask((id) => send(process.stdout, { kind: "database", id, path }));
   }
 
-  tell(figures: ArchiverMetrics, failureCount: number): void {
-    send(process.stdout, { kind: "figures", figures, failureCount });
+  tell(statistics: ArchiverMetrics, failureCount: number): void {
+    send(process.stdout, { kind: "figures", figures: statistics, failureCount });
   }
 
-  #ask(question: (id: number) => void): Promise<MemberResponse | undefined> {
+  #ask(sendRequest: (id: number) => void): Promise<MemberResponse | undefined> {
     const id = ++this.#lastId;
     const waiting = Promise.withResolvers<MemberResponse | undefined>();
     this.#waiting.set(id, waiting);
-    question(id);
+    sendRequest(id);
     return waiting.promise;
   }
 

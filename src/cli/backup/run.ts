@@ -64,7 +64,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
       log,
       stop: stop.signal,
       lingerMs: parent === undefined ? LINGER_MS : 0,
-      onProgress: (failureCount) => parent?.tell(archiver.figures, failureCount),
+      onProgress: (failureCount) => parent?.tell(archiver.statistics, failureCount),
     });
     if (problem === undefined) log.info("stopped the backup", { "last-entry": archiver.storedIndex });
     else log.error("stopped the backup; the last writes may be missing in it", { "error": problem });

@@ -45,6 +45,6 @@ export function completionCommands(program: string, root: () => Command): readon
     name: "__complete",
     isHidden: true,
     summary: "Prints candidates for a command line: shell, a dot and the word to complete, the words before it",
-    run: async (invocation) => (await import("./response.ts")).answer(root(), invocation),
+    run: async (invocation) => (await import("./response.ts")).respond(root(), invocation),
   }];
 }

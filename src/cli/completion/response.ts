@@ -11,7 +11,7 @@ import { candidatesFor } from "./candidates.ts";
 import { namesFrom } from "./names.ts";
 
 /** Prints the candidates, one a line, for the shell that the first argument names. */
-export async function answer(root: Command, { arguments: args, console }: Invocation): Promise<number> {
+export async function respond(root: Command, { arguments: args, console }: Invocation): Promise<number> {
   const [shell, dotted = ".", ...words] = args;
   const typed = dotted.slice(1);
   const line = shell === "bash" ? readBashLine(typed, words[0] ?? "") : undefined;

@@ -67,16 +67,16 @@ async function healthOf(endpoint: string, session: Session): Promise<Health> {
 
 export async function endpointStatus(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation);
-  const { answers, failure } = await askEach(session, invocation, Maintenance.status, {}, "status");
-  session.show("endpointStatus", answers);
+  const { responses, failure } = await askEach(session, invocation, Maintenance.status, {}, "status");
+  session.show("endpointStatus", responses);
   return failure === undefined ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
 export async function endpointHashKv(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation);
   const revision = invocation.flags.integer("rev");
-  const { answers, failure } = await askEach(session, invocation, Maintenance.hashKv, { revision }, "hash");
-  session.show("endpointHashKv", answers);
+  const { responses, failure } = await askEach(session, invocation, Maintenance.hashKv, { revision }, "hash");
+  session.show("endpointHashKv", responses);
   if (failure !== undefined) throw new CommandError(ExitCode.ERROR, failure);
   return ExitCode.SUCCESS;
 }
@@ -87,13 +87,13 @@ async function askEach<Request, Response>(
   method: Method<Request, Response>,
   request: Init<Request>,
   what: string,
-): Promise<{ answers: AtEndpoint<Response>[]; failure: string | undefined }> {
-  const answers: AtEndpoint<Response>[] = [];
+): Promise<{ responses: AtEndpoint<Response>[]; failure: string | undefined }> {
+  const responses: AtEndpoint<Response>[] = [];
   let failure: string | undefined;
   for (const endpoint of await endpointsOf(session, flags.boolean("cluster"))) {
     const at = session.at(endpoint);
     try {
-      answers.push({ endpoint, response: await at.call(method, request) });
+      responses.push({ endpoint, response: await at.call(method, request) });
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       failure = error.message;
@@ -103,7 +103,7 @@ async function askEach<Request, Response>(
     }
     at.caller.close();
   }
-  return { answers, failure };
+  return { responses, failure };
 }
 
 export async function moveLeader(invocation: Invocation): Promise<number> {

@@ -114,7 +114,7 @@ async function mirror(
     throw new CommandError(ExitCode.ERROR, "the watch has ended");
   } catch (error) {
     line.clear();
-    if (next > 0n) console.error(`${destination.changeCount} changes copied; to go on: --rev ${next}\n`);
+    if (next > 0n) console.error(`${destination.changeCount} changes copied; to continue: --rev ${next}\n`);
     if (interruption === undefined) throw error;
     return interruption;
   } finally {

@@ -7,7 +7,7 @@ import { type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
 
 /** The first overview that a responding member sends. Undefined if none does: etcd has no such RPC. */
 export async function readAutopilots(seen: Survey, settings: ClientSettings): Promise<OverviewResponse | undefined> {
-  const endpoints = seen.members.flatMap(({ answer }) => answer?.endpoint ?? []);
+  const endpoints = seen.members.flatMap(({ response }) => response?.endpoint ?? []);
   if (endpoints.length === 0) return undefined;
   const caller = openCaller({ ...settings, endpoints, dialTimeoutMs: 0 });
   const signal = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);

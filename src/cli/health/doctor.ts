@@ -66,7 +66,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   const pages = seen.members.map(() => "");
   const members = await Promise.all(seen.members.map(async (one, index) => ({
     ...one,
-    measured: one.answer && await measure(one.answer.endpoint, settings, (text) => pages[index] = text),
+    measured: one.response && await measure(one.response.endpoint, settings, (text) => pages[index] = text),
   })));
   const whole = withAutopilots(await withTenants({ ...seen, members }, settings), await readAutopilots(seen, settings));
   const { text, isServing, hasConflict } = summaryOf(whole);

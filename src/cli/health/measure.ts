@@ -42,7 +42,7 @@ export async function measure(
 /** The survey with `featuresOf`, which is all that `status` reads from the metrics. */
 export async function withBackups(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const members = await Promise.all(seen.members.map(async (one) => {
-    const page = one.answer && await readPage(settings, one.answer.endpoint, "/metrics");
+    const page = one.response && await readPage(settings, one.response.endpoint, "/metrics");
     if (page === undefined || "problem" in page) return one;
     return { ...one, measured: featuresOf(page.text) };
   }));

@@ -9,10 +9,10 @@ import { type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
 
 /** Adds the tenants to a measured survey if the quota is so full that one may be refused for its share. */
 export async function withTenants(seen: Survey, settings: ClientSettings): Promise<Survey> {
-  const endpoints = seen.members.flatMap(({ answer, measured }) => {
-    if (answer === undefined || measured?.namespaces === "unsupported") return [];
-    const [used, quota] = [answer.status.dbSizeInUse, answer.status.dbSizeQuota].map(Number);
-    return quota > 0 && used >= SHARE_START_RATIO * quota ? [answer.endpoint] : [];
+  const endpoints = seen.members.flatMap(({ response, measured }) => {
+    if (response === undefined || measured?.namespaces === "unsupported") return [];
+    const [used, quota] = [response.status.dbSizeInUse, response.status.dbSizeQuota].map(Number);
+    return quota > 0 && used >= SHARE_START_RATIO * quota ? [response.endpoint] : [];
   });
   if (endpoints.length === 0) return seen;
   const caller = openCaller({ ...settings, endpoints, dialTimeoutMs: 0 });

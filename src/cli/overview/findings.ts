@@ -33,22 +33,22 @@ export function unsurveyedFinding(explanation: string): Finding {
 function healthOf({ members, alarms, strays }: Survey): ClusterHealth {
   return {
     strays,
-    members: members.map(({ member: { ID, name, isLearner }, answer, problem, measured }) => ({
+    members: members.map(({ member: { ID, name, isLearner }, response, problem, measured }) => ({
       id: ID,
       name,
       isLearner,
       problem,
       measured,
-      answer: answer && {
-        leader: answer.status.leader,
-        commitIndex: Number(answer.status.raftIndex),
-        appliedIndex: Number(answer.status.raftAppliedIndex),
-        version: answer.status.version,
-        dataSize: Number(answer.status.dbSizeInUse),
-        quotaSize: Number(answer.status.dbSizeQuota),
-        isDamaged: answer.status.errors.includes(DAMAGED_STATUS_TEXT),
-        diskError: answer.status.errors.find((text) => text.startsWith(DISK_LOW_TEXT)),
-        tookMs: answer.tookMs,
+      response: response && {
+        leader: response.status.leader,
+        commitIndex: Number(response.status.raftIndex),
+        appliedIndex: Number(response.status.raftAppliedIndex),
+        version: response.status.version,
+        dataSize: Number(response.status.dbSizeInUse),
+        quotaSize: Number(response.status.dbSizeQuota),
+        isDamaged: response.status.errors.includes(DAMAGED_STATUS_TEXT),
+        diskError: response.status.errors.find((text) => text.startsWith(DISK_LOW_TEXT)),
+        tookMs: response.tookMs,
       },
     })),
     alarms: alarms.map(({ memberID, alarm }) => ({ memberId: memberID, name: ALARMS[alarm] ?? String(alarm) })),

@@ -26,15 +26,18 @@ const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "E
 
 export function screenOf(survey: Survey, style: Style): string {
   const { text, isServing, hasConflict } = summaryOf(survey);
-  const newest = survey.members.reduce((most, { answer }) => max(most, answer?.status.raftIndex ?? 0n), 0n);
+  const newest = survey.members.reduce((most, { response }) => max(most, response?.status.raftIndex ?? 0n), 0n);
   const rows = [HEADER, ...survey.members.map((member) => rowOf(member, newest))];
   const widths = HEADER.map((_, column) => Math.max(...rows.map((row) => row[column].length)));
   const lines = rows.map((row, index) => {
     const line = row.map((cell, column) => cell.padEnd(widths[column])).join("  ").trimEnd();
-    const isDown = index > 0 && survey.members[index - 1].answer === undefined;
+    const isDown = index > 0 && survey.members[index - 1].response === undefined;
     return index === 0 ? style.bold(line) : isDown ? style.bad(line) : line;
   });
-  const revision = survey.members.reduce((most, { answer }) => max(most, answer?.status.header?.revision ?? 0n), 0n);
+  const revision = survey.members.reduce(
+    (most, { response }) => max(most, response?.status.header?.revision ?? 0n),
+    0n,
+  );
   const findings = findingsOf(survey).filter(({ about }) => about !== "cluster" || isServing || hasConflict);
   return [
     `${isServing && !hasConflict ? style.good(text) : style.bad(text)}.  Revision ${revision}, cluster ${
@@ -63,10 +66,10 @@ export function findingLines({ severity, about, text, remedy }: Finding, style: 
   return [`${mark}  ${about}: ${text}`, ...remedy === undefined ? [] : [`         ${remedy}`]];
 }
 
-function rowOf({ member, answer }: SurveyedMember, newest: bigint): string[] {
+function rowOf({ member, response }: SurveyedMember, newest: bigint): string[] {
   const name = member.name || member.ID.toString(16);
-  if (answer === undefined) return ["x", name, "down", "", "", "", "", member.clientURLs[0] ?? ""];
-  const { status, tookMs, endpoint } = answer;
+  if (response === undefined) return ["x", name, "down", "", "", "", "", member.clientURLs[0] ?? ""];
+  const { status, tookMs, endpoint } = response;
   const role = status.leader === member.ID ? "leader" : member.isLearner ? "learner" : "follower";
   const behind = newest - status.raftAppliedIndex;
   const took = formatDuration(Math.round(tookMs * 10) / 10);

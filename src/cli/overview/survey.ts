@@ -19,7 +19,7 @@ export const SURVEY_MS_MAX = 2500;
 /** By their numbers in etcd's protocol. */
 export const ALARMS: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
 
-export interface Answer {
+export interface EndpointStatus {
   readonly endpoint: string;
   readonly tookMs: number;
   readonly status: StatusResponse;
@@ -33,7 +33,7 @@ interface Failure {
 
 export interface SurveyedMember {
   readonly member: Member;
-  readonly answer: Answer | undefined;
+  readonly response: EndpointStatus | undefined;
   /** Why there is no response, in a line. */
   readonly problem: string;
   /** Only `doctor` takes the time for these. */
@@ -64,7 +64,7 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
     const login = token === undefined ? undefined : { kind: "token", token } as const;
     const endpoints = new Set([...settings.endpoints, ...members.flatMap((member) => member.clientURLs)]);
     const clusterId = header!.cluster_id;
-    const answers = await Promise.all(Array.from(endpoints, async (endpoint): Promise<Answer | Failure> => {
+    const responses = await Promise.all(Array.from(endpoints, async (endpoint): Promise<EndpointStatus | Failure> => {
       let found = await ask({ ...settings, login, endpoints: [endpoint] });
       // Another cluster does not know this one's token.
       if ("problem" in found && found.isTokenRefused) found = await ask({ ...settings, endpoints: [endpoint] });
@@ -76,19 +76,19 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
       };
     }));
     return {
-      alarms: alarmsOf(answers.flatMap((one) => "status" in one ? one.status.errors : [])),
+      alarms: alarmsOf(responses.flatMap((one) => "status" in one ? one.status.errors : [])),
       clusterId,
-      strays: straysOf(answers, members),
+      strays: straysOf(responses, members),
       members: members.toSorted((a, b) => a.name < b.name ? -1 : 1).map((member) => {
-        const own = answers.flatMap((one) =>
+        const own = responses.flatMap((one) =>
           "status" in one && one.status.header?.member_id === member.ID ? [one] : []
         );
-        const failures = answers.filter((one) => member.clientURLs.includes(one.endpoint));
+        const failures = responses.filter((one) => member.clientURLs.includes(one.endpoint));
         const problem = failures.map((one) => "problem" in one ? one.problem : "").find((text) => text !== "") ??
           (member.name === "" ? "has not been started yet" : "advertises no client URL");
         // By the address that it advertises, if that can be reached: the same at every run.
-        const answer = own.find(({ endpoint }) => member.clientURLs.includes(endpoint)) ?? own[0];
-        return { member, answer, problem: answer === undefined ? problem : "" };
+        const response = own.find(({ endpoint }) => member.clientURLs.includes(endpoint)) ?? own[0];
+        return { member, response, problem: response === undefined ? problem : "" };
       }),
     };
   } finally {
@@ -97,10 +97,13 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
 }
 
 /** An endpoint that fails may be another address of a member that fails too, and is then not reported twice. */
-function straysOf(answers: readonly (Answer | Failure)[], members: readonly Member[]): ClusterHealth["strays"] {
-  const ids = answers.flatMap((one) => "status" in one ? one.status.header!.member_id : []);
+function straysOf(
+  responses: readonly (EndpointStatus | Failure)[],
+  members: readonly Member[],
+): ClusterHealth["strays"] {
+  const ids = responses.flatMap((one) => "status" in one ? one.status.header!.member_id : []);
   const isAnyDown = members.some(({ ID, name }) => name !== "" && !ids.includes(ID));
-  return answers.flatMap((one) => {
+  return responses.flatMap((one) => {
     const { endpoint } = one;
     if ("status" in one) {
       const { member_id: id } = one.status.header!;
@@ -125,7 +128,7 @@ function alarmsOf(errors: readonly string[]): AlarmMember[] {
 
 async function ask(
   settings: ClientSettings,
-): Promise<Answer | Failure> {
+): Promise<EndpointStatus | Failure> {
   const [endpoint] = settings.endpoints;
   const caller = openCaller({ ...settings, dialTimeoutMs: 0 });
   const signal = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);

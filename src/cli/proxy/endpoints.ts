@@ -53,10 +53,10 @@ export async function discoverMembers(query: EndpointQuery, log: Logger): Promis
 
 /** The owner of the domain's DNS could name any host: its certificate must be for the domain itself. */
 function tlsFor(domain: string, caFile: string): TlsClient {
-  const authorities = caFile === "" ? systemCas().join("\n") : readFileSync(caFile, "utf8");
-  const anchors = new TrustAnchors(authorities);
+  const caBundle = caFile === "" ? systemCas().join("\n") : readFileSync(caFile, "utf8");
+  const anchors = new TrustAnchors(caBundle);
   const verify = (request: ChainRequest): void => anchors.verify(request, Date.now());
-  const settings = { authorities, verify, versionMin: "1.2", versionMax: "1.3" } as const;
+  const settings = { caBundle, verify, versionMin: "1.2", versionMax: "1.3" } as const;
   return { serverName: domain, skipsVerification: false, settings: () => settings, admit() {} };
 }
 

@@ -90,7 +90,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     clock: systemClock,
     status: PROXY_STATUS,
     metrics: () => Promise.resolve(new Uint8Array(0)),
-    figures: new OperationsMetrics(),
+    statistics: new OperationsMetrics(),
   };
   const debug = flags.boolean("enable-pprof") ? { log, hasProfiles: true, vars: processVars } : undefined;
   const shared = {

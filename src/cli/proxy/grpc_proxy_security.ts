@@ -85,7 +85,7 @@ export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSec
     security,
     options: {
       get ca() {
-        return client.settings().authorities;
+        return client.settings().caBundle;
       },
       get cert() {
         return client.settings().certificate;

@@ -64,9 +64,9 @@ export function operationsPages({ proxy, client, upstream, tls, log }: Operation
       pageOf(method, async () => {
         const { endpoint } = upstream.next();
         const url = /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`;
-        const question = { method: "GET", path: "/metrics", contentType: "", body: EMPTY_BYTES } as const;
-        const answer = await ask(url, question, PROXY_HEALTH_MS);
-        return answer?.status === 200 ? utf8Text(answer.body) : undefined;
+        const request = { method: "GET", path: "/metrics", contentType: "", body: EMPTY_BYTES } as const;
+        const response = await ask(url, request, PROXY_HEALTH_MS);
+        return response?.status === 200 ? utf8Text(response.body) : undefined;
       }),
   };
 }
@@ -95,8 +95,8 @@ async function proxyProblem(methods: readonly Method[]): Promise<string> {
   if (range?.kind !== "unary" || watch?.kind !== "bidi_streaming") return "no connection to proxy";
   const late = (ms: number) => new Promise<"late">((resolve) => systemClock.after(ms, () => resolve("late")));
   try {
-    const answer = callUnary(range, KV.range.request.encode({ key: HEALTH_KEY }));
-    if (await Promise.race([answer, late(PROXY_HEALTH_MS)]) === "late") return "GET ERROR:context deadline exceeded";
+    const response = callUnary(range, KV.range.request.encode({ key: HEALTH_KEY }));
+    if (await Promise.race([response, late(PROXY_HEALTH_MS)]) === "late") return "GET ERROR:context deadline exceeded";
   } catch (error) {
     const { message } = error as Error;
     if (message !== "etcdserver: permission denied") return `GET ERROR:${message}`;

@@ -215,15 +215,15 @@ function nameOf({ id, name }: ClusterMember): string {
 
 async function isWanted({ name }: ClusterMember, isAgreed: boolean, console: Console): Promise<boolean> {
   if (isAgreed) return true;
-  let answer = "";
+  let response = "";
   if (console.isInputTerminal) {
     console.out(`Turn ${name} into a single-member cluster? [y/N] `);
     for await (const typed of console.input()) {
-      answer = utf8Text(typed);
+      response = utf8Text(typed);
       break;
     }
   }
-  if (/^y(?:es)?\s*$/i.test(answer)) return true;
+  if (/^y(?:es)?\s*$/i.test(response)) return true;
   console.out(`Nothing was changed.${console.isInputTerminal ? "" : " To proceed, run the command with --yes."}\n`);
   return false;
 }

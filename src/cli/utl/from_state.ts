@@ -1,7 +1,7 @@
 /** A state that comes from elsewhere than a snapshot file, into a data directory or such a file. */
 
 import { dirname } from "node:path";
-import type { History } from "../../cluster/membership/mod.ts";
+import type { ClusterHistory } from "../../cluster/membership/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { InitialMember } from "../../member/mod.ts";
@@ -30,7 +30,7 @@ export interface StateTarget {
   /** How far the revision is raised; 0n: not at all. Asked once the state is there. */
   readonly bump: () => bigint;
   /** The history that the state comes from. Also asked once it is there. */
-  readonly parent: () => History;
+  readonly parent: () => ClusterHistory;
 }
 
 /** Makes the data directory that the flags of `snapshot restore` ask for. Returns its path. Throws a CommandError. */
@@ -57,13 +57,13 @@ export async function writeStateDirectory(
 export async function writeLoneMember(
   sources: readonly BucketSource[],
   member: InitialMember,
-  places: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
+  target: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
   console: Console,
 ): Promise<void> {
   const interruption = new Interruption(console);
   try {
-    await requireRoom(places.dataDirectory, places.walDirectory);
-    await writeMember(planLoneMember(member, randomSuffix(), places), Buckets.ofState(sources), console, interruption);
+    await requireRoom(target.dataDirectory, target.walDirectory);
+    await writeMember(planLoneMember(member, randomSuffix(), target), Buckets.ofState(sources), console, interruption);
   } catch (error) {
     throw asRestoreError(error);
   } finally {

@@ -53,7 +53,7 @@ async function hashHistory(database: BoltDatabase, asked: bigint): Promise<HashK
   return { hash: await hashRows(database, history, hashRevision, compactRevision), hashRevision, compactRevision };
 }
 
-interface History {
+interface RowSummary {
   /** 0 without rows. */
   readonly newest: bigint;
   /** For each row in order: it is its key's newest, and no tombstone. */
@@ -63,7 +63,7 @@ interface History {
 }
 
 /** Looks at the rows up to `revision` (undefined: all) for the newest of each key. */
-async function readHistory(database: BoltDatabase, revision: bigint | undefined): Promise<History> {
+async function readHistory(database: BoltDatabase, revision: bigint | undefined): Promise<RowSummary> {
   let isKept = new Uint8Array(HASHED_ROWS_MIN);
   let newest = 0n;
   let row = 0;
@@ -95,7 +95,7 @@ function grown<T extends Uint8Array | Uint32Array>(from: T, to: T): T {
 
 async function hashRows(
   database: BoltDatabase,
-  { isKept, hasKept }: History,
+  { isKept, hasKept }: RowSummary,
   revision: bigint,
   compactRevision: bigint,
 ): Promise<number> {

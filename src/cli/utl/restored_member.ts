@@ -17,9 +17,9 @@ import {
   ancestorsAfter,
   bootstrapClusterId,
   bootstrapMemberId,
+  type ClusterHistory,
   type ClusterMember,
   type Fork,
-  type History,
   idText,
   memberJson,
   Membership,
@@ -43,7 +43,7 @@ import { isVacant, StagedDirectory } from "./staging.ts";
 
 /** The term of all entries with which a restored log begins. */
 const FIRST_TERM = 1;
-const UNKNOWN_HISTORY: History = { clusterId: "", marks: {}, ancestors: [] };
+const UNKNOWN_HISTORY: ClusterHistory = { clusterId: "", marks: {}, ancestors: [] };
 
 export interface MemberPlan {
   readonly dataDirectory: string;
@@ -56,16 +56,16 @@ export interface MemberPlan {
   /** How far the revision is raised; 0n: not at all. */
   readonly bump: bigint;
   /** The history that the contents come from. Default: unknown, as for a snapshot file. */
-  readonly parent?: History;
+  readonly parent?: ClusterHistory;
 }
 
 /** The only member of a new cluster. A unique token separates it from every other cluster. */
 export function planLoneMember(
   member: InitialMember,
   token: string,
-  places: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
+  target: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
 ): MemberPlan {
-  return { ...places, ...identify([member], member.name, token) };
+  return { ...target, ...identify([member], member.name, token) };
 }
 
 /** What the flags of `snapshot restore` ask for. Throws a CommandError for what cannot be. */

@@ -63,9 +63,9 @@ export class GrpcTransport implements Transport {
   }
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
-    const answer = new Answer(listener, this.#options.responseSizeMax ?? 0x7fff_ffff, this.#describe);
-    const stream = this.#connected().open(path, headers, answer, listener.isRepeatable);
-    answer.onRefused = () => stream.cancel();
+    const response = new ResponseReader(listener, this.#options.responseSizeMax ?? 0x7fff_ffff, this.#describe);
+    const stream = this.#connected().open(path, headers, response, listener.isRepeatable);
+    response.onRefused = () => stream.cancel();
     return {
       send: (message) => stream.write(enveloped(message), false),
       end: () => stream.write(new Uint8Array(0), true),
@@ -97,7 +97,7 @@ export class GrpcTransport implements Transport {
 }
 
 /** Cuts the messages out of a response, and reads its status. */
-class Answer implements StreamListener {
+class ResponseReader implements StreamListener {
   readonly #listener: CallListener;
   readonly #sizeMax: number;
   readonly #describe: (error: Error) => string;

@@ -1,6 +1,6 @@
 /** The input and the output of every decision. */
 
-import { CONFLICT_PREFIX, type History, type ListedMember } from "../membership/mod.ts";
+import { type ClusterHistory, CONFLICT_PREFIX, type ListedMember } from "../membership/mod.ts";
 import type { Founder, Plan, Report } from "./report.ts";
 
 /** The result of one round of requests for reports. */
@@ -36,7 +36,7 @@ export interface Listing {
 }
 
 export interface ArchivedHistory {
-  readonly history: History;
+  readonly history: ClusterHistory;
   readonly lastIndex: number;
   /** By the clocks of its archivers, in milliseconds since 1970. */
   readonly beganMs: number;

@@ -24,7 +24,7 @@ export interface MemberHealth {
   readonly name: string;
   readonly isLearner: boolean;
   /** Undefined: it does not respond, for the reason in `problem`. */
-  readonly answer: {
+  readonly response: {
     /** 0n: it sees none. */
     readonly leader: bigint;
     readonly commitIndex: number;
@@ -125,7 +125,7 @@ function nameOf({ id, name }: MemberHealth): string {
 export function summaryOf(cluster: ClusterHealth): Summary {
   const { members, strays = [] } = cluster;
   const { text, isServing } = countMembers(cluster);
-  const leaders = members.filter(({ id, answer }) => answer?.leader === id).map(nameOf);
+  const leaders = members.filter(({ id, response }) => response?.leader === id).map(nameOf);
   const reasons = [...members, ...strays].map(({ problem }) => problem)
     .concat(members.map(({ measured }) => measured?.autopilotRefusal ?? ""));
   if (leaders.length > 1) {
@@ -136,7 +136,9 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     return { isServing, hasConflict: true, text: isServing ? `Unhealthy: ${what}` : `${text}; ${what}` };
   }
   const idle = [
-    ...members.filter(({ isLearner, answer, name }) => isLearner && name !== "" && answer === undefined).map(nameOf),
+    ...members.filter(({ isLearner, response, name }) => isLearner && name !== "" && response === undefined).map(
+      nameOf,
+    ),
     ...strays.filter(({ problem }) => !problem.endsWith(SPARE_TEXT)).map(({ endpoint }) => endpoint),
   ];
   if (idle.length === 0 || !text.startsWith("Healthy")) return { isServing, hasConflict: false, text };
@@ -149,11 +151,11 @@ export function summaryOf(cluster: ClusterHealth): Summary {
 
 function countMembers({ members, alarms }: ClusterHealth): Omit<Summary, "hasConflict"> {
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const down = voters.filter(({ answer }) => answer === undefined);
+  const down = voters.filter(({ response }) => response === undefined);
   const upCount = voters.length - down.length;
   const spare = upCount - quorumOf(voters.length);
   const counts = `${upCount} of ${voters.length} members up`;
-  const followCount = voters.filter(({ answer }) => answer !== undefined && answer.leader !== 0n).length;
+  const followCount = voters.filter(({ response }) => response !== undefined && response.leader !== 0n).length;
   if (followCount === 0) {
     const text = spare < 0
       ? lostQuorumText(upCount, voters.length, down.map(nameOf)).replace("q", "Q")
@@ -163,11 +165,11 @@ function countMembers({ members, alarms }: ClusterHealth): Omit<Summary, "hasCon
   // The others may be unreachable only from here, or the leader may be about to step down.
   if (spare < 0) return { isServing: true, text: `Unconfirmed: a leader is reported, but only ${counts}` };
   if (alarms.length > 0) return { isServing: true, text: `Unhealthy: alarm ${alarms[0].name} is raised, ${counts}` };
-  const damaged = members.filter(({ answer }) => answer?.isDamaged).map(nameOf);
+  const damaged = members.filter(({ response }) => response?.isDamaged).map(nameOf);
   if (damaged.length > 0) {
     return { isServing: true, text: `Unhealthy: damaged data on ${damaged.join(", ")}, ${counts}` };
   }
-  const full = members.filter(({ answer }) => answer?.diskError?.startsWith(DISK_FULL_TEXT)).map(nameOf);
+  const full = members.filter(({ response }) => response?.diskError?.startsWith(DISK_FULL_TEXT)).map(nameOf);
   if (full.length > 0) return { isServing: true, text: `Unhealthy: full disk on ${full.join(", ")}, ${counts}` };
   if (voters.length === 1) return { isServing: true, text: "Healthy: single member, no fault tolerance" };
   const left = followCount - quorumOf(voters.length);
@@ -195,7 +197,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
     );
   }
   const nameById = (id: bigint) => members.find((member) => member.id === id)?.name || id.toString(16);
-  const newest = Math.max(0, ...members.map(({ answer }) => answer?.commitIndex ?? 0));
+  const newest = Math.max(0, ...members.map(({ response }) => response?.commitIndex ?? 0));
   const hasAutopilot = members.some(({ measured }) => measured?.hasAutopilot);
   for (const member of members) {
     findings.push(...memberFindings(member, summary, newest, hasAutopilot));
@@ -211,7 +213,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
   for (const { memberId, name } of alarms) {
     find("problem", nameById(memberId), `has raised the alarm ${name}`, ALARM_REMEDIES[name]);
   }
-  const versions = new Set(members.flatMap(({ answer }) => answer === undefined ? [] : [answer.version]));
+  const versions = new Set(members.flatMap(({ response }) => response === undefined ? [] : [response.version]));
   if (versions.size > 1) {
     find(
       "warning",
@@ -230,11 +232,11 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
 
 /** `newest` is the highest commit index of any member. */
 function memberFindings(member: MemberHealth, summary: Summary, newest: number, hasAutopilot: boolean): Finding[] {
-  const { answer, problem } = member;
+  const { response, problem } = member;
   const { isServing, hasConflict } = summary;
   const about = nameOf(member);
   const id = member.id.toString(16);
-  if (answer === undefined) {
+  if (response === undefined) {
     // Without a leader no member can be removed.
     const remedy = hasConflict
       ? "keep its data directory: it may hold the newest writes"
@@ -247,23 +249,23 @@ function memberFindings(member: MemberHealth, summary: Summary, newest: number, 
       : `restart it; if its disk is lost, replace it: \`member remove ${id}\``;
     return [{ severity: "problem", about, text: problem, remedy }];
   }
-  const { leader, appliedIndex, dataSize, quotaSize, tookMs } = answer;
+  const { leader, appliedIndex, dataSize, quotaSize, tookMs } = response;
   const findings: Finding[] = [];
   const warn = (text: string, remedy: string) => findings.push({ severity: "warning", about, text, remedy });
   const behind = newest - appliedIndex;
   if (leader === 0n && isServing) {
     findings.push({ severity: "problem", about, text: "has no leader", remedy: "check its connection to its peers" });
   }
-  if (answer.isDamaged === true) {
+  if (response.isDamaged === true) {
     const remedy = "check its disk; its log names the damage, and says whether it repairs itself";
     findings.push({ severity: "problem", about, text: "has damaged data", remedy });
   }
-  if (answer.diskError) {
-    const severity = answer.diskError.startsWith(DISK_FULL_TEXT) ? "problem" : "warning";
+  if (response.diskError) {
+    const severity = response.diskError.startsWith(DISK_FULL_TEXT) ? "problem" : "warning";
     findings.push({
       severity,
       about,
-      text: answer.diskError.replace("keelson:", "reports that"),
+      text: response.diskError.replace("keelson:", "reports that"),
       remedy: DISK_SPACE_REMEDY,
     });
   }

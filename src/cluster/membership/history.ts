@@ -17,7 +17,7 @@ export interface HistoryId {
   readonly marks: Readonly<Record<string, string>>;
 }
 
-export interface History extends HistoryId {
+export interface ClusterHistory extends HistoryId {
   /** The nearest first. */
   readonly ancestors: readonly Fork[];
 }
@@ -37,7 +37,7 @@ export interface Fork extends HistoryId, LogPosition {
 
 /** A history as one of its members or timelines shows it. */
 export interface KnownHistory {
-  readonly history: History;
+  readonly history: ClusterHistory;
   readonly members: readonly { readonly id: string }[];
 }
 
@@ -47,7 +47,7 @@ export function isSameHistory(a: HistoryId, b: HistoryId): boolean {
 }
 
 /** Where `descendant` left the history of `other`; undefined if it does not descend from it. */
-export function forkFrom(descendant: History, { history, members }: KnownHistory): Fork | undefined {
+export function forkFrom(descendant: ClusterHistory, { history, members }: KnownHistory): Fork | undefined {
   return descendant.ancestors.find((fork) => isSameFork(fork, { ...history, memberIds: members.map(({ id }) => id) }));
 }
 
@@ -65,7 +65,7 @@ export function successorOf(a: KnownHistory, b: KnownHistory): KnownHistory | un
 }
 
 /** The ancestors of a history that is made from `parent` at `fork`. */
-export function ancestorsAfter(parent: History, fork: Omit<Fork, keyof HistoryId>): Fork[] {
+export function ancestorsAfter(parent: ClusterHistory, fork: Omit<Fork, keyof HistoryId>): Fork[] {
   return [{ clusterId: parent.clusterId, marks: parent.marks, ...fork }, ...parent.ancestors].slice(0, ANCESTORS_MAX);
 }
 
@@ -75,14 +75,14 @@ export function compareLogs(a: LogPosition, b: LogPosition): number {
 }
 
 /** Whether parsed JSON is a history. */
-export function isHistory(value: unknown): value is History {
+export function isHistory(value: unknown): value is ClusterHistory {
   const isId = (one: Partial<Fork> | null | undefined): boolean =>
     typeof one?.clusterId === "string" && typeof one.marks === "object" && one.marks !== null &&
     Object.values(one.marks).every((mark) => typeof mark === "string");
   const isFork = (fork: Fork): boolean =>
     isId(fork) && Array.isArray(fork.memberIds) && fork.memberIds.every((id) => typeof id === "string") &&
     [fork.term, fork.index, fork.revision, fork.ms].every(Number.isFinite);
-  const history = value as History;
+  const history = value as ClusterHistory;
   return isId(history) && Array.isArray(history.ancestors) && history.ancestors.every(isFork);
 }
 

@@ -35,10 +35,10 @@ export {
 } from "./health.ts";
 export {
   ancestorsAfter,
+  type ClusterHistory,
   compareLogs,
   type Fork,
   forkFrom,
-  type History,
   isHistory,
   isSameHistory,
   type LogPosition,

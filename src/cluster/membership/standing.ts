@@ -1,8 +1,8 @@
-import type { History, LogPosition } from "./history.ts";
+import type { ClusterHistory, LogPosition } from "./history.ts";
 
 /** What `member/history` holds (frozen). */
 export interface HistoryRecord {
-  readonly history: History;
+  readonly history: ClusterHistory;
   /**
    * A random token for each recent start of an only voter, the newest last. Members pass them on, so a disk from the past
    * whose newest token the others know has accepted no write since.

@@ -32,8 +32,8 @@ export class HandlerGate implements TransportHandler {
     }
   }
 
-  answer(question: PeerRequest): Promise<PeerResponse> {
-    if (!this.#isClosed) return this.#handler.answer(question);
+  respond(request: PeerRequest): Promise<PeerResponse> {
+    if (!this.#isClosed) return this.#handler.respond(request);
     return Promise.resolve({ status: 503, contentType: "text/plain; charset=utf-8", body: new Uint8Array(0) });
   }
 

@@ -18,7 +18,7 @@ import { UrlPicker } from "./url_picker.ts";
 export class Peer {
   readonly #context: PeerContext;
   readonly #id: bigint;
-  readonly #figures: PeerMetrics;
+  readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly status: PeerStatus;
   readonly #messageWriter: StreamWriter;
@@ -29,21 +29,21 @@ export class Peer {
   #isDropping = false;
 
   constructor(context: PeerContext, id: bigint, urls: readonly string[]) {
-    const figures = context.statistics.of(id);
+    const metrics = context.statistics.of(id);
     const picker = new UrlPicker(urls);
-    const status = new PeerStatus(context.clock, context.log, id, figures);
+    const status = new PeerStatus(context.clock, context.log, id, metrics);
     this.#context = context;
     this.#id = id;
-    this.#figures = figures;
+    this.#metrics = metrics;
     this.#picker = picker;
     this.status = status;
-    this.#messageWriter = new StreamWriter(context, MESSAGE_STREAM, id, status, figures);
-    this.#appendWriter = new StreamWriter(context, APPEND_STREAM, id, status, figures);
+    this.#messageWriter = new StreamWriter(context, MESSAGE_STREAM, id, status, metrics);
+    this.#appendWriter = new StreamWriter(context, APPEND_STREAM, id, status, metrics);
     this.#readers = [APPEND_STREAM, MESSAGE_STREAM].map((kind) =>
-      new StreamReader(context, kind, id, status, figures, picker)
+      new StreamReader(context, kind, id, status, metrics, picker)
     );
-    this.#pipeline = new Pipeline(context, id, status, figures, picker);
-    this.#prober = new Prober(context, id, figures, picker);
+    this.#pipeline = new Pipeline(context, id, status, metrics, picker);
+    this.#prober = new Prober(context, id, metrics, picker);
   }
 
   start(): void {
@@ -92,14 +92,14 @@ export class Peer {
       peerId: this.#id,
       picker: this.#picker,
       status: this.status,
-      figures: this.#figures,
+      metrics: this.#metrics,
       message,
       view,
     });
   }
 
   #drop(): void {
-    this.#figures.sentFailures++;
+    this.#metrics.sentFailures++;
     this.#context.handler.reportUnreachable(this.#id);
     if (this.#isDropping) return;
     this.#isDropping = true;

@@ -3,7 +3,7 @@
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 
 /** Peers that have metrics of their own; all others are counted together, without a name. */
-const PEER_FIGURES_MAX = 1024;
+const PEER_METRICS_MAX = 1024;
 
 /** Counters of one peer since this process started. */
 export class PeerMetrics {
@@ -39,21 +39,21 @@ const SNAPSHOT_SECONDS = exponentialBounds(0.1, 2, 10);
 const ROUND_TRIP_SECONDS = exponentialBounds(0.0001, 2, 16);
 
 export class PeerStatistics {
-  readonly #figures = new Map<bigint, PeerMetrics>();
+  readonly #metrics = new Map<bigint, PeerMetrics>();
   /** Counters of all peers beyond the limit together. */
   readonly #others = new PeerMetrics();
 
   /** Returns the counters of a peer, and creates them if they are new. */
   of(id: bigint): PeerMetrics {
-    let figures = this.#figures.get(id);
-    if (figures !== undefined) return figures;
-    if (this.#figures.size >= PEER_FIGURES_MAX) return this.#others;
-    this.#figures.set(id, figures = new PeerMetrics());
-    return figures;
+    let metrics = this.#metrics.get(id);
+    if (metrics !== undefined) return metrics;
+    if (this.#metrics.size >= PEER_METRICS_MAX) return this.#others;
+    this.#metrics.set(id, metrics = new PeerMetrics());
+    return metrics;
   }
 
   /** All peers in the order in which they became known. Removed peers stay, because a counter must not go backwards. */
-  entries(): IterableIterator<[id: bigint, figures: PeerMetrics]> {
-    return this.#figures.entries();
+  entries(): IterableIterator<[id: bigint, metrics: PeerMetrics]> {
+    return this.#metrics.entries();
   }
 }

@@ -8,16 +8,16 @@ export class PeerStatus {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #id: bigint;
-  readonly #figures: PeerMetrics;
+  readonly #metrics: PeerMetrics;
   #sinceMs: number | undefined;
   #version: string | undefined;
   #streamCount = 0;
 
-  constructor(clock: Clock, log: Logger, id: bigint, figures: PeerMetrics) {
+  constructor(clock: Clock, log: Logger, id: bigint, metrics: PeerMetrics) {
     this.#clock = clock;
     this.#log = log;
     this.#id = id;
-    this.#figures = figures;
+    this.#metrics = metrics;
   }
 
   /** Monotonic milliseconds; undefined: it cannot be reached. */
@@ -63,26 +63,26 @@ export class PeerStatus {
   /** The peer was removed. */
   end(): void {
     this.#sinceMs = undefined;
-    this.#figures.isActive = false;
+    this.#metrics.isActive = false;
   }
 
   #activate(): void {
     if (this.#sinceMs !== undefined) return;
     this.#log.info("peer became active", { "peer-id": idText(this.#id) });
     this.#sinceMs = this.#clock.monotonicMs();
-    this.#figures.isActive = true;
-    this.#figures.lastFailure = undefined;
+    this.#metrics.isActive = true;
+    this.#metrics.lastFailure = undefined;
   }
 
   #deactivate(action: string, source: string, reason: string): void {
     const id = idText(this.#id);
-    this.#figures.lastFailure = reason;
+    this.#metrics.lastFailure = reason;
     const fields = { "peer-id": id, "error": `failed to ${action} ${id} on ${source} (${reason})` };
     if (this.#sinceMs === undefined) return this.#log.debug("peer deactivated again", fields);
     this.#log.warn("peer became inactive (message send to peer failed)", fields);
     this.#sinceMs = undefined;
     this.#version = undefined;
-    this.#figures.isActive = false;
-    this.#figures.disconnectCount++;
+    this.#metrics.isActive = false;
+    this.#metrics.disconnectCount++;
   }
 }

@@ -165,12 +165,12 @@ export class PeerTransport implements Transport {
     return peer === undefined ? Promise.resolve(false) : peer.sendSnapshot(message, view);
   }
 
-  ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
+  ask(to: bigint, request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const peer = this.#peers.get(to);
     if (peer === undefined || this.#running === undefined) return Promise.resolve(undefined);
     const { fields } = this.#running.context;
     const { clock } = this.#parts;
-    return callRequest({ client: this.#client, clock, urls: peer.urls, question, fields, timeoutMs });
+    return callRequest({ client: this.#client, clock, urls: peer.urls, request, fields, timeoutMs });
   }
 
   activeSinceMs(id: bigint): number | undefined {

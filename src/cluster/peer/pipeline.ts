@@ -19,7 +19,7 @@ export class Pipeline {
   readonly #context: PeerContext;
   readonly #peerId: bigint;
   readonly #status: PeerStatus;
-  readonly #figures: PeerMetrics;
+  readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly #queue: Message[] = [];
   #postCount = 0;
@@ -29,13 +29,13 @@ export class Pipeline {
     context: PeerContext,
     peerId: bigint,
     status: PeerStatus,
-    figures: PeerMetrics,
+    metrics: PeerMetrics,
     picker: UrlPicker,
   ) {
     this.#context = context;
     this.#peerId = peerId;
     this.#status = status;
-    this.#figures = figures;
+    this.#metrics = metrics;
     this.#picker = picker;
   }
 
@@ -79,8 +79,8 @@ export class Pipeline {
       source: "pipeline",
     });
     this.#postCount--;
-    if (hasArrived) this.#figures.sentBytes += body.length;
-    else this.#figures.sentFailures++;
+    if (hasArrived) this.#metrics.sentBytes += body.length;
+    else this.#metrics.sentFailures++;
     if (this.#isStopped) return;
     const next = this.#queue.shift();
     if (next !== undefined) void this.#post(next);

@@ -42,16 +42,16 @@ export async function post(context: PeerContext, post: Post): Promise<boolean> {
   let reason = "it has no peer URL";
   if (url !== undefined) {
     try {
-      const answer = await context.client.collect(
+      const response = await context.client.collect(
         url,
         { method: "POST", path, headers, body, patience },
         PEER_REPLY_SIZE_MAX,
       );
-      if (answer.status === 204) {
+      if (response.status === 204) {
         status.postArrived();
         return true;
       }
-      reason = reasonOf(context, peerId, from, answer);
+      reason = reasonOf(context, peerId, from, response);
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       reason = error.message;

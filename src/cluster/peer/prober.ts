@@ -21,7 +21,7 @@ const ROUND_TRIPPER = "ROUND_TRIPPER_RAFT_MESSAGE";
 export class Prober {
   readonly #context: PeerContext;
   readonly #peerId: bigint;
-  readonly #figures: PeerMetrics;
+  readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
   #timer: Timer | undefined;
   #isProbing = false;
@@ -31,10 +31,10 @@ export class Prober {
   #isHealthy = true;
   #isDrifting = false;
 
-  constructor(context: PeerContext, peerId: bigint, figures: PeerMetrics, picker: UrlPicker) {
+  constructor(context: PeerContext, peerId: bigint, metrics: PeerMetrics, picker: UrlPicker) {
     this.#context = context;
     this.#peerId = peerId;
-    this.#figures = figures;
+    this.#metrics = metrics;
     this.#picker = picker;
   }
 
@@ -98,7 +98,7 @@ export class Prober {
   #observe(tookMs: number, remoteMs: number): void {
     const before = this.#roundTripMs ?? tookMs;
     this.#roundTripMs = before + ROUND_TRIP_WEIGHT * (tookMs - before);
-    this.#figures.roundTripSeconds.observe(this.#roundTripMs / 1000);
+    this.#metrics.roundTripSeconds.observe(this.#roundTripMs / 1000);
     const driftMs = this.#context.clock.wallMs() - remoteMs - this.#roundTripMs / 2;
     const isDrifting = Math.abs(driftMs) > CLOCK_DRIFT_MS_MAX;
     if (isDrifting && !this.#isDrifting) {

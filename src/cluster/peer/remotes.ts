@@ -35,11 +35,11 @@ export class Remotes {
     if (this.#remotes.has(id) || this.#remotes.size >= PEER_REMOTES_MAX) return;
     const list = urls.split(",");
     if (list.length > PEER_REMOTE_URLS_MAX || !list.every((url) => parsePeerUrl(url) !== undefined)) return;
-    const figures = statistics.of(id);
-    const status = new PeerStatus(clock, log, id, figures);
+    const metrics = statistics.of(id);
+    const status = new PeerStatus(clock, log, id, metrics);
     this.#remotes.set(id, {
       status,
-      pipeline: new Pipeline(this.#context, id, status, figures, new UrlPicker(list)),
+      pipeline: new Pipeline(this.#context, id, status, metrics, new UrlPicker(list)),
     });
     log.info("added new remote peer", {
       "local-member-id": idText(identity.id),

@@ -22,7 +22,7 @@ export interface RequestCall {
   readonly clock: Clock;
   /** URLs to ask. The next one is tried only if the one before cannot have received the request. */
   readonly urls: readonly PeerUrl[];
-  readonly question: PeerRequest;
+  readonly request: PeerRequest;
   /** Header fields besides the content type. */
   readonly fields: readonly HttpField[];
   readonly timeoutMs: number;
@@ -33,15 +33,15 @@ export function callRequest(call: RequestCall): Promise<PeerResponse | undefined
   const { clock, timeoutMs } = call;
   return new Promise((resolve) => {
     const timer = clock.after(timeoutMs, () => resolve(undefined));
-    void callInTurn(call, clock.monotonicMs() + timeoutMs).then((answer) => {
+    void callInTurn(call, clock.monotonicMs() + timeoutMs).then((response) => {
       timer.cancel();
-      resolve(answer);
+      resolve(response);
     });
   });
 }
 
 async function callInTurn(call: RequestCall, deadlineMs: number): Promise<PeerResponse | undefined> {
-  const { client, clock, urls, question: { method, path, contentType, body, authorization }, fields } = call;
+  const { client, clock, urls, request: { method, path, contentType, body, authorization }, fields } = call;
   const headers = [...fields];
   if (contentType !== "") headers.push(["Content-Type", contentType]);
   if (authorization !== undefined) headers.push(["Authorization", authorization]);
@@ -70,12 +70,12 @@ function responseOf({ status, headers, body }: HttpResponse): PeerResponse {
 
 /** Asks peers by URL, before this member belongs to a cluster. */
 export function urlAsker(options: HttpClientOptions): AskUrl {
-  return async (peerUrl, question, timeoutMs) => {
+  return async (peerUrl, request, timeoutMs) => {
     const url = parsePeerUrl(peerUrl);
     if (url === undefined) return undefined;
     const client = new HttpClient(options);
     try {
-      return await callRequest({ client, clock: options.clock, urls: [url], question, fields: [], timeoutMs });
+      return await callRequest({ client, clock: options.clock, urls: [url], request, fields: [], timeoutMs });
     } finally {
       client.close();
     }

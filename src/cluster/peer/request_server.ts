@@ -28,8 +28,8 @@ export function serveRequest(
   bodies.gather(exchange, PEER_REQUEST_SIZE_MAX, (body) => {
     if (body === "too large") return replyText(exchange, 413, "request body too large", fields);
     if (body === "no room") return replyText(exchange, 503, "too many requests at once", fields);
-    void context.handler.answer({ method, path, contentType, body, authorization }).then((answer) => {
-      reply(exchange, answer.status, answer.contentType, answer.body, fields);
+    void context.handler.respond({ method, path, contentType, body, authorization }).then((response) => {
+      reply(exchange, response.status, response.contentType, response.body, fields);
     });
   });
 }

@@ -25,25 +25,25 @@ export interface SnapshotRequest {
 /** Brings a snapshot that a peer posts to the member, and tells the peer what became of it. */
 export function receiveSnapshot(request: SnapshotRequest): void {
   const { context, exchange, sender, fields } = request;
-  const figures = context.statistics.of(sender);
+  const metrics = context.statistics.of(sender);
   const decoder = new SnapshotBodyDecoder();
   const pieces = new SnapshotPieces(exchange);
   let isBegun = false;
 
   const refuse = (status: number, text: string): void => {
-    figures.snapshotReceiveFailures++;
+    metrics.snapshotReceiveFailures++;
     context.complaints.warn(idText(sender), text, { "remote-snapshot-sender-id": idText(sender) });
     replyText(exchange, status, text, fields);
   };
   const begin = (message: Message): void => {
-    if (!request.isForThisMember(message)) return void figures.snapshotReceiveFailures++;
+    if (!request.isForThisMember(message)) return void metrics.snapshotReceiveFailures++;
     if (!isCredible(message, context.identity.id, sender)) return refuse(400, "error processing raft message");
     void take(request, message, pieces);
   };
 
   exchange.onData((chunk) => {
     if (exchange.isClosed) return;
-    figures.snapshotWireBytesReceived += chunk.length;
+    metrics.snapshotWireBytesReceived += chunk.length;
     let piece: Uint8Array;
     try {
       piece = decoder.push(chunk);
@@ -69,25 +69,25 @@ async function take(
   pieces: SnapshotPieces,
 ): Promise<void> {
   const { clock, handler, statistics } = context;
-  const figures = statistics.of(sender);
+  const metrics = statistics.of(sender);
   const startMs = clock.monotonicMs();
-  figures.snapshotsReceiving++;
+  metrics.snapshotsReceiving++;
   try {
     await handler.receiveSnapshot(
       message,
       compression === undefined ? pieces : decompressedBlocks(pieces, compression),
     );
-    figures.snapshotsReceived++;
-    figures.receivedBytes += pieces.size;
-    figures.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+    metrics.snapshotsReceived++;
+    metrics.receivedBytes += pieces.size;
+    metrics.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
     reply(exchange, 204, "", EMPTY_BYTES, fields);
   } catch (error) {
-    figures.snapshotReceiveFailures++;
+    metrics.snapshotReceiveFailures++;
     const reason = error as Error;
     // The rest of the body is dropped.
     pieces.fail(reason);
     replyText(exchange, 500, `failed to save KV snapshot (${reason.message})`, fields);
   } finally {
-    figures.snapshotsReceiving--;
+    metrics.snapshotsReceiving--;
   }
 }

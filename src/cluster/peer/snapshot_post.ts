@@ -28,17 +28,17 @@ export interface SnapshotPost {
   readonly peerId: bigint;
   readonly picker: UrlPicker;
   readonly status: PeerStatus;
-  readonly figures: PeerMetrics;
+  readonly metrics: PeerMetrics;
   readonly message: Message;
   readonly view: SnapshotView;
 }
 
 /** Returns whether the peer has stored the snapshot safely. Never rejects. */
 export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost): Promise<boolean> {
-  const { peerId, picker, status, figures, message, view } = snapshot;
+  const { peerId, picker, status, metrics, message, view } = snapshot;
   const { clock, connectTimeoutMs, readTimeoutMs } = context;
   const startMs = clock.monotonicMs();
-  figures.snapshotsSending++;
+  metrics.snapshotsSending++;
   const compression = context.compression !== undefined && await decompresses(context, picker)
     ? context.compression
     : undefined;
@@ -49,7 +49,7 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
     async read(target, position) {
       const count = await source.read(target, position);
       wireSize += count;
-      figures.snapshotWireBytesSent += count;
+      metrics.snapshotWireBytesSent += count;
       return count;
     },
   };
@@ -70,14 +70,14 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
     action: "post",
     source: "sendMsgSnap",
   });
-  figures.snapshotsSending--;
+  metrics.snapshotsSending--;
   if (hasArrived) {
-    figures.snapshotsSent++;
-    figures.sentBytes += wireSize;
-    figures.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+    metrics.snapshotsSent++;
+    metrics.sentBytes += wireSize;
+    metrics.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
   } else {
-    figures.snapshotsFailed++;
-    figures.sentFailures++;
+    metrics.snapshotsFailed++;
+    metrics.sentFailures++;
   }
   return hasArrived;
 }
@@ -89,12 +89,12 @@ async function decompresses(context: PeerContext, { picked }: UrlPicker): Promis
   const patience = { connectMs, responseMs: waitMs, idleMs: waitMs, stallMs: waitMs };
   const headers = [[SNAPSHOT_ENCODING_FIELD, SNAPSHOT_ENCODING]] as const;
   try {
-    const answer = await client.collect(
+    const response = await client.collect(
       picked,
       { method: "GET", path: PROBING_PATH, headers, patience },
       PEER_REPLY_SIZE_MAX,
     );
-    return fieldValue(answer.headers, SNAPSHOT_ENCODING_FIELD) === SNAPSHOT_ENCODING;
+    return fieldValue(response.headers, SNAPSHOT_ENCODING_FIELD) === SNAPSHOT_ENCODING;
   } catch (error) {
     if (!(error instanceof HttpError)) throw error;
     // If the peer is unreachable, the post reports it.

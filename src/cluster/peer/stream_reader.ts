@@ -22,7 +22,7 @@ export class StreamReader implements HttpCallListener {
   readonly #kind: StreamKind;
   readonly #peerId: bigint;
   readonly #status: PeerStatus;
-  readonly #figures: PeerMetrics;
+  readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly #receive = (message: Message): void => this.#take(message);
   #isStopped = false;
@@ -42,14 +42,14 @@ export class StreamReader implements HttpCallListener {
     kind: StreamKind,
     peerId: bigint,
     status: PeerStatus,
-    figures: PeerMetrics,
+    metrics: PeerMetrics,
     picker: UrlPicker,
   ) {
     this.#context = context;
     this.#kind = kind;
     this.#peerId = peerId;
     this.#status = status;
-    this.#figures = figures;
+    this.#metrics = metrics;
     this.#picker = picker;
   }
 
@@ -104,13 +104,13 @@ export class StreamReader implements HttpCallListener {
       if (this.#text.length > PEER_REPLY_SIZE_MAX) this.#refuse("its response is malformed");
       return;
     }
-    this.#figures.receivedBytes += chunk.length;
+    this.#metrics.receivedBytes += chunk.length;
     try {
       this.#decoder.push(chunk);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.#call!.abort();
-      this.#figures.receivedFailures++;
+      this.#metrics.receivedFailures++;
       this.#lose(error.message, true);
     }
   }
@@ -135,7 +135,7 @@ export class StreamReader implements HttpCallListener {
     if (this.#isStopped) return;
     const { identity, handler, complaints } = this.#context;
     if (isCredible(message, identity.id, this.#peerId)) return handler.receive(message);
-    this.#figures.receivedFailures++;
+    this.#metrics.receivedFailures++;
     complaints.warn(idText(this.#peerId), "rejected Raft message to mismatch member", {
       ...this.#logFields(),
       "from": idText(message.from),

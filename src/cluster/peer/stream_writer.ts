@@ -23,17 +23,17 @@ export class StreamWriter {
   readonly #kind: StreamKind;
   readonly #peerId: bigint;
   readonly #status: PeerStatus;
-  readonly #figures: PeerMetrics;
+  readonly #metrics: PeerMetrics;
   #exchange: HttpExchange | undefined;
   #encoder: StreamEncoder;
   #heartbeat: Timer | undefined;
 
-  constructor(context: PeerContext, kind: StreamKind, peerId: bigint, status: PeerStatus, figures: PeerMetrics) {
+  constructor(context: PeerContext, kind: StreamKind, peerId: bigint, status: PeerStatus, metrics: PeerMetrics) {
     this.#context = context;
     this.#kind = kind;
     this.#peerId = peerId;
     this.#status = status;
-    this.#figures = figures;
+    this.#metrics = metrics;
     this.#encoder = kind.encoder();
   }
 
@@ -70,7 +70,7 @@ export class StreamWriter {
   }
 
   #write(bytes: Uint8Array): void {
-    this.#figures.sentBytes += bytes.length;
+    this.#metrics.sentBytes += bytes.length;
     this.#exchange!.write(bytes);
   }
 
@@ -87,7 +87,7 @@ export class StreamWriter {
     this.#release();
     this.#status.streamFailed("write", this.#kind.name, "the connection was lost");
     this.#context.log.warn("lost TCP streaming connection with remote peer", this.#logFields());
-    this.#figures.sentFailures++;
+    this.#metrics.sentFailures++;
     this.#context.handler.reportUnreachable(this.#peerId);
   }
 

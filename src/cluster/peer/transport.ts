@@ -32,7 +32,7 @@ export interface PeerResponse {
 }
 
 /** Asks the member at a peer URL, as `Transport.ask` asks a peer. It works before this member belongs to a cluster. */
-export type AskUrl = (peerUrl: string, question: PeerRequest, timeoutMs: number) => Promise<PeerResponse | undefined>;
+export type AskUrl = (peerUrl: string, request: PeerRequest, timeoutMs: number) => Promise<PeerResponse | undefined>;
 
 /**
  * How a member reaches the others. Messages may be lost, doubled and reordered, but arrive unchanged or not at all, and
@@ -63,7 +63,7 @@ export interface Transport {
    * Carries a request to a peer and brings the response back. Returns undefined if none came within `timeoutMs`; the
    * peer may have received the request all the same. Never rejects.
    */
-  ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined>;
+  ask(to: bigint, request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined>;
 
   /**
    * The monotonic time since which the peer could be reached without a break; undefined if it cannot be reached now.
@@ -87,7 +87,7 @@ export interface TransportHandler {
    */
   receiveSnapshot(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void>;
   /** Responds to a request of a peer, or of a stranger on the peer port. Never rejects. */
-  answer(question: PeerRequest): Promise<PeerResponse>;
+  respond(request: PeerRequest): Promise<PeerResponse>;
   /** Something sent to this peer may have been lost. */
   reportUnreachable(id: bigint): void;
   /**

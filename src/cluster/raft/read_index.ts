@@ -42,7 +42,7 @@ export function releaseReads(state: State, progress: Progress, context: Uint8Arr
   const position = decodePosition(context);
   if (!state.reads.isWaitingAt(position) || position <= progress.acknowledgedRead) return;
   progress.acknowledgedRead = position;
-  for (const { request, index } of state.reads.confirm(state.tracker.confirmedReads())) answer(state, request, index);
+  for (const { request, index } of state.reads.confirm(state.tracker.confirmedReads())) respond(state, request, index);
 }
 
 /** The context of a heartbeat, whose responses then confirm the waiting reads. Empty if none waits. */
@@ -52,14 +52,14 @@ export function heartbeatContext(state: State): Uint8Array {
 }
 
 function beginRead(state: State, request: Message): void {
-  if (state.isOnlyVoter || state.settings.readMode === "lease") return answer(state, request, state.commit);
+  if (state.isOnlyVoter || state.settings.readMode === "lease") return respond(state, request, state.commit);
   state.reads.add(request, state.commit);
   const self = state.tracker.progressOf(state.id);
   if (self !== undefined) self.acknowledgedRead = state.reads.lastPosition;
   broadcastHeartbeat(state, heartbeatContext(state));
 }
 
-function answer(state: State, request: Message, index: number): void {
+function respond(state: State, request: Message, index: number): void {
   if (request.from === NO_MEMBER || request.from === state.id) {
     state.readStates.push({ index, context: request.entries[0].data });
     return;

@@ -39,12 +39,12 @@ export function locationUrl({ scheme, host, port }: Location): string {
 /** Those with TLS first. Rejects with an Error that names both requests if neither has a response. */
 export async function discover(query: DiscoveryQuery, lookUp: LookUp = resolveSrv): Promise<readonly Location[]> {
   const schemes = ["https", "http"] as const;
-  const answers = await Promise.allSettled(schemes.map((scheme) => lookUp(recordName(query, scheme))));
+  const responses = await Promise.allSettled(schemes.map((scheme) => lookUp(recordName(query, scheme))));
   const problems: string[] = [];
-  const found = answers.flatMap((answer, i) => {
+  const found = responses.flatMap((response, i) => {
     const scheme = schemes[i];
-    if (answer.status === "fulfilled") return inOrder(answer.value).map((record) => locationOf(record, scheme));
-    problems.push(`lookup ${recordName(query, scheme)}: ${reasonOf(answer.reason)}`);
+    if (response.status === "fulfilled") return inOrder(response.value).map((record) => locationOf(record, scheme));
+    problems.push(`lookup ${recordName(query, scheme)}: ${reasonOf(response.reason)}`);
     return [];
   });
   if (problems.length === schemes.length) throw new Error(`dns lookup errors: ${problems.join(" and ")}`);

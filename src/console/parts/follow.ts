@@ -14,7 +14,7 @@ export async function follow<Request, Response>(
   method: Method<Request, Response>,
   request: Init<Request>,
   signal: AbortSignal,
-  onResponse: (answer: Response) => void,
+  onResponse: (response: Response) => void,
   onProblem: (text: string, error: unknown) => void,
   silenceMs?: number,
 ): Promise<void> {
@@ -28,10 +28,10 @@ export async function follow<Request, Response>(
     try {
       expect();
       for await (
-        const answer of etcd.stream(method, request, { signal: AbortSignal.any([signal, silence.signal]) })
+        const response of etcd.stream(method, request, { signal: AbortSignal.any([signal, silence.signal]) })
       ) {
         expect();
-        onResponse(answer);
+        onResponse(response);
       }
     } catch (error) {
       if (signal.aborted) return;

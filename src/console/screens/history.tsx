@@ -88,8 +88,8 @@ function Changes({ name }: { readonly name: string }) {
   const load = async (last?: Change) => {
     try {
       const before_revision = last?.kv?.mod_revision ?? 0n;
-      const answer = await etcd.call(Inspect.history, { key, before_revision, limit: PAGE_LENGTH });
-      setKnown((known) => last === undefined ? withNewest(known, answer) : withOlder(known!, last, answer));
+      const response = await etcd.call(Inspect.history, { key, before_revision, limit: PAGE_LENGTH });
+      setKnown((known) => last === undefined ? withNewest(known, response) : withOlder(known!, last, response));
     } catch (error) {
       setProblem(explain(error));
     }

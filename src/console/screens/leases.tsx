@@ -40,10 +40,10 @@ async function readLeases(signal: AbortSignal): Promise<Known> {
   const { leases: all } = await etcd.call(Lease.leases, {}, { signal });
   const leases: KnownLease[] = [];
   for (let at = 0; at < Math.min(all.length, LEASES_MAX); at += BATCH) {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       all.slice(at, at + BATCH).map(({ ID }) => etcd.call(Lease.timeToLive, { ID, keys: true }, { signal })),
     );
-    leases.push(...answers.filter(({ TTL }) => TTL >= 0n).map(leaseOf));
+    leases.push(...responses.filter(({ TTL }) => TTL >= 0n).map(leaseOf));
   }
   const nowMs = performance.now();
   return {

@@ -116,7 +116,7 @@ function askToCompact(): void {
 }
 
 function Largest({ prefix }: { readonly prefix: string }) {
-  const [answer, setResponse] = useState<SpaceResponse>();
+  const [response, setResponse] = useState<SpaceResponse>();
   const [problem, setProblem] = useState("");
   useRunning(async (signal) => {
     try {
@@ -130,7 +130,7 @@ function Largest({ prefix }: { readonly prefix: string }) {
     }
   }, []);
   const folders = prefix.match(/[^/]*\//g) ?? [];
-  const largest = answer?.uses[0];
+  const largest = response?.uses[0];
   const whole = largest === undefined ? 1 : Number(largest.live_size + largest.history_size) || 1;
   return (
     <section class="section" aria-labelledby="largest">
@@ -146,10 +146,10 @@ function Largest({ prefix }: { readonly prefix: string }) {
             </span>
           ))}
         </h2>
-        <span class="quiet push" role="status">{answer === undefined ? "Counting" : progressOf(answer)}</span>
+        <span class="quiet push" role="status">{response === undefined ? "Counting" : progressOf(response)}</span>
       </div>
       <Problem text={problem} />
-      {answer?.is_done && answer.uses.length === 0
+      {response?.is_done && response.uses.length === 0
         ? (
           <Empty title="No keys here">
             <p>Keys and their history count against the quota.</p>
@@ -168,7 +168,14 @@ function Largest({ prefix }: { readonly prefix: string }) {
                 </tr>
               </thead>
               <tbody>
-                {answer?.uses.map((use) => <UseRow key={keyText(use.name)} use={use} prefix={prefix} whole={whole} />)}
+                {response?.uses.map((use) => (
+                  <UseRow
+                    key={keyText(use.name)}
+                    use={use}
+                    prefix={prefix}
+                    whole={whole}
+                  />
+                ))}
               </tbody>
             </table>
           </div>

@@ -16,7 +16,7 @@ export const file_etcdserverpb_header: GenFile = /*@__PURE__*/
   fileDesc("ChlldGNkc2VydmVycGIvaGVhZGVyLnByb3RvEgxldGNkc2VydmVycGIiZQoOUmVzcG9uc2VIZWFkZXISEgoKY2x1c3Rlcl9pZBgBIAEoBBIRCgltZW1iZXJfaWQYAiABKAQSEAoIcmV2aXNpb24YAyABKAMSEQoJcmFmdF90ZXJtGAQgASgEOgeCtRgDMy4wYgZwcm90bzM", [file_versionpb_version]);
 
 /**
- * Who answered, and where the store stood at that moment.
+ * The member that responded, and the state of the store at that moment.
  *
  * @generated from message etcdserverpb.ResponseHeader
  */

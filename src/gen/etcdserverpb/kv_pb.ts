@@ -62,7 +62,7 @@ export type RangeRequest = Message<"etcdserverpb.RangeRequest"> & {
   sortTarget: RangeRequest_SortTarget;
 
   /**
-   * Answers from the member's own state, without asking the leader: possibly stale.
+   * Responds from the member's own state, without asking the leader: possibly stale.
    *
    * @generated from field: bool serializable = 7;
    */
@@ -189,7 +189,7 @@ export type RangeResponse = Message<"etcdserverpb.RangeResponse"> & {
   kvs: KeyValue[];
 
   /**
-   * True if `limit` cut the answer short.
+   * True if `limit` cut the response short.
    *
    * @generated from field: bool more = 3;
    */
@@ -211,7 +211,7 @@ export const RangeResponseSchema: GenMessage<RangeResponse> = /*@__PURE__*/
   messageDesc(file_etcdserverpb_kv, 1);
 
 /**
- * One part. Merging the parts in order gives the answer of Range; header, more and count come with the last.
+ * One part. Merging the parts in order gives the response of Range; header, more and count come with the last.
  *
  * @generated from message etcdserverpb.RangeStreamResponse
  */
@@ -401,7 +401,7 @@ export const RequestOpSchema: GenMessage<RequestOp> = /*@__PURE__*/
   messageDesc(file_etcdserverpb_kv, 7);
 
 /**
- * The answer to the operation at the same position.
+ * The response to the operation at the same position.
  *
  * @generated from message etcdserverpb.ResponseOp
  */
@@ -647,7 +647,7 @@ export type CompactionRequest = Message<"etcdserverpb.CompactionRequest"> & {
   revision: bigint;
 
   /**
-   * Answers only when the storage has dropped the old revisions too.
+   * Responds only when the storage has dropped the old revisions too.
    *
    * @generated from field: bool physical = 2;
    */

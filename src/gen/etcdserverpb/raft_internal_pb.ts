@@ -262,7 +262,7 @@ export const InternalAuthenticateRequestSchema: GenMessage<InternalAuthenticateR
   messageDesc(file_etcdserverpb_raft_internal, 2);
 
 /**
- * The answer to entries that have nothing to say.
+ * The response to entries that have nothing to say.
  *
  * @generated from message etcdserverpb.EmptyResponse
  */

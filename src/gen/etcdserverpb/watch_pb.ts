@@ -186,7 +186,7 @@ export type WatchResponse = Message<"etcdserverpb.WatchResponse"> & {
   watchId: bigint;
 
   /**
-   * The answer to a create request; no events yet.
+   * The response to a create request; no events yet.
    *
    * @generated from field: bool created = 3;
    */

@@ -45,7 +45,7 @@ export interface CallInfo {
   readonly stopSignal: AbortSignal;
   readonly input: CallInput;
   /** A large response that bypasses the library. The library then sends an empty message in its place. */
-  largeAnswer: MessageBody | undefined;
+  largeBody: MessageBody | undefined;
 }
 
 /** Wraps a method in the function that Connect expects for its kind. */
@@ -67,7 +67,7 @@ export function implementationOf(
         info.requestRoom.end();
         if (!(message instanceof Uint8Array) && goesInPieces(message, context)) {
           await info.conversionRoom.holdPieces(message);
-          info.largeAnswer = message;
+          info.largeBody = message;
           return await responseOf(output, EMPTY_BYTES, info);
         }
         await info.conversionRoom.holdWhole(message);

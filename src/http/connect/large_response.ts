@@ -15,7 +15,7 @@ import { ENVELOPE_SIZE } from "./raw_messages.ts";
 /** The library's response with `body` in the place of its empty message. Closes the body, now or later. */
 export async function largeResponse(
   descriptor: DescMessage,
-  answer: UniversalServerResponse,
+  response: UniversalServerResponse,
   body: MessageBody,
   reservation: Reservation,
   pacing: Pacing,
@@ -24,12 +24,12 @@ export async function largeResponse(
     body.close();
     reservation.end();
   };
-  const headers = new Headers(answer.header);
-  const frame = await wholeBody(answer);
-  if (answer.status !== 200) {
+  const headers = new Headers(response.header);
+  const frame = await wholeBody(response);
+  if (response.status !== 200) {
     // The call failed after all, for example because its deadline passed.
     end();
-    return new Response(frame.slice(), { status: answer.status, headers });
+    return new Response(frame.slice(), { status: response.status, headers });
   }
   const type = headers.get("content-type") ?? "";
   let pieces: Iterator<Piece>;
@@ -42,7 +42,7 @@ export async function largeResponse(
     headers.set("content-length", String(body.size));
     pieces = messagePieces(body);
   }
-  return new Response(responseStream(pieces, pacing, end), { status: answer.status, headers });
+  return new Response(responseStream(pieces, pacing, end), { status: response.status, headers });
 }
 
 /** `frame` holds the envelope of the empty message, and the one of the trailers, or the latter alone if the call failed. */

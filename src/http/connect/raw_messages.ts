@@ -41,7 +41,7 @@ export const JSON_OPTIONS = {
   textEncoder: {
     encode(): Uint8Array {
       const json = jsonAtHand;
-      assert(json !== undefined, "the library encodes the answer that it has just read");
+      assert(json !== undefined, "the library encodes the response that it has just read");
       jsonAtHand = undefined;
       return json;
     },
@@ -60,11 +60,11 @@ export function isJson(headers: Headers): boolean {
 
 /** What the library sends as these very bytes. */
 export function binaryResponse(bytes: Uint8Array): Message {
-  const answer = create(StringValueSchema);
-  if (bytes.length === 0) return answer;
+  const response = create(StringValueSchema);
+  if (bytes.length === 0) return response;
   const reader = new WireReader(bytes), tag = reader.nextTag();
-  answer.$unknown = [{ no: tag >>> 3, wireType: tag & 7, data: bytes.subarray(reader.position) }];
-  return answer;
+  response.$unknown = [{ no: tag >>> 3, wireType: tag & 7, data: bytes.subarray(reader.position) }];
+  return response;
 }
 
 /** What the library sends as the JSON of these bytes. Our own writer knows no maps, which only small messages have. */

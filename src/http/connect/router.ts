@@ -98,7 +98,7 @@ export function createConnectHandler(options: ConnectHandlerOptions): ConnectHan
         maxRequestSize: options.maxRequestSize,
         stopSignal: options.stopSignal,
         input,
-        largeAnswer: undefined,
+        largeBody: undefined,
       };
       const contextValues = createContextValues().set(CALL_INFO, call);
       const chunks = countedChunks(chunksOf(request.body), input);
@@ -117,10 +117,10 @@ export function createConnectHandler(options: ConnectHandlerOptions): ConnectHan
         contextValues,
       };
       try {
-        const answer = await handler(universal);
-        return call.largeAnswer === undefined
-          ? responseOf(answer, reservation)
-          : await largeResponse(descriptors.get(path)!.output, answer, call.largeAnswer, reservation, pacing);
+        const response = await handler(universal);
+        return call.largeBody === undefined
+          ? responseOf(response, reservation)
+          : await largeResponse(descriptors.get(path)!.output, response, call.largeBody, reservation, pacing);
       } catch (reason) {
         reservation.end();
         throw reason;

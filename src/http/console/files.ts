@@ -44,7 +44,7 @@ interface Served extends ConsoleFile {
 }
 
 /** Hands out the files. They are loaded for the first request. */
-export class FileShelf {
+export class StaticFiles {
   readonly #load: () => Promise<ConsoleFiles>;
   #files: Promise<ReadonlyMap<string, Served> | string> | undefined;
 
@@ -52,7 +52,7 @@ export class FileShelf {
     this.#load = load;
   }
 
-  async answer(name: string, { method, headers }: Request): Promise<Response> {
+  async respond(name: string, { method, headers }: Request): Promise<Response> {
     if (method !== "GET" && method !== "HEAD") return methodNotAllowed();
     const files = await (this.#files ??= this.#read());
     if (typeof files === "string") return textError(404, files);

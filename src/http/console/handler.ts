@@ -6,7 +6,7 @@ import type { AccessControl, RequestOrigin } from "../access.ts";
 import { notFound, redirect, textError } from "../responses.ts";
 import type { Central } from "../central.ts";
 import { respondOnce } from "../seen_requests.ts";
-import { CONSOLE_HEADERS, type ConsoleFiles, FileShelf } from "./files.ts";
+import { CONSOLE_HEADERS, type ConsoleFiles, StaticFiles } from "./files.ts";
 import { errorResponse, Sessions } from "./session.ts";
 
 export interface ConsoleOptions {
@@ -46,24 +46,24 @@ const CREDENTIALS = ["cookie", "authorization", "token"];
 /** Everything below /console/. See mod.ts for its rules. */
 export class ConsoleHandler {
   readonly #options: ConsoleHandlerOptions;
-  readonly #files: FileShelf;
+  readonly #files: StaticFiles;
   readonly #sessions: Sessions;
   readonly #services: ConnectHandler;
 
   constructor(options: ConsoleHandlerOptions) {
     this.#options = options;
-    this.#files = new FileShelf(options.files);
+    this.#files = new StaticFiles(options.files);
     this.#sessions = new Sessions(options);
     this.#services = createConnectHandler({ ...options, services: options.descriptors });
   }
 
   async handle(path: string, request: Request, info: RequestInfo): Promise<Response> {
-    const response = await this.#answer(path, request, info);
+    const response = await this.#respond(path, request, info);
     for (const [name, value] of Object.entries(CONSOLE_HEADERS)) response.headers.set(name, value);
     return response;
   }
 
-  #answer(path: string, request: Request, info: RequestInfo): Response | Promise<Response> {
+  #respond(path: string, request: Request, info: RequestInfo): Response | Promise<Response> {
     const { isOn, access } = this.#options;
     if (!isOn()) return textError(404, "keelson: the console is off here (--console)");
     if (!access.isKnownHost(info.host)) return textError(421, foreignHostText(info.host));
@@ -73,12 +73,12 @@ export class ConsoleHandler {
     if (/^[a-z]+$/.test(name)) {
       return redirect(request.method, `${CONSOLE_PATH}#/${name}${info.rawPath.slice(path.length)}`);
     }
-    return this.#files.answer(name, request);
+    return this.#files.respond(name, request);
   }
 
   #call(path: string, request: Request, info: RequestInfo): Response | Promise<Response> {
     if (!isFromOwnPage(request.headers.get("origin"), info)) return errorResponse(FOREIGN_PAGE);
-    if (path === SESSION_PATH) return this.#sessions.answer(request, info);
+    if (path === SESSION_PATH) return this.#sessions.respond(request, info);
     if (!this.#services.has(path)) return notFound();
     if (request.method !== "POST" || !CONNECT_TYPE.test(request.headers.get("content-type") ?? "")) {
       return errorResponse(NO_CONNECT);

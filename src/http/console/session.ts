@@ -56,7 +56,7 @@ export class Sessions {
     return undefined;
   }
 
-  async answer(request: Request, caller: SessionCaller): Promise<Response> {
+  async respond(request: Request, caller: SessionCaller): Promise<Response> {
     if (request.headers.get("content-type")?.split(";")[0].trim() !== JSON_TYPE) {
       return errorResponse(new RpcError(Code.INVALID_ARGUMENT, `keelson: the content type has to be ${JSON_TYPE}`));
     }

@@ -20,11 +20,11 @@ export interface ClusterLinks
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
   readonly checkpointer: Checkpointer;
   readonly integrity: IntegritySubsystem;
-  readonly questions: PeerClient;
+  readonly peerClient: PeerClient;
 }
 
 export interface ClusterSubsystem {
-  readonly questions: PeerClient;
+  readonly peerClient: PeerClient;
   readonly peers: Peers;
   readonly reconfiguration: Reconfiguration;
   readonly promotions: Promotions;
@@ -35,7 +35,7 @@ export interface ClusterSubsystem {
 
 export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsystem {
   const { options, clock, raft, keyspace, membership, replica } = core;
-  const { integrity, questions } = links;
+  const { integrity, peerClient } = links;
   const { transport } = options;
   const peers: Peers = new Peers({
     ...core,
@@ -49,7 +49,7 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     snapshots: core.directory.snapshots,
     openSnapshot: integrity.openSnapshot,
     onRemoved: () => ownMembership.onToldOfRemoval(),
-    answer: (question) => answers.answer(question),
+    respond: (request) => service.respond(request),
   });
   const reconfiguration = new Reconfiguration({
     ...core,
@@ -64,9 +64,9 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     ...core,
     leader: () => raft.leader,
     promote: (id, settle) => reconfiguration.promote(id, settle),
-    ask: (to, id, token, timeoutMs) => questions.promote(to, id, token, timeoutMs),
+    ask: (to, id, token, timeoutMs) => peerClient.promote(to, id, token, timeoutMs),
   });
-  const answers = new PeerService({
+  const service = new PeerService({
     ...core,
     ...links,
     promote: (id, token, settle) => promotions.begin(id, token, settle),
@@ -89,5 +89,5 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     saveState: async () => await (await links.checkpointer.openSnapshot()).close(),
     downgradeCheckMs: options.downgradeCheckMs ?? 5000,
   });
-  return { questions, peers, reconfiguration, promotions, ownMembership, versions };
+  return { peerClient, peers, reconfiguration, promotions, ownMembership, versions };
 }

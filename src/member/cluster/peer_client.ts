@@ -34,7 +34,7 @@ import {
   SERIES_PATH,
   STATE_PATH,
 } from "./peer_texts.ts";
-import { asOriginReport, asPosition, type OriginReport, parseObject, type Position } from "../integrity/mod.ts";
+import { asOriginReport, asPosition, type OriginReport, parseObject, type StatePosition } from "../integrity/mod.ts";
 
 /** Milliseconds in which another member has to say how it is. */
 const PEER_STATE_MS_MAX = 1000;
@@ -75,18 +75,18 @@ export class PeerClient {
   /** Asks a member, as the leader, to renew a lease: its TTL in seconds, 0 where there is no such lease. */
   async renewLease(to: bigint, ID: bigint): Promise<number | undefined> {
     const body = toBinary(LeaseKeepAliveRequestSchema, create(LeaseKeepAliveRequestSchema, { ID }));
-    const answer = await this.#askForLease(to, LEASES_PATH, body);
-    if (answer?.status === 404) return 0;
-    const response = read(LeaseKeepAliveResponseSchema, answer);
+    const reply = await this.#askForLease(to, LEASES_PATH, body);
+    if (reply?.status === 404) return 0;
+    const response = read(LeaseKeepAliveResponseSchema, reply);
     return response?.ID === ID ? Number(response.TTL) : undefined;
   }
 
   /** Asks a member, as the leader, how many seconds a lease has left: negative where there is no such lease. */
   async remainingTtl(to: bigint, ID: bigint): Promise<number | undefined> {
     const request = create(LeaseInternalRequestSchema, { LeaseTimeToLiveRequest: { ID } });
-    const answer = await this.#askForLease(to, LEASES_INTERNAL_PATH, toBinary(LeaseInternalRequestSchema, request));
-    if (answer?.status === 404) return -1;
-    const response = read(LeaseInternalResponseSchema, answer)?.LeaseTimeToLiveResponse;
+    const reply = await this.#askForLease(to, LEASES_INTERNAL_PATH, toBinary(LeaseInternalRequestSchema, request));
+    if (reply?.status === 404) return -1;
+    const response = read(LeaseInternalResponseSchema, reply)?.LeaseTimeToLiveResponse;
     return response?.ID === ID ? Number(response.TTL) : undefined;
   }
 
@@ -100,16 +100,16 @@ export class PeerClient {
     authorization: string | undefined,
     timeoutMs: number,
   ): Promise<PromotionResponse | undefined> {
-    const question = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
-    const answer = await this.#ask(to, { ...question, authorization }, timeoutMs);
+    const request = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
+    const response = await this.#ask(to, { ...request, authorization }, timeoutMs);
     // This member has seen that the user may do it. Where that was by a certificate, there is nothing to show to the leader; a
     // token is one that the leader does not know, as after a restart.
-    if (answer?.status === 401) return authorization === undefined ? "not_leader" : "invalid_auth_token";
-    if (answer?.status === 404) return "member_not_found";
-    if (answer?.status === 412) return errorIn(PROMOTION_TEXTS, answer);
-    if (answer?.status !== 200) return undefined;
+    if (response?.status === 401) return authorization === undefined ? "not_leader" : "invalid_auth_token";
+    if (response?.status === 404) return "member_not_found";
+    if (response?.status === 412) return errorIn(PROMOTION_TEXTS, response);
+    if (response?.status !== 200) return undefined;
     try {
-      return membersFromJson(utf8Text(answer.body));
+      return membersFromJson(utf8Text(response.body));
     } catch {
       return undefined;
     }
@@ -122,39 +122,39 @@ export class PeerClient {
 
   /** The same from the rows as they are now. A member of etcd does not know the request. */
   async hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program"> {
-    const answer = await this.#ask(to, hashKvRequest(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
-    return answer?.status === 404 ? "other_program" : readHashKv(answer);
+    const response = await this.#ask(to, hashKvRequest(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
+    return response?.status === 404 ? "other_program" : readHashKv(response);
   }
 
-  async position(to: bigint): Promise<Position | undefined> {
+  async position(to: bigint): Promise<StatePosition | undefined> {
     return asPosition(readJson(await this.#ask(to, { ...NO_BODY, path: POSITION_PATH }, REPORT_TIMEOUT_MS)));
   }
 
   /** See IntegrityRequests.origin. */
   async origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined> {
     const body = invites ? utf8(idText(this.#parts.memberId)) : EMPTY_BYTES;
-    const question = { method: "POST", path: ORIGIN_PATH, contentType: "text/plain", body } as const;
-    const answer = await this.#ask(to, question, REPORT_TIMEOUT_MS);
-    return answer?.status === 404 ? "other_program" : asOriginReport(readJson(answer));
+    const request = { method: "POST", path: ORIGIN_PATH, contentType: "text/plain", body } as const;
+    const response = await this.#ask(to, request, REPORT_TIMEOUT_MS);
+    return response?.status === 404 ? "other_program" : asOriginReport(readJson(response));
   }
 
   /** Tells a member that its data differs from that of the majority. It looks for itself, and says what it makes of it. */
   async repair(to: bigint): Promise<RepairResponse> {
-    const question = { method: "POST", path: REPAIR_PATH, contentType: "", body: EMPTY_BYTES } as const;
-    const answer = await this.#ask(to, question, PEER_REPAIR_MS_MAX);
-    if (answer === undefined || answer.status === 503) return "unknown";
-    return answer.status === 200 ? "accepted" : "refused";
+    const request = { method: "POST", path: REPAIR_PATH, contentType: "", body: EMPTY_BYTES } as const;
+    const response = await this.#ask(to, request, PEER_REPAIR_MS_MAX);
+    if (response === undefined || response.status === 503) return "unknown";
+    return response.status === 200 ? "accepted" : "refused";
   }
 
   /** Asks a member to send this one its database, and returns the last entry in it, or why it did not arrive. */
   async database(to: bigint): Promise<number | string> {
     const body = utf8(idText(this.#parts.memberId));
-    const question = { method: "POST", path: DATABASE_PATH, contentType: "text/plain", body } as const;
-    const answer = await this.#ask(to, question, PEER_DATABASE_MS_MAX);
-    if (answer === undefined) return "it did not respond";
-    if (answer.status === 404) return "it runs etcd, which cannot send its database for a repair";
-    const text = utf8Text(answer.body.subarray(0, 200)).trim(), index = Number(text);
-    return answer.status === 200 && Number.isSafeInteger(index) && index > 0 ? index : `it responded "${text}"`;
+    const request = { method: "POST", path: DATABASE_PATH, contentType: "text/plain", body } as const;
+    const response = await this.#ask(to, request, PEER_DATABASE_MS_MAX);
+    if (response === undefined) return "it did not respond";
+    if (response.status === 404) return "it runs etcd, which cannot send its database for a repair";
+    const text = utf8Text(response.body.subarray(0, 200)).trim(), index = Number(text);
+    return response.status === 200 && Number.isSafeInteger(index) && index > 0 ? index : `it responded "${text}"`;
   }
 
   /**
@@ -162,8 +162,8 @@ export class PeerClient {
    * be reached.
    */
   async state(to: bigint): Promise<MessageShape<typeof MemberStateSchema> | undefined> {
-    const answer = await this.#ask(to, { ...NO_BODY, path: STATE_PATH }, PEER_STATE_MS_MAX);
-    const state = read(MemberStateSchema, answer);
+    const response = await this.#ask(to, { ...NO_BODY, path: STATE_PATH }, PEER_STATE_MS_MAX);
+    const state = read(MemberStateSchema, response);
     return state?.memberId === to ? state : undefined;
   }
 
@@ -176,35 +176,35 @@ export class PeerClient {
   /** Asks a member for its own records around a time in milliseconds since 1970. */
   async revisionAt(to: bigint, ms: number): Promise<RevisionAtResponse | undefined> {
     const body = toBinary(RevisionAtRequestSchema, create(RevisionAtRequestSchema, { timeMs: BigInt(ms) }));
-    const question = { method: "POST", path: REVISION_AT_PATH, contentType: PROTOBUF_TYPE, body } as const;
-    return read(RevisionAtResponseSchema, await this.#ask(to, question, PEER_STATE_MS_MAX));
+    const request = { method: "POST", path: REVISION_AT_PATH, contentType: PROTOBUF_TYPE, body } as const;
+    return read(RevisionAtResponseSchema, await this.#ask(to, request, PEER_STATE_MS_MAX));
   }
 
   #askForLease(to: bigint, path: string, body: Uint8Array): Promise<PeerResponse | undefined> {
     return this.#ask(to, { method: "POST", path, contentType: PROTOBUF_TYPE, body }, LEASE_ASK_TIMEOUT_MS);
   }
 
-  #ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
+  #ask(to: bigint, request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const { transport, memberId } = this.#parts;
     if (transport === undefined || to === NO_MEMBER || to === memberId) return Promise.resolve(undefined);
-    return transport.ask(to, question, timeoutMs);
+    return transport.ask(to, request, timeoutMs);
   }
 }
 
 function read<Desc extends DescMessage>(
   schema: Desc,
-  answer: PeerResponse | undefined,
+  response: PeerResponse | undefined,
 ): MessageShape<Desc> | undefined {
-  if (answer?.status !== 200) return undefined;
+  if (response?.status !== 200) return undefined;
   try {
-    return fromBinary(schema, answer.body);
+    return fromBinary(schema, response.body);
   } catch {
     return undefined;
   }
 }
 
-function readJson(answer: PeerResponse | undefined): Record<string, unknown> | undefined {
-  return answer?.status === 200 ? parseObject(utf8Text(answer.body)) : undefined;
+function readJson(response: PeerResponse | undefined): Record<string, unknown> | undefined {
+  return response?.status === 200 ? parseObject(utf8Text(response.body)) : undefined;
 }
 
 /** The error whose text the response contains, of several with the same status. */

@@ -31,15 +31,15 @@ export function hashKvRequest(revision: number, path: string = HASH_KV_PATH): Pe
 }
 
 /** Reads another member's response; undefined if it makes no sense. */
-export function readHashKv(answer: PeerResponse | undefined): KvHash | PeerHashError {
-  if (answer === undefined) return undefined;
-  const text = utf8Text(answer.body);
-  if (answer.status === 400) {
+export function readHashKv(response: PeerResponse | undefined): KvHash | PeerHashError {
+  if (response === undefined) return undefined;
+  const text = utf8Text(response.body);
+  if (response.status === 400) {
     if (text.includes(ERROR_TEXTS.compacted)) return "compacted";
     return text.includes(ERROR_TEXTS.future_revision) ? "future_revision" : undefined;
   }
-  if (answer.status === 412 && text.includes(MISMATCH_TEXT)) return "cluster_id_mismatch";
-  const fields = answer.status === 200 ? parseObject(text) : undefined;
+  if (response.status === 412 && text.includes(MISMATCH_TEXT)) return "cluster_id_mismatch";
+  const fields = response.status === 200 ? parseObject(text) : undefined;
   if (fields === undefined) return undefined;
   const { header, hash = 0, compact_revision: compactRevision = 0, hash_revision: hashRevision = 0 } = fields;
   const revision = (header as { revision?: unknown } | undefined)?.revision ?? 0;

@@ -45,7 +45,7 @@ import {
   STATE_PATH,
   textResponse,
 } from "./peer_texts.ts";
-import type { OriginReport, Position } from "../integrity/mod.ts";
+import type { OriginReport, StatePosition } from "../integrity/mod.ts";
 
 /** Body of a request about a lease (etcd's limit); a larger one is rejected with 413. */
 const LEASE_REQUEST_SIZE_MAX = 64 * 1024;
@@ -68,8 +68,8 @@ export interface PeerServiceParts {
   readonly hashKv: (revision: number, settle: KvHashSettle) => void;
   /** The same from the rows as they are now. */
   readonly hashRows: (revision: number, settle: KvHashSettle) => void;
-  readonly position: () => Promise<Position>;
-  /** See FirstContact.answer. */
+  readonly position: () => Promise<StatePosition>;
+  /** See FirstContact.report. */
   readonly origin: (inviter: bigint | undefined) => OriginReport;
   /** A peer says that this member's data differs. */
   readonly repair: () => Promise<RepairResponse>;
@@ -95,7 +95,7 @@ const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 20
 /** The handler of one path. */
 interface Endpoint {
   readonly method: PeerRequest["method"];
-  readonly answer: (question: PeerRequest) => PeerResponse | Promise<PeerResponse>;
+  readonly respond: (request: PeerRequest) => PeerResponse | Promise<PeerResponse>;
 }
 
 export class PeerService {
@@ -107,65 +107,65 @@ export class PeerService {
 
   constructor(parts: PeerServiceParts) {
     this.#parts = parts;
-    this.#promotion = { method: "POST", answer: (question) => this.#promote(question) };
+    this.#promotion = { method: "POST", respond: (request) => this.#promote(request) };
     this.#endpoints = new Map<string, Endpoint>([
-      ["/members", { method: "GET", answer: () => this.#members() }],
-      ["/version", { method: "GET", answer: () => this.#version() }],
-      ["/downgrade/enabled", { method: "GET", answer: () => this.#downgradeEnabled() }],
+      ["/members", { method: "GET", respond: () => this.#members() }],
+      ["/version", { method: "GET", respond: () => this.#version() }],
+      ["/downgrade/enabled", { method: "GET", respond: () => this.#downgradeEnabled() }],
       [HASH_KV_PATH, {
         method: "GET",
-        answer: (question) => this.#ofData(() => serveHashKv(question, parts.hashKv)),
+        respond: (request) => this.#ofData(() => serveHashKv(request, parts.hashKv)),
       }],
       [ROWS_HASH_PATH, {
         method: "GET",
-        answer: (question) => this.#ofData(() => serveHashKv(question, parts.hashRows)),
+        respond: (request) => this.#ofData(() => serveHashKv(request, parts.hashRows)),
       }],
       [POSITION_PATH, {
         method: "GET",
-        answer: () => this.#ofData(async () => jsonResponse(JSON.stringify(await parts.position()))),
+        respond: () => this.#ofData(async () => jsonResponse(JSON.stringify(await parts.position()))),
       }],
       [ORIGIN_PATH, {
         method: "POST",
-        answer: ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body))))),
+        respond: ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body))))),
       }],
       // All who ask share one comparison, so there may be any number of them.
-      [REPAIR_PATH, { method: "POST", answer: () => this.#repair() }],
-      [DATABASE_PATH, { method: "POST", answer: (question) => this.#ofData(() => this.#sendDatabase(question)) }],
+      [REPAIR_PATH, { method: "POST", respond: () => this.#repair() }],
+      [DATABASE_PATH, { method: "POST", respond: (request) => this.#ofData(() => this.#sendDatabase(request)) }],
       [STATE_PATH, {
         method: "GET",
-        answer: () => protobufResponse(toBinary(MemberStateSchema, parts.state())),
+        respond: () => protobufResponse(toBinary(MemberStateSchema, parts.state())),
       }],
       [SERIES_PATH, {
         method: "GET",
-        answer: ({ path }) => {
+        respond: ({ path }) => {
           const series = create(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY)));
           return protobufResponse(toBinary(SeriesResponseSchema, series));
         },
       }],
       [REVISION_AT_PATH, {
         method: "POST",
-        answer: (question) => {
-          const request = readRequest(RevisionAtRequestSchema, question);
+        respond: (peerRequest) => {
+          const request = readRequest(RevisionAtRequestSchema, peerRequest);
           if ("status" in request) return request;
           return protobufResponse(toBinary(RevisionAtResponseSchema, parts.revisionAt(Number(request.timeMs))));
         },
       }],
-      [LEASES_PATH, { method: "POST", answer: (question) => this.#renewLease(question) }],
-      [LEASES_INTERNAL_PATH, { method: "POST", answer: (question) => this.#timeToLive(question) }],
+      [LEASES_PATH, { method: "POST", respond: (request) => this.#renewLease(request) }],
+      [LEASES_INTERNAL_PATH, { method: "POST", respond: (request) => this.#timeToLive(request) }],
     ]);
   }
 
-  async answer(question: PeerRequest): Promise<PeerResponse> {
-    const path = pathOf(question);
+  async respond(request: PeerRequest): Promise<PeerResponse> {
+    const path = pathOf(request);
     const endpoint = path.startsWith(PROMOTE_PATH) ? this.#promotion : this.#endpoints.get(path);
     if (endpoint === undefined) return textResponse(404, "404 page not found");
-    if (endpoint.method !== question.method) return textResponse(405, "Method Not Allowed");
-    return await endpoint.answer(question);
+    if (endpoint.method !== request.method) return textResponse(405, "Method Not Allowed");
+    return await endpoint.respond(request);
   }
 
   async #repair(): Promise<PeerResponse> {
-    const answer = await this.#parts.repair();
-    return textResponse(REPAIR_STATUSES[answer], answer);
+    const response = await this.#parts.repair();
+    return textResponse(REPAIR_STATUSES[response], response);
   }
 
   async #sendDatabase({ body }: PeerRequest): Promise<PeerResponse> {
@@ -202,13 +202,13 @@ export class PeerService {
     );
   }
 
-  async #promote(question: PeerRequest): Promise<PeerResponse> {
-    const text = pathOf(question).slice(PROMOTE_PATH.length);
+  async #promote(request: PeerRequest): Promise<PeerResponse> {
+    const text = pathOf(request).slice(PROMOTE_PATH.length);
     const id = /^\d+$/.test(text) ? BigInt(text) : undefined;
     if (id === undefined || id !== BigInt.asUintN(64, id)) {
       return textResponse(404, `member ${text} not found in cluster`);
     }
-    const { authorization } = question;
+    const { authorization } = request;
     // etcd returns 500, and is asked again until the time is over.
     if (!await this.#parts.isAdministrator(authorization)) return textResponse(401, "etcdserver: invalid auth token");
     return await new Promise((resolve) =>
@@ -224,8 +224,8 @@ export class PeerService {
     );
   }
 
-  async #renewLease(question: PeerRequest): Promise<PeerResponse> {
-    const request = readRequest(LeaseKeepAliveRequestSchema, question);
+  async #renewLease(peerRequest: PeerRequest): Promise<PeerResponse> {
+    const request = readRequest(LeaseKeepAliveRequestSchema, peerRequest);
     if ("status" in request) return request;
     if (!await this.#isCaughtUp()) return textResponse(408, LEASE_TEXTS.TIMEOUT);
     const ttl = await this.#parts.renewLease(request.ID);
@@ -235,8 +235,8 @@ export class PeerService {
     return protobufResponse(toBinary(LeaseKeepAliveResponseSchema, response));
   }
 
-  async #timeToLive(question: PeerRequest): Promise<PeerResponse> {
-    const request = readRequest(LeaseInternalRequestSchema, question);
+  async #timeToLive(peerRequest: PeerRequest): Promise<PeerResponse> {
+    const request = readRequest(LeaseInternalRequestSchema, peerRequest);
     if ("status" in request) return request;
     const { LeaseTimeToLiveRequest: asked } = request;
     // etcd's server breaks off here.
@@ -276,17 +276,17 @@ export class PeerService {
   }
 
   /** Who asks what a member in quarantine holds would take its response for a vote, or raise an alarm. */
-  #ofData(answer: () => Promise<PeerResponse>): Promise<PeerResponse> {
+  #ofData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#parts.isInQuarantine()) return Promise.resolve(textResponse(503, "this member is in quarantine"));
-    return this.#long(answer);
+    return this.#long(respond);
   }
 
   /** Continues when the peer has hung up, so that there may be only so many. */
-  async #long(answer: () => Promise<PeerResponse>): Promise<PeerResponse> {
+  async #long(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
     if (this.#longCount >= LONG_REQUESTS_MAX) return textResponse(503, "too many requests at once");
     this.#longCount++;
     try {
-      return await answer();
+      return await respond();
     } finally {
       this.#longCount--;
     }

@@ -33,7 +33,7 @@ export interface PeersParts extends LogHoldsParts {
   /** A peer's address refuses connections. */
   readonly onGone: (id: bigint) => void;
   /** See TransportHandler. */
-  readonly answer: (question: PeerRequest) => Promise<PeerResponse>;
+  readonly respond: (request: PeerRequest) => Promise<PeerResponse>;
   /** Asks for a turn. */
   readonly wake: () => void;
   readonly runJob: (job: Job) => void;
@@ -194,8 +194,8 @@ export class Peers implements TransportHandler {
     this.#parts.wake();
   }
 
-  answer(question: PeerRequest): Promise<PeerResponse> {
-    return this.#isRunning ? this.#parts.answer(question) : Promise.resolve(textResponse(503, "the member is stopped"));
+  respond(request: PeerRequest): Promise<PeerResponse> {
+    return this.#isRunning ? this.#parts.respond(request) : Promise.resolve(textResponse(503, "the member is stopped"));
   }
 
   isRemoved(id: bigint): boolean {

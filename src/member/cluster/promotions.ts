@@ -76,10 +76,10 @@ export class Promotions {
     if (leftMs <= 0) return settle(undefined, to === NO_MEMBER ? "no_leader" : "timeout");
     // One that has just come to lead here will know in a moment.
     if (to === NO_MEMBER || to === memberId) return this.#retry(promotion);
-    ask(to, id, token, leftMs).then((answer) => {
-      if (answer === undefined) this.#retry(promotion);
-      else if (typeof answer === "string") settle(undefined, answer);
-      else settle(answer, undefined);
+    ask(to, id, token, leftMs).then((response) => {
+      if (response === undefined) this.#retry(promotion);
+      else if (typeof response === "string") settle(undefined, response);
+      else settle(response, undefined);
     });
   }
 

@@ -171,7 +171,7 @@ export class Reconfiguration {
     this.#settle(requestId, membership.list(), undefined);
   }
 
-  /** As Proposals.expire. */
+  /** As PendingProposals.expire. */
   expire(nowMs: number, timeoutMs: number, error: (sinceMs: number) => MemberError): void {
     for (const [id, { sinceMs }] of this.#pending) {
       if (nowMs - sinceMs < timeoutMs) return;

@@ -13,7 +13,7 @@ import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { MemoryBudget } from "./memory_budget.ts";
 import { type MemberOptions, requestTimeoutMs } from "./options.ts";
-import { Proposals, type Settle } from "./pending_proposals.ts";
+import { PendingProposals, type Settle } from "./pending_proposals.ts";
 import { PendingReads, type Read } from "./pending_reads.ts";
 import { Replica } from "./replica.ts";
 import { RequestIds } from "./request_ids.ts";
@@ -55,7 +55,7 @@ export interface Core extends OpenedState, LoopUpcalls {
   readonly replica: Replica;
   readonly memory: MemoryBudget;
   readonly ids: RequestIds;
-  readonly proposals: Proposals;
+  readonly proposals: PendingProposals;
   readonly reads: PendingReads;
   readonly inbox: Inbox;
   readonly appliedWaits: AppliedWaits;
@@ -84,7 +84,7 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     replica,
     memory: new MemoryBudget(options, keyspace),
     ids,
-    proposals: new Proposals(ids, options.requestSizeMax, statistics),
+    proposals: new PendingProposals(ids, options.requestSizeMax, statistics),
     reads: new PendingReads({
       log,
       statistics,

@@ -1,4 +1,4 @@
-import { type AuthError, NOBODY, type Requester } from "../../state/auth/mod.ts";
+import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
 
 /**
@@ -20,7 +20,7 @@ export interface Caller {
 export type Proof = "none" | "simple token" | "jwt" | "oidc" | "certificate";
 
 /** A caller without credentials. */
-export const ANYBODY: Caller = { proof: "none", credential: undefined, identify: () => NOBODY };
+export const ANONYMOUS: Caller = { proof: "none", credential: undefined, identify: () => NO_USER };
 
 /** What a waiting request needs of its call: the budget for its response, and whether the client still waits. */
 export type WaitingCall = Pick<Call, "budget" | "isClosed" | "startMs" | "onCancel"> & Partial<Pick<Call, "metadata">>;

@@ -18,7 +18,7 @@ const RESERVE_SIZE = 300e6;
 const RESERVE_SHARE_MAX = 1 / 2;
 /** The rest of the state's part is for the way back: deleting every key adds up to half as much again, and so does a start. */
 const UNEVICTABLE_SHARE_MAX = 2 / 3;
-/** A rewrite holds a second list of places, and a compaction copies rows before it frees them. */
+/** A rewrite holds a second list of locations, and a compaction copies rows before it frees them. */
 const UNEVICTABLE_PEAK_FACTOR = 1.25;
 const CACHE_SHARE_MIN = 1 / 16;
 /** Twice what a bulk load leaves in memory while checkpoints work, or this share of a smaller limit. */
@@ -66,7 +66,7 @@ export class MemoryBudget {
   /** Bytes of the state that cannot leave memory. */
   get unevictableSize(): number {
     const { store, lessor } = this.#keyspace;
-    const valuesSize = this.#options.keepsOldValues === true ? store.unplacedSize : 0;
+    const valuesSize = this.#options.keepsOldValues === true ? store.unwrittenSize : 0;
     return store.unevictableSize + valuesSize + lessor.leaseCount * LEASE_MEMORY_SIZE +
       lessor.attachedCount * ATTACHMENT_MEMORY_SIZE;
   }

@@ -10,7 +10,7 @@
  */
 
 export { AppliedWaits } from "./applied_waits.ts";
-export { ANYBODY, type Caller, type Proof, type WaitingCall } from "./caller.ts";
+export { ANONYMOUS, type Caller, type Proof, type WaitingCall } from "./caller.ts";
 export { confStateOf } from "./conf_state.ts";
 export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.ts";
 export { Inbox } from "./inbox.ts";
@@ -27,16 +27,16 @@ export type {
   MemberOptions,
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
-export { MEMBER_ERROR_TEXTS, type MemberError, Proposals, type Settle } from "./pending_proposals.ts";
+export { MEMBER_ERROR_TEXTS, type MemberError, PendingProposals, type Settle } from "./pending_proposals.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
-export { type BackupMetrics, NO_PROCESS_FIGURES, type ProcessStatistics } from "./process_statistics.ts";
+export { type BackupMetrics, NO_PROCESS_STATISTICS, type ProcessStatistics } from "./process_statistics.ts";
 export { ProgressLog } from "./progress_log.ts";
 export { ReplayedState } from "./replayed_state.ts";
 export { Replica, StateBroken, StateReplaced } from "./replica.ts";
 export { RequestIds } from "./request_ids.ts";
 export { type Begin, SharedWork } from "./shared_work.ts";
 export { type OperationTimes, READ_ONLY_TXN, Statistics } from "./statistics.ts";
-export { type Phases, Timeline } from "./timeline.ts";
+export { EntryTimeline, type Phases } from "./entry_timeline.ts";
 export { TurnClock } from "./turn_clock.ts";
 export { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX, LOG_MEMORY_SIZE_MAX } from "./limits.ts";
 export { assembleCore, type Core, newKeyspace, newMembership, type OpenedState } from "./assemble.ts";

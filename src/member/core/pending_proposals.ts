@@ -1,5 +1,5 @@
 import type { Outcome } from "../../state/apply/mod.ts";
-import { NOBODY, type Requester } from "../../state/auth/mod.ts";
+import { NO_USER, type Requester } from "../../state/auth/mod.ts";
 import { IdMap } from "../../base/id_map.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
@@ -49,7 +49,7 @@ export type Settle = (outcome: Outcome | undefined, error: MemberError | undefin
 /** A caller on this member that waits for an outcome. */
 export interface Waiter {
   /** The reservation for the response, if the caller wants records in it. */
-  readonly answer: Reservation | undefined;
+  readonly reservation: Reservation | undefined;
 }
 
 interface Pending extends Waiter {
@@ -61,7 +61,7 @@ interface Pending extends Waiter {
 }
 
 /** Encoded entries on their way into the log, and the callers that wait for what becomes of them. */
-export class Proposals {
+export class PendingProposals {
   readonly #ids: RequestIds;
   readonly #requestSizeMax: number;
   readonly #statistics: Statistics;
@@ -86,7 +86,7 @@ export class Proposals {
 
   /**
    * Encodes and queues an operation. `body` is copied. `unapplied` is the number of committed entries that wait to be
-   * applied: beyond etcd's limit nothing more is taken in. `answer` is as `ApplyContext.answer`; it stays the caller's.
+   * applied: beyond etcd's limit nothing more is taken in. `reservation` is as `ApplyContext.reservation`; it stays the caller's.
    */
   add(
     operation: number,
@@ -94,8 +94,8 @@ export class Proposals {
     unapplied: number,
     nowMs: number,
     settle: Settle,
-    answer?: Reservation,
-    requester: Requester = NOBODY,
+    reservation?: Reservation,
+    requester: Requester = NO_USER,
   ): void {
     if (this.#isStopped) return settle(undefined, "stopped");
     if (unapplied > UNAPPLIED_ENTRIES_MAX || this.#queueSize > PROPOSALS_SIZE_MAX) {
@@ -104,7 +104,7 @@ export class Proposals {
     const id = this.#ids.next();
     const data = encodeRaftRequest(operation, body, id, encodeRequester(requester));
     if (data.length > this.#requestSizeMax) return settle(undefined, "request_too_large");
-    this.#pending.add({ id: id.sequence, operation, settle, sinceMs: nowMs, answer });
+    this.#pending.add({ id: id.sequence, operation, settle, sinceMs: nowMs, reservation });
     this.#enqueue(data, id.sequence);
   }
 

@@ -47,7 +47,7 @@ export interface ProcessStatistics {
   readonly autopilot?: AutopilotMetrics;
 }
 
-export const NO_PROCESS_FIGURES: ProcessStatistics = {
+export const NO_PROCESS_STATISTICS: ProcessStatistics = {
   memorySize: 0,
   processorSeconds: 0,
   connectionCount: 0,

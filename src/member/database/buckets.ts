@@ -21,7 +21,7 @@ import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { encodeAlarm, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { LeaseSnapshot } from "../../state/lease/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
-import { type Places, type RevisionCursor, revisionKey, type Store } from "../../state/mvcc/mod.ts";
+import { type RevisionCursor, revisionKey, type Store, type ValueLocations } from "../../state/mvcc/mod.ts";
 import type { ConfState } from "../../cluster/raft/mod.ts";
 import { type BoltRow, bucketOfRows, type BucketSource } from "../../storage/bolt/mod.ts";
 import { LeaseRows } from "./lease_rows.ts";
@@ -175,8 +175,8 @@ export class KeyBucket implements BucketSource {
   }
 
   /** Where in the file its rows are, once it is written. */
-  get places(): Places {
-    return this.#cursor!.places;
+  get locations(): ValueLocations {
+    return this.#cursor!.locations;
   }
 
   /** Bytes of the rows that the newest cursor has passed, as `Store.storedSize` counts them. */

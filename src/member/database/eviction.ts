@@ -1,6 +1,12 @@
 /** Lets the store read evictable values from the database file, and keeps its cache within the limit (see mvcc/values/value_cache). */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { CompactedError, PIN_LOOK_INTERVAL_MS, type Places, type Store, type ValueFile } from "../../state/mvcc/mod.ts";
+import {
+  CompactedError,
+  PIN_LOOK_INTERVAL_MS,
+  type Store,
+  type ValueFile,
+  type ValueLocations,
+} from "../../state/mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { Job, JobState } from "../../base/steps.ts";
@@ -71,14 +77,14 @@ export class Eviction {
     this.#store.valueCounts.blockingReads = 0;
   }
 
-  /** A checkpoint has made rows durable at these places: in a new file as after this compaction, or else behind the others. */
-  onWritten(places: Places, isRewrite: boolean, compactRevision: number): void {
+  /** A checkpoint has made rows durable at these locations: in a new file as after this compaction, or else behind the others. */
+  onWritten(locations: ValueLocations, isRewrite: boolean, compactRevision: number): void {
     const { options, database, replica: { keyspace: { store } } } = this.#parts;
     if (isRewrite || !store.hasFile) {
       const file = valueFileOf(database, options);
       if (file === undefined) return;
-      store.addFile(file, places, isRewrite ? compactRevision : -1);
-    } else store.addPlaces(places);
+      store.addFile(file, locations, isRewrite ? compactRevision : -1);
+    } else store.addLocations(locations);
     this.#evict();
   }
 

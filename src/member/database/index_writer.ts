@@ -114,9 +114,9 @@ export class IndexWriter {
     pin: Pin | undefined,
   ): Promise<void> {
     const { disk, clock, indexedSizeMin = INDEXED_SIZE_MIN } = this.#options;
-    const { database, state: { revision, endRow, compactRevision }, places, storedSize, finishedCompactRevision } =
+    const { database, state: { revision, endRow, compactRevision }, locations, storedSize, finishedCompactRevision } =
       file;
-    if (storedSize < indexedSizeMin || places === undefined || places.count === 0) return await index.remove();
+    if (storedSize < indexedSizeMin || locations === undefined || locations.count === 0) return await index.remove();
     const before = index.state;
     if (before === undefined || !await describes(before, { database, finishedCompactRevision })) await index.remove();
     if (clock.monotonicMs() < this.#retryAtMs) return;
@@ -125,7 +125,7 @@ export class IndexWriter {
     const indexedRows = index.state && store.indexedRows.get(index.state);
     const open = (cursor: RevisionCursor, numbers: RowNumbers): RowBatches => {
       store.indexedRows.set(state, numbers);
-      return store.openBatches(cursor, places, numbers);
+      return store.openBatches(cursor, locations, numbers);
     };
     if (indexedRows !== undefined && pin?.isValid === true && index.size <= 2 * INDEX_SHARE_MAX * storedSize) {
       const check = (): void => {
@@ -161,7 +161,7 @@ async function estimateSize(store: Store, cursor: RevisionCursor, pace: WritePac
     pace.check();
     for (let count = 0; count < JOB_STEP_BUDGET; count++) {
       if (!cursor.next()) return size;
-      size += DESCRIPTOR_SIZE + (cursor.needsPlace ? store.stubSize(cursor.row) : cursor.valueSize);
+      size += DESCRIPTOR_SIZE + (cursor.needsLocation ? store.stubSize(cursor.row) : cursor.valueSize);
     }
     await pace.turn();
   }

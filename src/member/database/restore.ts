@@ -15,11 +15,11 @@ import {
   type CompactionJob,
   isRevisionKey,
   mainOfKey,
-  Places,
   revisionKey,
   subOfKey,
   TOMBSTONE_KEY_SIZE,
   type ValueFile,
+  ValueLocations,
 } from "../../state/mvcc/mod.ts";
 import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
@@ -146,7 +146,7 @@ async function restoreRevisions(
   { keyspace: { store }, valueFile, index, log }: RestoreTarget,
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
-  if (valueFile !== undefined) store.addFile(valueFile, new Places(), -1);
+  if (valueFile !== undefined) store.addFile(valueFile, new ValueLocations(), -1);
   const indexed = valueFile && index &&
     await restoreFromIndex(index, { ...meta, database }, store, log);
   let { main: lastMain, sub: lastSub } = indexed?.last ?? { main: 0, sub: 0 };

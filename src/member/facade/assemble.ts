@@ -34,7 +34,7 @@ export interface FacadeSubsystem {
 
 export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem {
   const { options, raft, replica, keyspace } = core;
-  const { space, cluster: { questions, versions }, leadership, requests } = links;
+  const { space, cluster: { peerClient, versions }, leadership, requests } = links;
   const hasLeader = (): boolean => raft.leader !== NO_MEMBER;
   const duties = new LeaseDuties({
     ...core,
@@ -44,8 +44,8 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     isHandingOver: () => raft.transferee !== NO_MEMBER,
     confirmLeadership: requests.confirmLeadership,
     hasLeader,
-    askLeaderToRenew: (id) => questions.renewLease(raft.leader, id),
-    askLeaderForTtl: (id) => questions.remainingTtl(raft.leader, id),
+    askLeaderToRenew: (id) => peerClient.renewLease(raft.leader, id),
+    askLeaderForTtl: (id) => peerClient.remainingTtl(raft.leader, id),
   });
   const headers = new ResponseHeaders(new HeaderIdentity(core.clusterId, core.memberId), () => raft.term);
   const facade = new StateFacade({

@@ -1,9 +1,16 @@
-import { type AuthError, NOBODY, type Requester } from "../../state/auth/mod.ts";
+import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Person, TokenClaims } from "../../io/tokens.ts";
-import { type AccessOptions, ANYBODY, type AppliedWaits, type Caller, type Proof, type Replica } from "../core/mod.ts";
+import {
+  type AccessOptions,
+  ANONYMOUS,
+  type AppliedWaits,
+  type Caller,
+  type Proof,
+  type Replica,
+} from "../core/mod.ts";
 
 export interface CallersParts {
   readonly clock: Clock;
@@ -27,13 +34,13 @@ export class Callers {
   /** Costs nothing while access control is disabled. A promise where what the call shows has to be looked at first. */
   callerOf(call: Pick<Call, "metadata" | "certificate">): Caller | Promise<Caller> {
     const { replica, access: { certificateUser } } = this.#parts;
-    if (!replica.keyspace.auth.isEnabled) return ANYBODY;
+    if (!replica.keyspace.auth.isEnabled) return ANONYMOUS;
     const shown = shownToken(call);
     if (shown === undefined) {
       // A gateway shows its own certificate, for every client.
       const isOwn = call.metadata.get(GATEWAY_SIGN) === undefined;
       const username = isOwn && call.certificate ? certificateUser?.(call.certificate) : undefined;
-      return username === undefined ? ANYBODY : new CertifiedCaller(this.#parts, username);
+      return username === undefined ? ANONYMOUS : new CertifiedCaller(this.#parts, username);
     }
     const token = shown.startsWith(BEARER) ? shown.slice(BEARER.length) : shown;
     return this.#isSimple(token) ? this.#simple(token) : this.#signed(token);
@@ -103,7 +110,7 @@ class SimpleTokenCaller implements Caller {
 
   identify(): Requester | AuthError {
     const { clock, replica: { keyspace: { auth } } } = this.#parts;
-    if (!auth.isEnabled) return NOBODY;
+    if (!auth.isEnabled) return NO_USER;
     const username = auth.userOfToken(this.credential, clock.monotonicMs());
     return username === undefined ? "invalid_auth_token" : auth.requesterOf(username);
   }
@@ -124,7 +131,7 @@ class SignedTokenCaller implements Caller {
 
   identify(): Requester | AuthError {
     const { clock, replica: { keyspace: { auth } } } = this.#parts;
-    if (!auth.isEnabled) return NOBODY;
+    if (!auth.isEnabled) return NO_USER;
     const claims = this.credential;
     if (claims === undefined || clock.wallMs() >= claims.untilMs) return "invalid_auth_token";
     // Whatever changed since, it may be this user's password. etcd overlooks that where no key is concerned.
@@ -159,7 +166,7 @@ class People {
 
   #identify(person: Person, may: (requester: Requester) => boolean): Requester | AuthError {
     const { clock, replica: { keyspace: { auth } } } = this.#parts;
-    if (!auth.isEnabled) return NOBODY;
+    if (!auth.isEnabled) return NO_USER;
     if (clock.wallMs() >= person.untilMs) return "invalid_auth_token";
     let found = this.#found.get(person);
     if (found?.authRevision !== auth.revision) this.#found.set(person, found = this.#find(person));
@@ -201,6 +208,6 @@ class CertifiedCaller implements Caller {
 
   identify(): Requester {
     const { auth } = this.#parts.replica.keyspace;
-    return auth.isEnabled ? { username: this.credential, authRevision: auth.revision } : NOBODY;
+    return auth.isEnabled ? { username: this.credential, authRevision: auth.revision } : NO_USER;
   }
 }

@@ -39,11 +39,11 @@ export class Logins {
   /** Drawn for the first login. */
   #digestKey: Uint8Array | undefined;
   /** What is compared where there is no such user, so that this takes as long as a wrong password. */
-  readonly #nobodysHash: string;
+  readonly #dummyHash: string;
 
   constructor(parts: LoginsParts) {
     this.#parts = parts;
-    this.#nobodysHash = `$2a$${String(parts.access.bcryptCost ?? BCRYPT_COST).padStart(2, "0")}$${".".repeat(53)}`;
+    this.#dummyHash = `$2a$${String(parts.access.bcryptCost ?? BCRYPT_COST).padStart(2, "0")}$${".".repeat(53)}`;
   }
 
   /**
@@ -82,7 +82,7 @@ export class Logins {
       const result = await this.#propose(username);
       if (typeof result === "string" || result.error !== undefined) return result;
       // Else the password may have been changed while it was being compared.
-      if (revision === replica.keyspace.auth.revision) return this.#answer(username, revision, result);
+      if (revision === replica.keyspace.auth.revision) return this.#respond(username, revision, result);
     }
   }
 
@@ -99,7 +99,7 @@ export class Logins {
 
   #isRight(user: User | undefined, password: Uint8Array): Promise<boolean> {
     const { clock, crypto, entropy, access: { passwords } } = this.#parts;
-    if (user === undefined) return passwords.verify(password, this.#nobodysHash).then(() => false);
+    if (user === undefined) return passwords.verify(password, this.#dummyHash).then(() => false);
     this.#digestKey ??= entropy.fill(new Uint8Array(32));
     const digest = crypto.sha256(concatBytes([this.#digestKey, password]));
     return this.#verified.check(
@@ -129,7 +129,7 @@ export class Logins {
   }
 
   /** A simple token is in the outcome; a signed one is made here. */
-  async #answer(username: string, revision: number, outcome: Outcome): Promise<LoginResult> {
+  async #respond(username: string, revision: number, outcome: Outcome): Promise<LoginResult> {
     const { signedTokens } = this.#parts.access;
     if (signedTokens === undefined) return outcome;
     try {

@@ -18,7 +18,13 @@ export interface MaintenanceWritesParts {
   readonly keyspace: Keyspace;
   /** On this member's own behalf. */
   readonly proposeOwn: (operation: number, body: Uint8Array, settle: Settle) => void;
-  readonly propose: (caller: Caller, operation: number, body: Uint8Array, settle: Settle, answer?: Reservation) => void;
+  readonly propose: (
+    caller: Caller,
+    operation: number,
+    body: Uint8Array,
+    settle: Settle,
+    reservation?: Reservation,
+  ) => void;
 }
 
 /**
@@ -45,10 +51,10 @@ export class MaintenanceWrites {
   }
 
   /** As StateFacade.propose, for a transaction. Beyond the quota, the response says only whether it wrote anything. */
-  propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, answer?: Reservation): void {
+  propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, reservation?: Reservation): void {
     assert(operation === RaftOperation.TXN, "maintenance writes are transactions");
     const copy = new Uint8Array(body);
-    void this.#repeat(() => this.#attempt(caller, copy, answer)).then((result) => settle(...result));
+    void this.#repeat(() => this.#attempt(caller, copy, reservation)).then((result) => settle(...result));
   }
 
   async #repeat(attempt: () => Promise<Result>): Promise<Result> {
@@ -60,7 +66,7 @@ export class MaintenanceWrites {
     return [outcome?.error === "no_space" && !isUnapplied(outcome) ? asSuccess(outcome) : outcome, error];
   }
 
-  async #attempt(caller: Caller, txn: Uint8Array, answer: Reservation | undefined): Promise<Result> {
+  async #attempt(caller: Caller, txn: Uint8Array, reservation: Reservation | undefined): Promise<Result> {
     const { keyspace, propose, proposeOwn } = this.#parts;
     const alarms = keyspace.alarms.list(AlarmType.NOSPACE);
     const change = (action: AlarmAction): Promise<unknown>[] =>
@@ -72,7 +78,7 @@ export class MaintenanceWrites {
       });
     change(AlarmAction.DEACTIVATE);
     const settled = new Promise<Result>((resolve) =>
-      propose(caller, RaftOperation.TXN, txn, (...result) => resolve(result), answer)
+      propose(caller, RaftOperation.TXN, txn, (...result) => resolve(result), reservation)
     );
     await Promise.all(change(AlarmAction.ACTIVATE));
     return await settled;

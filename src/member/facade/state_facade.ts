@@ -9,7 +9,7 @@ import { alarmName, type Keyspace } from "../../state/keyspace/mod.ts";
 import { type WatchCreateRequest, WatchStream } from "../../state/watch/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import { Callers, type CallersParts } from "./callers.ts";
-import type { Compactions, SpaceAlarm } from "../space/mod.ts";
+import type { CompactionQueue, SpaceAlarm } from "../space/mod.ts";
 import { Inspection } from "../inspection/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { type Begin, type Caller, type MemoryBudget, type Settle, SharedWork, type WaitingCall } from "../core/mod.ts";
@@ -36,7 +36,7 @@ export interface StateFacadeParts extends StateReadsParts, StateLeasesParts, Cal
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly headers: ResponseHeaders;
-  readonly compactions: Compactions;
+  readonly compactions: CompactionQueue;
   readonly spaceAlarm: SpaceAlarm;
   readonly memory: MemoryBudget;
   readonly hash: (settle: HashSettle) => void;
@@ -149,13 +149,13 @@ export class StateFacade {
 
   /**
    * Replicates an operation (a RaftOperation and its request in wire form, which is copied) and settles with its outcome.
-   * `answer` counts what a response with records holds: the caller ends it, also after an error, when the entry may be
+   * `reservation` counts what a response with records holds: the caller ends it, also after an error, when the entry may be
    * half applied.
    */
-  propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, answer?: Reservation): void {
+  propose(caller: Caller, operation: number, body: Uint8Array, settle: Settle, reservation?: Reservation): void {
     const requester = caller.identify((user) => mayPropose(this.#keyspace, operation, body, user));
     if (typeof requester === "string") return settle(failed(requester), undefined);
-    this.#parts.requests.propose(operation, body, settle, answer, requester);
+    this.#parts.requests.propose(operation, body, settle, reservation, requester);
   }
 
   /** Compacts the history; `isPhysical`: settles only when the deletions have been executed. */
@@ -235,7 +235,7 @@ export class StateFacade {
     return this.#keyspace.alarms.list().map(({ memberId, type }) => ({ memberId, name: alarmName(type) }));
   }
 
-  /** How much is stored, how much may be, and what is going on: for people and for metrics. */
+  /** How much is stored, how much may be, and what is running: for operators and for metrics. */
   get usage(): StateUsage {
     return usageOf(this.#keyspace);
   }

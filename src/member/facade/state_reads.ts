@@ -20,11 +20,11 @@ import type { RangeJob } from "../../state/mvcc/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import {
   type Caller,
+  type EntryTimeline,
   type MemberError,
   READ_ONLY_TXN,
   type Replica,
   type Statistics,
-  type Timeline,
   type WaitingCall,
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
@@ -34,11 +34,11 @@ export interface StateReadsParts {
   readonly statistics: Statistics;
   readonly replica: Replica;
   readonly requests: Requests;
-  readonly timeline: () => Timeline;
+  readonly timeline: () => EntryTimeline;
   readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
 
-/** "answer_too_large": there is no space for the result. A range waits for space, so it fails only if there can be none. */
+/** "response_too_large": there is no space for the result. A range waits for space, so it fails only if there can be none. */
 export type ReadError = ApplyError | MemberError;
 
 /**
@@ -89,7 +89,7 @@ export class StateReads {
       const nowMs = clock.monotonicMs();
       if (error === undefined) return this.#range(caller, call, kept, settle, sinceMs, nowMs);
       statistics.requestSeconds.observe(RaftOperation.RANGE, false, nowMs - sinceMs);
-      this.#answer(nowMs, settle, undefined, undefined, error);
+      this.#respond(nowMs, settle, undefined, undefined, error);
     });
   }
 
@@ -122,11 +122,11 @@ export class StateReads {
       if (error !== undefined) {
         count(false);
         held.end();
-        return this.#answer(startMs, settle, undefined, undefined, error);
+        return this.#respond(startMs, settle, undefined, undefined, error);
       }
       this.#runSteps(call, held, this.#txnSteps(caller, request, held), (outcome) => {
         count(outcome.error === undefined);
-        this.#answer(startMs, settle, outcome, held, undefined);
+        this.#respond(startMs, settle, outcome, held, undefined);
       });
     };
     if (isSerializable(request)) run(undefined);
@@ -149,18 +149,18 @@ export class StateReads {
     const key = denied === undefined && granted === undefined ? store.getAtOnce(request, copySizeMax) : undefined;
     if (key !== undefined) {
       this.#countRange(true, sinceMs, startMs);
-      return this.#answer(startMs, settle, key, undefined, undefined);
+      return this.#respond(startMs, settle, key, undefined, undefined);
     }
     const job = denied ?? this.#open(request, true);
     if (typeof job === "string") {
       granted?.end();
       this.#countRange(false, sinceMs, startMs);
-      return this.#answer(startMs, settle, undefined, undefined, job);
+      return this.#respond(startMs, settle, undefined, undefined, job);
     }
     // Most are small, done at once and copied: they hold nothing longer than this turn.
     if (granted === undefined && job.step(SMALL_RANGE_BUDGET) === "done" && job.size <= copySizeMax && job.isInMemory) {
       this.#countRange(true, sinceMs, startMs);
-      return this.#answer(startMs, settle, job, undefined, undefined);
+      return this.#respond(startMs, settle, job, undefined, undefined);
     }
     this.#finishRange(caller, call, keep(request), settle, sinceMs, startMs, job, granted);
   }
@@ -178,14 +178,14 @@ export class StateReads {
   ): void {
     const again = (granted: Reservation): void => this.#range(caller, call, request, settle, sinceMs, startMs, granted);
     this.#finish(call, job, held, (found, error) => {
-      if (error === "answer_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
+      if (error === "response_too_large" && retryWithRoom(call, held, this.#parts, again)) return;
       this.#countRange(found !== undefined, sinceMs, startMs);
-      this.#answer(startMs, settle, found, found && held, error);
+      this.#respond(startMs, settle, found, found && held, error);
     });
   }
 
   /** While a read is served, the timeline knows its phases. */
-  #answer<Found, Reason>(
+  #respond<Found, Reason>(
     startMs: number,
     settle: (found: Found, held: Reservation | undefined, error: Reason) => void,
     found: Found,
@@ -242,7 +242,7 @@ export class StateReads {
       const isPermitted = accessRevision === this.#accessRevision;
       if (state === "done" && !held.isOver && isPermitted) return settle(job, undefined);
       held.end();
-      settle(undefined, !isPermitted ? "auth_old_revision" : state === "done" ? "answer_too_large" : state);
+      settle(undefined, !isPermitted ? "auth_old_revision" : state === "done" ? "response_too_large" : state);
     });
   }
 

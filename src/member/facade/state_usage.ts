@@ -25,11 +25,11 @@ export interface StateUsage {
   readonly slabAllocated: number;
   readonly slabLive: number;
   readonly evicted: number;
-  /** Evictable values: see StoreSizes and Store.unplacedSize. */
+  /** Evictable values: see StoreSizes and Store.unwrittenSize. */
   readonly values: Readonly<Keyspace["store"]["valueCounts"]> & {
     readonly cachedSize: number;
     readonly loadedSize: number;
-    readonly unplacedSize: number;
+    readonly unwrittenSize: number;
   };
   /** Bytes that count against the quota: live keys, their history and leases. */
   readonly quotaUsed: number;
@@ -61,7 +61,7 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
       ...store.valueCounts,
       cachedSize: sizes.cached,
       loadedSize: sizes.loaded,
-      unplacedSize: store.unplacedSize,
+      unwrittenSize: store.unwrittenSize,
     },
     quotaUsed: quota.used,
     quotaLimit: quota.limit === Infinity ? quota.setting : quota.limit,

@@ -1,7 +1,7 @@
 import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import type { File } from "../../io/disk.ts";
-import type { Places, Store, ValueDamage } from "../../state/mvcc/mod.ts";
+import type { Store, ValueDamage, ValueLocations } from "../../state/mvcc/mod.ts";
 import { damagedValueText, shownKey } from "../database/mod.ts";
 import type { IntegrityParts } from "./parts.ts";
 import type { LostValue } from "./quarantine_record.ts";
@@ -53,10 +53,10 @@ export class Damage {
   onValue(damage: ValueDamage): void {
     const { tasks, log, keyspace: { store }, directory: { database }, onLost } = this.#parts;
     const { row, key, main, sub, position, reason, hasCopy } = damage;
-    const { places } = store;
-    const index = places?.indexOf(row) ?? -1;
+    const { locations } = store;
+    const index = locations?.indexOf(row) ?? -1;
     // The read may have been of a replaced state, of a replaced file, or of a state that is still being built.
-    if (store.damagedCount === 0 || index < 0 || places!.positionAt(index) !== position) return;
+    if (store.damagedCount === 0 || index < 0 || locations!.positionAt(index) !== position) return;
     if (this.#isNews(`value ${position} ${hasCopy}`)) {
       log.error(`a value in the database file is damaged${hasCopy ? "; its copy in memory is intact" : ""}`, {
         "key": shownKey(key),
@@ -70,7 +70,7 @@ export class Damage {
     if (hasCopy) return;
     this.#lossCount++;
     this.#lossText = `${database.path}: ${damagedValueText(damage)}`;
-    const checksum = places!.checksumAt(index);
+    const checksum = locations!.checksumAt(index);
     tasks.defer(() => onLost({ main, sub, checksum }));
   }
 
@@ -85,9 +85,9 @@ export class Damage {
   /** Reads the values that overlap these bytes of the present file. That names the damaged ones, and keeps their copies in memory. */
   async verifyBetween(start: number, end: number): Promise<void> {
     const { store } = this.#parts.keyspace;
-    const { places } = store;
-    if (places === undefined) return;
-    await verifyRows(store, rowsBetween(places, start, end));
+    const { locations } = store;
+    if (locations === undefined) return;
+    await verifyRows(store, rowsBetween(locations, start, end));
   }
 
   /**
@@ -99,11 +99,11 @@ export class Damage {
     for (const { main, sub, checksum } of values) {
       const { store } = keyspace;
       const row = rowOf(store, main, sub);
-      const index = row === undefined ? -1 : store.places?.indexOf(row) ?? -1;
+      const index = row === undefined ? -1 : store.locations?.indexOf(row) ?? -1;
       if (row === undefined || index < 0) continue;
       // In a file that etcd wrote, nothing but this record shows that a start has read other bytes than were written.
-      if (store.places!.checksumAt(index) !== checksum) {
-        const damage = { key: store.key(row), main, position: store.places!.positionAt(index) };
+      if (store.locations!.checksumAt(index) !== checksum) {
+        const damage = { key: store.key(row), main, position: store.locations!.positionAt(index) };
         return `${database.path}: ${damagedValueText({ ...damage, reason: "it has changed since it was written" })}`;
       }
       const lossCount = this.#lossCount;
@@ -176,16 +176,16 @@ function rowOf(store: Store, main: number, sub: number): number | undefined {
 }
 
 /** The rows that begin in [start, end), and the last one before. In a file that etcd wrote, positions are in no order. */
-function rowsBetween(places: Places, start: number, end: number): number[] {
+function rowsBetween(locations: ValueLocations, start: number, end: number): number[] {
   const rows: number[] = [];
   let before = -1;
-  for (let i = 0, beforePosition = -1; i < places.count; i++) {
-    const position = places.positionAt(i);
-    if (position >= start && position < end) rows.push(places.rowAt(i));
+  for (let i = 0, beforePosition = -1; i < locations.count; i++) {
+    const position = locations.positionAt(i);
+    if (position >= start && position < end) rows.push(locations.rowAt(i));
     else if (position < start && position > beforePosition) {
       before = i;
       beforePosition = position;
     }
   }
-  return before < 0 ? rows : [places.rowAt(before), ...rows];
+  return before < 0 ? rows : [locations.rowAt(before), ...rows];
 }

@@ -9,7 +9,7 @@
  * Members that are added later refuse no peer.
  */
 import { Repeats } from "../../base/repeats.ts";
-import { type History, idFromText, idText, isHistory, isSameHistory } from "../../cluster/membership/mod.ts";
+import { type ClusterHistory, idFromText, idText, isHistory, isSameHistory } from "../../cluster/membership/mod.ts";
 import type { IntegrityParts, OriginReport } from "./parts.ts";
 
 /** Between two requests to a peer that has not responded, and to one whose origin differs. */
@@ -114,7 +114,7 @@ export class FirstContact {
     return true;
   }
 
-  async #accept(id: bigint, theirs?: History): Promise<void> {
+  async #accept(id: bigint, theirs?: ClusterHistory): Promise<void> {
     const { lineage, log, data } = this.#parts;
     const mark = theirs?.marks[idText(id)];
     try {

@@ -2,7 +2,7 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { idText, quorumOf } from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import type { IntegrityParts, KvHash } from "./parts.ts";
-import { areContradictory, type Position, type PositionedStore } from "./position.ts";
+import { areContradictory, type PositionedStore, type StatePosition } from "./position.ts";
 
 /** Attempts of one comparison, and the pause between them. Members can be compared only after the same compaction. */
 export const STATE_COMPARISONS_MAX = 10;
@@ -23,8 +23,8 @@ type MajorityParts = Pick<IntegrityParts, "tasks" | "peerIds" | "rowsHash" | "as
 /** The positions seen during the attempts of one comparison. Under load only those of different attempts may contradict. */
 interface Sightings {
   readonly store: Store;
-  readonly own: Position[];
-  readonly others: Map<bigint, Position[]>;
+  readonly own: StatePosition[];
+  readonly others: Map<bigint, StatePosition[]>;
 }
 
 /**
@@ -122,7 +122,7 @@ export class Majority {
   }
 
   /** Leaves out members that do not respond. */
-  async #positionsOf(ids: readonly bigint[]): Promise<Position[]> {
+  async #positionsOf(ids: readonly bigint[]): Promise<StatePosition[]> {
     const positions = await Promise.all(ids.map((id) => this.#parts.ask.position(id)));
     return positions.filter((position) => position !== undefined);
   }

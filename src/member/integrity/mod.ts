@@ -34,6 +34,6 @@ export { asOriginReport } from "./first_contact.ts";
 export { parseObject, readJsonFile, RecordFile } from "./json_file.ts";
 export { hashStore, type KvHashError, type KvHashSettle } from "./kv_hash.ts";
 export type { KvHash, OriginReport, PeerHashError, RepairResponse } from "./parts.ts";
-export { asPosition, type Position, positioned } from "./position.ts";
+export { asPosition, positioned, type StatePosition } from "./position.ts";
 export { readQuarantine } from "./quarantine_record.ts";
 export { type HashSettle, hashWhole } from "./state_hash.ts";

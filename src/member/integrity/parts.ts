@@ -1,11 +1,11 @@
 /** What the classes of this folder work with. `assemble.ts` gives all of them the same object. */
-import type { History, OpenedData } from "../../cluster/membership/mod.ts";
+import type { ClusterHistory, OpenedData } from "../../cluster/membership/mod.ts";
 import type { KeyValueHash, Store } from "../../state/mvcc/mod.ts";
 import type { Core, CorruptionOptions } from "../core/mod.ts";
 import type { Checkpointer } from "../database/mod.ts";
 import type { KvHashError } from "./kv_hash.ts";
 import type { Lineage } from "./lineage.ts";
-import type { Position, PositionedStore } from "./position.ts";
+import type { PositionedStore, StatePosition } from "./position.ts";
 
 /** A hash, and the revision of the store that it was taken from. */
 export interface KvHash extends KeyValueHash {
@@ -24,14 +24,14 @@ export interface OriginReport {
   readonly origin: string;
   readonly hasJoined: boolean;
   /** Missing in earlier releases. */
-  readonly history?: History | undefined;
+  readonly history?: ClusterHistory | undefined;
 }
 
 /** Requests to peers. None rejects; "other_program" comes from a member that runs etcd. */
 export interface IntegrityRequests {
   hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError>;
   hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program">;
-  position(to: bigint): Promise<Position | undefined>;
+  position(to: bigint): Promise<StatePosition | undefined>;
   /** `invites`: the peer should ask this member in return. */
   origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined>;
   repair(to: bigint): Promise<RepairResponse>;

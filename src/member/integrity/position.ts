@@ -5,7 +5,7 @@
 import type { Store } from "../../state/mvcc/mod.ts";
 
 /** Where a state stands between two entries. On the peer port it is this object as JSON (frozen). */
-export interface Position {
+export interface StatePosition {
   readonly index: number;
   readonly revision: number;
   readonly compactRevision: number;
@@ -14,7 +14,7 @@ export interface Position {
 /** A store, and its position when it was taken. */
 export interface PositionedStore {
   readonly store: Store;
-  readonly position: Position;
+  readonly position: StatePosition;
 }
 
 /** `index` is the last entry in the store; no other entry may be half applied. */
@@ -23,18 +23,18 @@ export function positioned(store: Store, index: number): PositionedStore {
 }
 
 /** True if the two states cannot both be the result of the same log. */
-export function areContradictory(one: Position, other: Position): boolean {
+export function areContradictory(one: StatePosition, other: StatePosition): boolean {
   return lacksRevisions(one, other) || lacksRevisions(other, one);
 }
 
-function lacksRevisions(later: Position, earlier: Position): boolean {
+function lacksRevisions(later: StatePosition, earlier: StatePosition): boolean {
   return later.index >= earlier.index &&
     (later.revision < earlier.revision || later.compactRevision < earlier.compactRevision);
 }
 
 /** Returns undefined unless parsed JSON is a position. */
-export function asPosition(fields: Record<string, unknown> | undefined): Position | undefined {
+export function asPosition(fields: Record<string, unknown> | undefined): StatePosition | undefined {
   const { index, revision, compactRevision } = fields ?? {};
   const position = { index, revision, compactRevision };
-  return Object.values(position).every(Number.isSafeInteger) ? position as Position : undefined;
+  return Object.values(position).every(Number.isSafeInteger) ? position as StatePosition : undefined;
 }

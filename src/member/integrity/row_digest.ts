@@ -21,9 +21,9 @@ export async function digestRows(store: Store, turn: () => Promise<void>): Promi
     let digest = 0, count = 0;
     for (let size = 0; cursor.next(); count++) {
       const { row, keySize, valueSize } = cursor;
-      const index = cursor.needsPlace ? store.places?.indexOf(row) ?? -1 : -1;
+      const index = cursor.needsLocation ? store.locations?.indexOf(row) ?? -1 : -1;
       cursor.copyKey(head, 0);
-      if (index >= 0) headView.setUint32(keySize, store.places!.checksumAt(index));
+      if (index >= 0) headView.setUint32(keySize, store.locations!.checksumAt(index));
       else {
         if (value.length < valueSize) value = new Uint8Array(2 * valueSize);
         cursor.copyValue(value, 0, 0, valueSize);

@@ -74,12 +74,12 @@ export class Scrub {
   /** A file that etcd wrote has no checksums until a checkpoint adds them. The store has those of its large values. */
   async #checkValues(state: BoltDatabase): Promise<void> {
     const { store } = this.#parts.keyspace;
-    const { places } = store;
-    if (places === undefined || places.count === 0) return;
-    const middleRow = places.rowAt(this.#randomBelow(places.count)) - 1;
+    const { locations } = store;
+    if (locations === undefined || locations.count === 0) return;
+    const middleRow = locations.rowAt(this.#randomBelow(locations.count)) - 1;
     for (const [firstRow, lastRow] of [[middleRow, Infinity], [0, middleRow]]) {
       for (let row = firstRow; row < lastRow && this.#isPresent(state);) {
-        const rows = store.placedRows(row, SCRUB_READ_SIZE);
+        const rows = store.writtenRows(row, SCRUB_READ_SIZE);
         if (rows.length === 0) break;
         row = rows.at(-1)!;
         await this.#pace(await verifyRows(store, rows));

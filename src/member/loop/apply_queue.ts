@@ -6,7 +6,7 @@ import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { type Entry, EntryType, type Raft } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { RaftRequest } from "../../transport/wire/mod.ts";
-import type { Proposals, Replica, Timeline } from "../core/mod.ts";
+import type { EntryTimeline, PendingProposals, Replica } from "../core/mod.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
 
 export interface ApplyQueueParts {
@@ -14,8 +14,8 @@ export interface ApplyQueueParts {
   readonly raft: Raft;
   readonly replica: Replica;
   readonly applier: Applier;
-  readonly proposals: Proposals;
-  readonly timeline: Timeline;
+  readonly proposals: PendingProposals;
+  readonly timeline: EntryTimeline;
   /** The log ended here at the start: entries up to it were applied in an earlier life too. */
   readonly replayEndIndex: number;
   /** Whether a restart would find this entry committed. */
@@ -161,7 +161,7 @@ export class ApplyQueue {
       index: entry.index,
       nowMs: startMs,
       isWaitedFor: waiter !== undefined,
-      answer: waiter?.answer,
+      reservation: waiter?.reservation,
       isReplay: entry.index <= replayEndIndex,
       requester: request,
     });
@@ -217,11 +217,11 @@ export class ApplyQueue {
     if (outcome.compaction !== undefined) startCompaction(outcome.compaction);
     const nowMs = clock.monotonicMs();
     onApplied(request.operation, request.body, outcome, nowMs - startMs);
-    timeline.answered = entry.index;
+    timeline.servedIndex = entry.index;
     if (outcome.error === "no_space") {
       onNoSpace(() => proposals.settle(request.member, request.sequence, outcome, nowMs));
     } else proposals.settle(request.member, request.sequence, outcome, nowMs);
-    timeline.answered = 0;
+    timeline.servedIndex = 0;
   }
 
   #advance(entry: Entry): void {

@@ -2,13 +2,13 @@ import { assert } from "../../base/assert.ts";
 import type { Entry, HardState, Message, Raft, Ready, Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import type { Wal, WalSnapshot } from "../../storage/wal/mod.ts";
-import { type Replica, StateReplaced, type Timeline } from "../core/mod.ts";
+import { type EntryTimeline, type Replica, StateReplaced } from "../core/mod.ts";
 
 export interface LogWriterParts {
   readonly raft: Raft;
   readonly wal: Wal;
   readonly replica: Replica;
-  readonly timeline: Timeline;
+  readonly timeline: EntryTimeline;
   /** Makes durable what stands before a snapshot's record in the log. */
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
   /** The log is about to begin again behind a snapshot. */

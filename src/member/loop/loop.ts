@@ -3,7 +3,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import { type ConfState, type Message, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
-import { Jobs, type PendingReads, Timeline, TurnClock } from "../core/mod.ts";
+import { EntryTimeline, Jobs, type PendingReads, TurnClock } from "../core/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import { LogMemory, type LogMemoryParts } from "./log_memory.ts";
 import { LogWriter, type LogWriterParts } from "./log_writer.ts";
@@ -36,7 +36,7 @@ export class Loop {
   readonly jobs: Jobs;
   readonly log: LogWriter;
   readonly proposer: Proposer;
-  readonly timeline: Timeline;
+  readonly timeline: EntryTimeline;
   readonly #parts: LoopParts;
   readonly #memory: LogMemory;
   readonly #queue: ApplyQueue;
@@ -61,7 +61,7 @@ export class Loop {
     });
     this.#memory = new LogMemory({ ...parts, onCompacting: (index) => parts.walCatchUp.onCompacting(index) });
     parts.raft.offerOlderLog(parts.walCatchUp);
-    this.timeline = new Timeline(parts.clock, this.#turn);
+    this.timeline = new EntryTimeline(parts.clock, this.#turn);
     this.log = new LogWriter({
       ...parts,
       timeline: this.timeline,

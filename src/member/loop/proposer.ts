@@ -3,14 +3,14 @@ import type { WritePressure } from "../database/mod.ts";
 import { LeaderlessQueue } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
-import type { Proposals } from "../core/mod.ts";
+import type { PendingProposals } from "../core/mod.ts";
 import type { Reconfiguration } from "../cluster/mod.ts";
 
 export interface ProposerParts {
   readonly raft: Raft;
   readonly leadership: Leadership;
   readonly log: LogWriter;
-  readonly proposals: Proposals;
+  readonly proposals: PendingProposals;
   readonly pressure: WritePressure;
   readonly reconfiguration: Reconfiguration;
 }

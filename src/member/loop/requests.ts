@@ -5,14 +5,14 @@ import type { Raft } from "../../cluster/raft/mod.ts";
 import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
 import type { WritePressure } from "../database/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
-import type { PendingReads, Proposals, Read, Replica, RequestIds, Settle } from "../core/mod.ts";
+import type { PendingProposals, PendingReads, Read, Replica, RequestIds, Settle } from "../core/mod.ts";
 
 export interface RequestsParts {
   readonly clock: Clock;
   readonly raft: Raft;
   readonly replica: Replica;
   readonly leadership: Leadership;
-  readonly proposals: Proposals;
+  readonly proposals: PendingProposals;
   readonly reads: PendingReads;
   readonly ids: RequestIds;
   readonly pressure: WritePressure;
@@ -37,14 +37,14 @@ export class Requests {
     operation: number,
     body: Uint8Array,
     settle: Settle,
-    answer?: Reservation,
+    reservation?: Reservation,
     requester?: Requester,
   ): void => {
     const { clock, raft, replica, proposals, pressure, wake } = this.#parts;
     const refusal = pressure.refusal(operation, body);
     if (refusal !== undefined) return settle(undefined, refusal);
     const unapplied = raft.commitIndex - replica.appliedIndex;
-    proposals.add(operation, body, unapplied, clock.monotonicMs(), settle, answer, requester);
+    proposals.add(operation, body, unapplied, clock.monotonicMs(), settle, reservation, requester);
     wake();
   };
 

@@ -1,5 +1,5 @@
 /** What a transaction may do to each tenant, found before it is known which branches it takes. */
-import { Pace, putCost } from "../../state/apply/mod.ts";
+import { putCost, StepBudget } from "../../state/apply/mod.ts";
 import { compareBytes, EMPTY_BYTES, latin1, startsWith } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { NO_ROW, RecordView, type Store } from "../../state/mvcc/mod.ts";
@@ -58,7 +58,7 @@ export class TxnPlan {
   isPermitted = true;
   readonly #directory: Directory;
   readonly #may: (kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array) => boolean;
-  readonly #pace = new Pace();
+  readonly #pace = new StepBudget();
   #frees = false;
   #doesMore = false;
   /** Rows whose removal has been credited in the top-level branch at hand. */

@@ -2,17 +2,17 @@
 
 import type { Core } from "../core/mod.ts";
 import { type AutoCompaction, autoCompaction } from "./auto_compaction.ts";
-import { Compactions, type CompactionsParts } from "./compaction_queue.ts";
+import { CompactionQueue, type CompactionQueueParts } from "./compaction_queue.ts";
 import { QuotaCompaction } from "./quota_compaction.ts";
 import { SpaceAlarm } from "./space_alarm.ts";
 import { SpaceMonitor } from "./space_monitor.ts";
 
-export type SpaceLinks = Pick<CompactionsParts, "databaseSizes" | "onAwaited">;
+export type SpaceLinks = Pick<CompactionQueueParts, "databaseSizes" | "onAwaited">;
 
 export interface SpaceSubsystem {
   readonly alarm: SpaceAlarm;
   readonly monitor: SpaceMonitor;
-  readonly compactions: Compactions;
+  readonly compactions: CompactionQueue;
   readonly autoCompaction: AutoCompaction | undefined;
   readonly quotaCompaction: QuotaCompaction | undefined;
 }
@@ -24,7 +24,7 @@ export function assembleSpace(core: Core, links: SpaceLinks): SpaceSubsystem {
   return {
     alarm,
     monitor: new SpaceMonitor({ ...core, alarm, quotaAlarmAutoDisarm }),
-    compactions: new Compactions({ ...core, ...links, compactionBatchLimit, compactionSleepMs }),
+    compactions: new CompactionQueue({ ...core, ...links, compactionBatchLimit, compactionSleepMs }),
     autoCompaction: compactionRetention && autoCompaction(compactionRetention, compacting),
     quotaCompaction: core.options.quotaAutoCompaction ? new QuotaCompaction(compacting) : undefined,
   };

@@ -2,11 +2,11 @@ import { formatDuration } from "../../base/text/duration.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
-import { PacedCompaction } from "./compaction_job.ts";
+import { PacedCompaction } from "./paced_compaction.ts";
 import type { Job } from "../../base/steps.ts";
 import { type DatabaseSizes, sizeFields, type Statistics } from "../core/mod.ts";
 
-export interface CompactionsParts {
+export interface CompactionQueueParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly statistics: Statistics;
@@ -22,11 +22,11 @@ export interface CompactionsParts {
 }
 
 /** Executes, in the background, the deletions of compactions that the log has scheduled. */
-export class Compactions {
-  readonly #parts: CompactionsParts;
+export class CompactionQueue {
+  readonly #parts: CompactionQueueParts;
   readonly #running = new Map<CompactionJob, PacedCompaction>();
 
-  constructor(parts: CompactionsParts) {
+  constructor(parts: CompactionQueueParts) {
     this.#parts = parts;
   }
 

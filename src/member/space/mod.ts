@@ -6,7 +6,7 @@
  * Compacted rows never count, whether or not the compaction has removed them yet (`Quota.measure`).
  */
 
-export { Compactions } from "./compaction_queue.ts";
+export { CompactionQueue } from "./compaction_queue.ts";
 export { logQuota } from "./quota_log.ts";
 export { SpaceAlarm } from "./space_alarm.ts";
 export { SpaceMonitor } from "./space_monitor.ts";

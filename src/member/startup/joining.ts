@@ -150,10 +150,10 @@ async function fetchCluster(parts: JoiningParts): Promise<TellsCluster> {
 /** A text: why there is no response. */
 async function askForCluster(parts: JoiningParts, url: string, patience: Patience): Promise<TellsCluster | string> {
   const { ask, clock } = parts;
-  const question = { method: "GET", path: "/members", contentType: "", body: EMPTY_BYTES } as const;
+  const request = { method: "GET", path: "/members", contentType: "", body: EMPTY_BYTES } as const;
   const endMs = clock.monotonicMs() + patience.timeoutMs;
   for (let leftMs = patience.timeoutMs;; leftMs = endMs - clock.monotonicMs()) {
-    const response = await ask(url, question, leftMs);
+    const response = await ask(url, request, leftMs);
     if (!patience.asksAgain(response) || endMs - clock.monotonicMs() <= RETRY_MS) return clusterOf(response);
     await sleep(clock, RETRY_MS);
   }
@@ -165,7 +165,7 @@ function isStarting({ status }: PeerResponse): boolean {
 }
 
 function clusterOf(response: PeerResponse | undefined): TellsCluster | string {
-  if (response === undefined) return "no answer";
+  if (response === undefined) return "no response";
   const { status, clusterId, body } = response;
   if (status !== 200) return `status ${status}`;
   if (clusterId === undefined) return "the response has no cluster ID";

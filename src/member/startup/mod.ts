@@ -23,4 +23,4 @@ export {
   type JoiningParts,
 } from "./joining.ts";
 export { PeerUrlComparison, type PeerUrlParts } from "./peer_urls.ts";
-export { Publication } from "./publication.ts";
+export { AttributePublication } from "./publication.ts";

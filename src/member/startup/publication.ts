@@ -24,7 +24,7 @@ export interface PublicationParts {
 }
 
 /** Tells the cluster, and so the log, this member's name and client URLs. */
-export class Publication {
+export class AttributePublication {
   readonly #parts: PublicationParts;
   #again: () => void = () => {};
 

@@ -34,19 +34,19 @@ export function callMetrics(methods: readonly Method[]): Metric[] {
   const seconds: HistogramSample[] = [];
   let receivedSize = 0;
   let sentSize = 0;
-  for (const { path, kind, figures } of methods) {
-    if (figures === undefined) continue;
+  for (const { path, kind, metrics } of methods) {
+    if (metrics === undefined) continue;
     const [, grpc_service, grpc_method] = path.split("/");
     const labels: Labels = { grpc_method, grpc_service, grpc_type: KINDS[kind] };
-    started.push({ labels, value: figures.startedCount });
-    received.push({ labels, value: figures.receivedCount });
-    sent.push({ labels, value: figures.sentCount });
+    started.push({ labels, value: metrics.startedCount });
+    received.push({ labels, value: metrics.receivedCount });
+    sent.push({ labels, value: metrics.sentCount });
     for (let code = 0; code < CODE_NAMES.length; code++) {
-      handled.push({ labels: { grpc_code: CODE_NAMES[code], ...labels }, value: figures.endedCounts[code] });
+      handled.push({ labels: { grpc_code: CODE_NAMES[code], ...labels }, value: metrics.endedCounts[code] });
     }
-    if (figures.seconds !== undefined) seconds.push({ labels, histogram: figures.seconds });
-    receivedSize += figures.receivedSize;
-    sentSize += figures.sentSize;
+    if (metrics.seconds !== undefined) seconds.push({ labels, histogram: metrics.seconds });
+    receivedSize += metrics.receivedSize;
+    sentSize += metrics.sentSize;
   }
   return [
     counter("grpc_server_started_total", "Total number of RPCs started on the server.", started),
@@ -79,8 +79,8 @@ export function callMetrics(methods: readonly Method[]): Metric[] {
   ];
 }
 
-export function apiMetrics(figures: ApiMetrics): Metric[] {
-  const calls = [["stream", figures.streamCalls], ["unary", figures.unaryCalls]] as const;
+export function apiMetrics(metrics: ApiMetrics): Metric[] {
+  const calls = [["stream", metrics.streamCalls], ["unary", metrics.unaryCalls]] as const;
   return [
     counter(
       "etcd_server_client_requests_total",
@@ -95,7 +95,7 @@ export function apiMetrics(figures: ApiMetrics): Metric[] {
     counter(
       "etcd_network_server_stream_failures_total",
       "The total number of stream failures from the local server.",
-      figures.brokenStreams.map(({ api, direction, count }) => ({
+      metrics.brokenStreams.map(({ api, direction, count }) => ({
         labels: { API: api, Type: direction },
         value: count,
       })),
@@ -103,31 +103,31 @@ export function apiMetrics(figures: ApiMetrics): Metric[] {
     histogram(
       "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds",
       "The total duration in seconds of running through the send loop watch stream response all events.",
-      figures.watchSendSeconds,
+      metrics.watchSendSeconds,
     ),
     histogram(
       "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
       "The average duration in seconds of running through the send loop watch stream response, per event.",
-      figures.watchSendSecondsPerEvent,
+      metrics.watchSendSecondsPerEvent,
     ),
     histogram(
       "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds",
       "The total duration in seconds of running through the send loop control stream response.",
-      figures.watchControlSeconds,
+      metrics.watchControlSeconds,
     ),
     histogram(
       "etcd_debugging_server_watch_send_loop_progress_duration_seconds",
       "The total duration in seconds of running through the progress loop control stream response.",
-      figures.watchProgressSeconds,
+      metrics.watchProgressSeconds,
     ),
   ];
 }
 
-export function operationsMetrics(figures: OperationsMetrics): Metric[] {
-  const { checks, scrapes } = figures;
+export function operationsMetrics(metrics: OperationsMetrics): Metric[] {
+  const { checks, scrapes } = metrics;
   return [
-    counter("etcd_server_health_success", "The total number of successful health checks", figures.healthyCount),
-    counter("etcd_server_health_failures", "The total number of failed health checks", figures.unhealthyCount),
+    counter("etcd_server_health_success", "The total number of successful health checks", metrics.healthyCount),
+    counter("etcd_server_health_failures", "The total number of failed health checks", metrics.unhealthyCount),
     gauge(
       "etcd_server_healthcheck",
       "The result of each kind of healthcheck.",
@@ -145,7 +145,7 @@ export function operationsMetrics(figures: OperationsMetrics): Metric[] {
     gauge(
       "promhttp_metric_handler_requests_in_flight",
       "Current number of scrapes being served.",
-      figures.scrapesInFlight,
+      metrics.scrapesInFlight,
     ),
     counter(
       "promhttp_metric_handler_requests_total",

@@ -90,11 +90,11 @@ export function peerMetrics({ memberId, members, statistics }: PeerMetricsParts)
         .map(([id, { disconnectCount }]) => ({ labels: pair(id), value: disconnectCount })),
     ),
   ];
-  const samplesOf = (figure: NumberName, label: string): Sample[] =>
-    peers.filter(([, figures]) => figures[figure] > 0)
-      .map(([id, figures]) => ({ labels: { [label]: idText(id) }, value: figures[figure] }));
-  for (const [figure, name, label, type, help] of NUMBERS) {
-    metrics.push({ name: `etcd_network_${name}`, type, help, value: samplesOf(figure, label) });
+  const samplesOf = (field: NumberName, label: string): Sample[] =>
+    peers.filter(([, peer]) => peer[field] > 0)
+      .map(([id, peer]) => ({ labels: { [label]: idText(id) }, value: peer[field] }));
+  for (const [field, name, label, type, help] of NUMBERS) {
+    metrics.push({ name: `etcd_network_${name}`, type, help, value: samplesOf(field, label) });
   }
   metrics.push(
     counter(
@@ -108,9 +108,9 @@ export function peerMetrics({ memberId, members, statistics }: PeerMetricsParts)
       samplesOf("snapshotWireBytesReceived", "From"),
     ),
   );
-  for (const [figure, name, label, help] of HISTOGRAMS) {
-    const value: HistogramSample[] = peers.filter(([, figures]) => figures[figure].count > 0)
-      .map(([id, figures]) => ({ labels: { [label]: idText(id) }, histogram: figures[figure] }));
+  for (const [field, name, label, help] of HISTOGRAMS) {
+    const value: HistogramSample[] = peers.filter(([, peer]) => peer[field].count > 0)
+      .map(([id, peer]) => ({ labels: { [label]: idText(id) }, histogram: peer[field] }));
     metrics.push(histogram(`etcd_network_${name}`, help, value));
   }
   return metrics;

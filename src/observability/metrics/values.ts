@@ -28,7 +28,7 @@ export function valueMetrics(member: Member): Metric[] {
     gauge(
       "keelson_value_uncheckpointed_bytes",
       "Bytes of values that stay in memory until a checkpoint has written them.",
-      values.unplacedSize,
+      values.unwrittenSize,
     ),
   ];
 }

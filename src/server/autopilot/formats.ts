@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import type { Report } from "../../cluster/autopilot/mod.ts";
-import { type History, isHistory, isMemberId, parseUrls } from "../../cluster/membership/mod.ts";
+import { type ClusterHistory, isHistory, isMemberId, parseUrls } from "../../cluster/membership/mod.ts";
 
 const Id = v.pipe(
   v.string(),
@@ -43,7 +43,7 @@ const ReportSchema = v.object({
     acknowledged: v.optional(Count),
   })),
   data: v.optional(v.object({
-    history: v.custom<History>(isHistory),
+    history: v.custom<ClusterHistory>(isHistory),
     starts: v.array(v.string()),
     supersededBy: v.optional(v.string()),
     memberId: Id,
@@ -71,7 +71,7 @@ const RecordSchema = v.object({
 
 const TimelinesSchema = v.object({
   timelines: v.array(
-    v.object({ history: v.custom<History>(isHistory), lastIndex: Count, beganMs: Count, endMs: Count }),
+    v.object({ history: v.custom<ClusterHistory>(isHistory), lastIndex: Count, beganMs: Count, endMs: Count }),
   ),
 });
 

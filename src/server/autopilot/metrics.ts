@@ -28,11 +28,11 @@ function waitingMetrics(reason: string | undefined): Metric[] {
 }
 
 /** None for a member without an autopilot. */
-export function autopilotMetrics(figures: ProcessStatistics["autopilot"]): Metric[] {
-  if (figures === undefined) return [];
-  const lastAction = figures.events.findLast(({ isRefusal }) => !isRefusal);
+export function autopilotMetrics(statistics: ProcessStatistics["autopilot"]): Metric[] {
+  if (statistics === undefined) return [];
+  const lastAction = statistics.events.findLast(({ isRefusal }) => !isRefusal);
   return [
-    ...waitingMetrics(figures.refusal),
+    ...waitingMetrics(statistics.refusal),
     gauge(
       "keelson_autopilot_action_timestamp_seconds",
       "When this member's autopilot last acted; 0 if `keelson status` lists no action. Only with --cluster-peers.",

@@ -26,7 +26,7 @@ export class Narrator {
     this.#log = log;
   }
 
-  get figures(): NonNullable<ProcessStatistics["autopilot"]> {
+  get statistics(): NonNullable<ProcessStatistics["autopilot"]> {
     const { entries, waiting } = this.#journal;
     return {
       events: entries.map(({ timeMs, kind, reason }) => ({ timeMs, text: reason, isRefusal: isRefusal(kind) })),

@@ -95,8 +95,8 @@ export class Pilot {
     return new Pilot(parts, await DiskState.open({ ...parts, disk: systemDisk, clock, entropy: systemEntropy }), size);
   }
 
-  get figures(): Narrator["figures"] {
-    return this.#narrator.figures;
+  get statistics(): Narrator["statistics"] {
+    return this.#narrator.statistics;
   }
 
   /** Resolves once the disk has a cluster. Until the member is admitted, `onWait` hears what it waits for. */

@@ -5,12 +5,12 @@
  * Read: channel, metrics, supervisor.
  */
 
-import type { BackupProcess, SupervisorParts } from "./supervisor.ts";
+import type { BackupSupervisor, SupervisorParts } from "./supervisor.ts";
 
 /** The archiver of a member. Loaded where there is one. */
-export const startBackup = async (parts: SupervisorParts): Promise<BackupProcess> => {
-  return new (await import("./supervisor.ts")).BackupProcess(parts);
+export const startBackup = async (parts: SupervisorParts): Promise<BackupSupervisor> => {
+  return new (await import("./supervisor.ts")).BackupSupervisor(parts);
 };
-export type { BackupProcess };
+export type { BackupSupervisor };
 export { type MemberResponse, receive, send, type ToArchiver } from "./channel.ts";
 export { backupMetrics } from "./metrics.ts";

@@ -35,7 +35,7 @@ const OLD_ROUNDS = 5;
 /** An archiver that has not exited this long after it was asked to is killed. */
 const STOP_MS = BACKUP_LAST_ROUND_MS + 2000;
 
-const NO_FIGURES: ArchiverMetrics = {
+const NO_STATISTICS: ArchiverMetrics = {
   isOnDuty: false,
   timeline: "",
   firstMs: 0,
@@ -46,13 +46,13 @@ const NO_FIGURES: ArchiverMetrics = {
   verifiedMs: 0,
 };
 
-export class BackupProcess {
+export class BackupSupervisor {
   readonly #parts: SupervisorParts;
   #child: ChildProcess | undefined;
   #restart: NodeJS.Timeout | undefined;
   #pauseMs = BACKUP_RETRY_MS;
   #isStopping = false;
-  #figures: ArchiverMetrics | undefined;
+  #statistics: ArchiverMetrics | undefined;
   #toldMs = performance.now();
   /** Of processes that have ended, and of this one. */
   #failuresBefore = 0;
@@ -63,14 +63,14 @@ export class BackupProcess {
     this.#start();
   }
 
-  get figures(): ArchiverMetrics & { readonly location: string } {
+  get statistics(): ArchiverMetrics & { readonly location: string } {
     const silentMs = performance.now() - this.#toldMs;
-    const figures = { ...this.#figures ?? NO_FIGURES, location: this.#parts.settings.address };
-    return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...figures, lagMs: figures.lagMs + silentMs } : figures;
+    const statistics = { ...this.#statistics ?? NO_STATISTICS, location: this.#parts.settings.address };
+    return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...statistics, lagMs: statistics.lagMs + silentMs } : statistics;
   }
 
   metrics(): Metric[] {
-    return backupMetrics(this.figures, this.#failuresBefore + this.#failures);
+    return backupMetrics(this.statistics, this.#failuresBefore + this.#failures);
   }
 
   /** Waits until the archiver has stored every applied entry, or has given up. Call it after the last response to a client. */
@@ -118,7 +118,7 @@ export class BackupProcess {
   async #take(child: ChildProcess, message: FromArchiver): Promise<void> {
     const { log } = this.#parts;
     if (message.kind === "figures") {
-      this.#figures = message.figures;
+      this.#statistics = message.figures;
       this.#failures = message.failureCount;
       this.#toldMs = performance.now();
       if (message.failureCount === 0) this.#pauseMs = BACKUP_RETRY_MS;

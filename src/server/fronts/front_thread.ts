@@ -16,7 +16,7 @@ import { frontNetwork } from "./ports.ts";
 /** Log lines of one front that may wait for the core thread. Further ones are dropped, and counted. */
 const FRONT_REPORTS_MAX = 256;
 
-const FIGURES_INTERVAL_MS = 1000;
+const STATISTICS_INTERVAL_MS = 1000;
 
 const setup = workerData as FrontSetup;
 const log = reportingLogger();
@@ -28,11 +28,11 @@ let server: ClientServer | undefined;
 let droppedReportCount = 0;
 
 parentPort!.on("message", (order: Order) => void obey(order));
-systemClock.every(FIGURES_INTERVAL_MS, () => {
+systemClock.every(STATISTICS_INTERVAL_MS, () => {
   const { user, system } = process.threadCpuUsage();
   const { holdCount, link: { fullCount: ringFullCount } } = relay;
   const processorSeconds = (user + system) / 1e6;
-  report({ kind: "figures", figures: { processorSeconds, holdCount, ringFullCount, droppedReportCount } });
+  report({ kind: "statistics", statistics: { processorSeconds, holdCount, ringFullCount, droppedReportCount } });
 });
 
 async function obey(order: Order): Promise<void> {

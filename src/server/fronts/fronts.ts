@@ -105,8 +105,8 @@ export class Fronts {
       case "files changed":
         security?.lookAtFiles();
         return this.#fronts.forEach((each) => each.tell({ kind: "look at files" }));
-      case "figures":
-        front.figures = report.figures;
+      case "statistics":
+        front.statistics = report.statistics;
         return;
       default:
         return front.onResponse(report);
@@ -119,7 +119,7 @@ class Front {
   /** The core thread's end of the rings. */
   readonly end: LinkEnd;
   relay: CoreRelay | undefined;
-  figures: FrontMetrics | undefined;
+  statistics: FrontMetrics | undefined;
   onResponse: (report: Report) => void = () => {};
   readonly #worker: Worker;
 
@@ -159,7 +159,7 @@ class Front {
   async listen(urls: FrontUrls, sharing: PortSharing): Promise<readonly ClientAddress[]> {
     const report = await this.ask({ kind: "listen", sharing, ...urls });
     if (report.kind === "cannot listen") throw new Error(report.reason);
-    assert(report.kind === "listening", "a front answers what it was asked");
+    assert(report.kind === "listening", "a front responds to the request that it was sent");
     return report.addresses;
   }
 }

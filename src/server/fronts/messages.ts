@@ -35,7 +35,7 @@ export type Report =
   | { readonly kind: "cannot listen"; readonly reason: string }
   | { readonly kind: "stopped" }
   | { readonly kind: "files changed" }
-  | { readonly kind: "figures"; readonly figures: FrontMetrics }
+  | { readonly kind: "statistics"; readonly statistics: FrontMetrics }
   | {
     readonly kind: "log";
     readonly level: Exclude<LogLevel, "fatal">;

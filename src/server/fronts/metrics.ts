@@ -5,7 +5,7 @@ import type { FrontMetrics } from "./messages.ts";
 /** Undefined until the front serves, and until it has reported. It does so once a second. */
 interface MeasuredFront {
   readonly relay: CoreRelay | undefined;
-  readonly figures: FrontMetrics | undefined;
+  readonly statistics: FrontMetrics | undefined;
 }
 
 export function frontMetrics(fronts: readonly MeasuredFront[]): Metric[] {
@@ -25,25 +25,25 @@ export function frontMetrics(fronts: readonly MeasuredFront[]): Metric[] {
     counter(
       "keelson_front_cpu_seconds_total",
       "CPU time of a front thread.",
-      each(({ figures }) => figures?.processorSeconds),
+      each(({ statistics }) => statistics?.processorSeconds),
     ),
     counter(
       "keelson_front_held_back_total",
       "How often a front thread stopped reading from a client whose requests waited for the core thread.",
-      each(({ figures }) => figures?.holdCount),
+      each(({ statistics }) => statistics?.holdCount),
     ),
     counter(
       "keelson_front_ring_full_total",
       "How often the ring of a front thread's requests or responses was full.",
       [
-        ...each(({ figures }) => figures?.ringFullCount, { ring: "requests" }),
+        ...each(({ statistics }) => statistics?.ringFullCount, { ring: "requests" }),
         ...each(({ relay }) => relay?.link.fullCount, { ring: "answers" }),
       ],
     ),
     counter(
       "keelson_front_dropped_log_lines_total",
       "Lines about refused clients that a front thread dropped, because too many waited for the core thread.",
-      each(({ figures }) => figures?.droppedReportCount),
+      each(({ statistics }) => statistics?.droppedReportCount),
     ),
   ];
 }

@@ -4,7 +4,7 @@ import { hostOfPeer, type Network, type StreamAcceptor } from "../../io/net.ts";
 import { withSharedPorts } from "../networks.ts";
 import type { FrontUrls, PortSharing } from "./messages.ts";
 
-const NOBODY: StreamAcceptor = { admitsConnection: () => false, onStream() {}, onStreamClosed() {} };
+const REFUSING_ACCEPTOR: StreamAcceptor = { admitsConnection: () => false, onStream() {}, onStreamClosed() {} };
 
 export function frontNetwork(network: Network, sharing: PortSharing): Network {
   if (sharing === "none") return network;
@@ -16,7 +16,7 @@ export function frontNetwork(network: Network, sharing: PortSharing): Network {
     // mistake would start, and get half of this one's clients.
     async listen(at, acceptor, tls) {
       if ("path" in at) return await shared.listen(at, acceptor, tls);
-      const alone = await network.listen(at, NOBODY);
+      const alone = await network.listen(at, REFUSING_ACCEPTOR);
       alone.close();
       return await shared.listen({ ...at, port: Number(portOf(alone.address)) }, acceptor, tls);
     },

@@ -10,7 +10,7 @@ import { TXN_STEP_OPERATIONS } from "./limits.ts";
 import type { Keyspace } from "../keyspace/mod.ts";
 import { RaftOperation, type RequestOp, TxnDecoder, type TxnRequest } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
-import { Pace } from "./outcome.ts";
+import { StepBudget } from "./outcome.ts";
 import { changesAccess, type EntryRequest, readRequest } from "./request.ts";
 
 /** Undefined: allowed. */
@@ -86,7 +86,7 @@ function operationAccess(
 
 function* txnAccess(keyspace: Keyspace, requester: Requester, request: TxnRequest): Steps<Access> {
   const leases: bigint[] = [];
-  const denied = yield* branchesAccess(keyspace.auth, requester, request, leases, new Pace());
+  const denied = yield* branchesAccess(keyspace.auth, requester, request, leases, new StepBudget());
   return denied === undefined && leases.length > 0 ? yield* attachmentAccess(keyspace, requester, leases) : denied;
 }
 
@@ -96,7 +96,7 @@ function* branchesAccess(
   requester: Requester,
   request: TxnRequest,
   leases: bigint[],
-  pace: Pace,
+  pace: StepBudget,
 ): Steps<Access> {
   for (const comparison of request.compare) {
     const denied = auth.checkRead(requester, comparison.key, comparison.rangeEnd);

@@ -30,7 +30,7 @@ import {
 import { decodeMessage } from "./message.ts";
 import { readConfChange } from "./cluster.ts";
 import type { Steps } from "../../base/steps.ts";
-import { Pace } from "./outcome.ts";
+import { StepBudget } from "./outcome.ts";
 import { decodeRequest, decodeTxn, type EntryRequest } from "./request.ts";
 import { mayKeepDeletedKey, writesKeyTwice } from "./txn_writes.ts";
 
@@ -64,7 +64,7 @@ export function objectionToDeleteRange(request: DeleteRangeRequest): Objection |
 
 /** `operationsMax`: how many comparisons or operations a list may have, nested ones included. */
 export function* objectionToTxn(request: TxnRequest, operationsMax: number): Steps<Objection | undefined> {
-  const pace = new Pace();
+  const pace = new StepBudget();
   const objection = yield* objectionToOperations(request, operationsMax, pace);
   if (objection !== undefined) return objection;
   const { success, failure } = request;
@@ -83,7 +83,7 @@ function isAtMostOne(operations: readonly RequestOp[]): boolean {
 function* objectionToOperations(
   request: TxnRequest,
   operationsMax: number,
-  pace: Pace,
+  pace: StepBudget,
 ): Steps<Objection | undefined> {
   const count = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (count > operationsMax) return "too_many_operations";

@@ -36,7 +36,7 @@ export interface ApplyContext {
   /** A caller on this member waits for the response. */
   readonly isWaitedFor: boolean;
   /** For the records in the response of a transaction or of a deletion; without it, neither has one. */
-  readonly answer?: Reservation;
+  readonly reservation?: Reservation;
   /** The log is being replayed at start: hashes of compactions are not kept, as etcd forgets them with the process. */
   readonly isReplay: boolean;
   /** On whose behalf; looked at only while access control is enabled. */
@@ -122,9 +122,9 @@ export class Applier {
 
   #changeAuth(perform: AuthOperation, context: ApplyContext): Outcome {
     const { auth, store } = this.#keyspace;
-    const answer = perform(auth, context);
-    if (typeof answer === "string") return failed(answer);
-    return succeeded(store.revision, answer === undefined ? NO_BODY : [answer]);
+    const response = perform(auth, context);
+    if (typeof response === "string") return failed(response);
+    return succeeded(store.revision, response === undefined ? NO_BODY : [response]);
   }
 
   #changeCluster(perform: ClusterOperation): Outcome {
@@ -161,16 +161,16 @@ export class Applier {
   *#txn(request: TxnRequest, context: ApplyContext): Steps<Outcome> {
     const hasRoom = this.#keyspace.quota.hasRoomFor(txnCost(request));
     // Without space the response is not made, since it would not be sent.
-    const outcome = yield* applyTxn(this.#keyspace, request, hasRoom ? context.answer : undefined);
+    const outcome = yield* applyTxn(this.#keyspace, request, hasRoom ? context.reservation : undefined);
     return hasRoom || outcome.error !== undefined ? outcome : withoutSpace(outcome);
   }
 
-  *#deleteRange(request: DeleteRangeRequest, { answer }: ApplyContext): Steps<Outcome> {
+  *#deleteRange(request: DeleteRangeRequest, { reservation }: ApplyContext): Steps<Outcome> {
     const write = this.#keyspace.store.beginWrite();
-    const deleted = yield* deleteSteps(this.#keyspace, write, request, answer);
-    if (answer === undefined) return commit(write, NO_BODY);
-    return answer.isOver
-      ? { ...commit(write, NO_BODY), error: "answer_too_large" }
+    const deleted = yield* deleteSteps(this.#keyspace, write, request, reservation);
+    if (reservation === undefined) return commit(write, NO_BODY);
+    return reservation.isOver
+      ? { ...commit(write, NO_BODY), error: "response_too_large" }
       : commit(write, deletedBody(deleted));
   }
 

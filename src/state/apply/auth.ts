@@ -54,11 +54,11 @@ function administration<Schema extends DescMessage>(
   schema: Schema,
   perform: (auth: AuthStore, request: MessageShape<Schema>) => AuthResponse,
 ): Reader {
-  return question(schema, (auth, request, { requester }) => auth.checkAdmin(requester) ?? perform(auth, request));
+  return query(schema, (auth, request, { requester }) => auth.checkAdmin(requester) ?? perform(auth, request));
 }
 
 /** An operation that every caller may use, or at least about themselves. */
-function question<Schema extends DescMessage>(
+function query<Schema extends DescMessage>(
   schema: Schema,
   perform: (auth: AuthStore, request: MessageShape<Schema>, context: AuthContext) => AuthResponse,
 ): Reader {
@@ -126,21 +126,21 @@ const READERS: ReadonlyMap<number, Reader> = new Map<number, Reader>([
   ],
   [
     RaftOperation.AUTHENTICATE,
-    question(InternalAuthenticateRequestSchema, (auth, { name, simpleToken }, { index, nowMs, isReplay }) => {
+    query(InternalAuthenticateRequestSchema, (auth, { name, simpleToken }, { index, nowMs, isReplay }) => {
       // In a replay the age of the token is unknown: it may have expired before the restart.
-      const answer = auth.authenticate(name, { tokenPrefix: isReplay ? "" : simpleToken, index, nowMs });
-      return typeof answer === "string" ? answer : encode(AuthenticateResponseSchema, answer);
+      const response = auth.authenticate(name, { tokenPrefix: isReplay ? "" : simpleToken, index, nowMs });
+      return typeof response === "string" ? response : encode(AuthenticateResponseSchema, response);
     }),
   ],
   [
     RaftOperation.AUTH_STATUS,
-    question(AuthStatusRequestSchema, (auth) => {
+    query(AuthStatusRequestSchema, (auth) => {
       return encode(AuthStatusResponseSchema, { enabled: auth.isEnabled, authRevision: BigInt(auth.revision) });
     }),
   ],
   [
     RaftOperation.AUTH_USER_GET,
-    question(AuthUserGetRequestSchema, (auth, { name }, { requester }) => {
+    query(AuthUserGetRequestSchema, (auth, { name }, { requester }) => {
       const error = name === requester.username ? undefined : auth.checkAdmin(requester);
       if (error !== undefined) return error;
       const user = auth.user(name);
@@ -149,7 +149,7 @@ const READERS: ReadonlyMap<number, Reader> = new Map<number, Reader>([
   ],
   [
     RaftOperation.AUTH_ROLE_GET,
-    question(AuthRoleGetRequestSchema, (auth, { role }, { requester }) => {
+    query(AuthRoleGetRequestSchema, (auth, { role }, { requester }) => {
       const error = auth.hasRole(requester.username, role) ? undefined : auth.checkAdmin(requester);
       if (error !== undefined) return error;
       const permissions = auth.permissions(role);

@@ -35,22 +35,22 @@ export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutR
 }
 
 /**
- * Brings a range to its end, and returns whether it has one: a compaction may overtake it, or a sort may fail to read a value. What it holds counts in `answer`,
- * which closes it; where there is no space for that, `answer` is over, and so is the range.
+ * Brings a range to its end, and returns whether it has one: a compaction may overtake it, or a sort may fail to read a value. What it holds counts in `reservation`,
+ * which closes it; where there is no space for that, `reservation` is over, and so is the range.
  */
-export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" | "compacted" | "unreadable"> {
-  answer.keep(job);
-  job.allowance = answer;
+export function* finishRange(job: RangeJob, reservation: Reservation): Steps<"done" | "compacted" | "unreadable"> {
+  reservation.keep(job);
+  job.allowance = reservation;
   // The caller may have made a first step, which has begun to read values.
   if (job.wait !== undefined) yield job.wait;
   let held = 0;
-  while (!answer.isOver) {
+  while (!reservation.isOver) {
     const state = job.step(JOB_STEP_BUDGET);
     if (state === "compacted" || state === "unreadable") return state;
     let size = job.heldSize;
     // A few records will be copied. Of many, one at least has to be held while it is sent.
     if (state === "done") size += job.size <= RESPONSE_COPY_SIZE_MAX ? job.size : job.largestSize;
-    if (!answer.tryHold(size - held)) answer.end();
+    if (!reservation.tryHold(size - held)) reservation.end();
     held = size;
     if (state === "done") return state;
     yield job.wait;
@@ -58,15 +58,15 @@ export function* finishRange(job: RangeJob, answer: Reservation): Steps<"done" |
   return "done";
 }
 
-/** Deletes a range step by step. `answer` holds the deleted records, if the request asks for them and a caller waits. */
+/** Deletes a range step by step. `reservation` holds the deleted records, if the request asks for them and a caller waits. */
 export function* deleteSteps(
   keyspace: Keyspace,
   write: WriteTransaction,
   request: DeleteRangeRequest,
-  answer: Reservation | undefined,
+  reservation: Reservation | undefined,
 ): Steps<DeletedResult> {
-  const prevKvs = request.prevKv && answer !== undefined
-    ? yield* previousRecords(write, request.key, request.rangeEnd, answer)
+  const prevKvs = request.prevKv && reservation !== undefined
+    ? yield* previousRecords(write, request.key, request.rangeEnd, reservation)
     : undefined;
   if (prevKvs !== undefined) prevKvs.tag = wireTag(3, WIRE_BYTES);
   const job = write.deleteRange(request.key, request.rangeEnd);
@@ -80,11 +80,11 @@ export function* previousRecords(
   write: WriteTransaction,
   key: Uint8Array,
   rangeEnd: Uint8Array,
-  answer: Reservation,
+  reservation: Reservation,
 ): Steps<RangeJob> {
   const job = write.openRange(newRangeRequest(key, rangeEnd));
   assert(typeof job !== "string", "the head can be read");
-  const state = yield* finishRange(job, answer);
+  const state = yield* finishRange(job, reservation);
   assert(state === "done", "nothing is compacted while an entry is applied");
   return job;
 }

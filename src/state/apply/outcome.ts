@@ -21,7 +21,7 @@ export type ApplyError =
   /** The log holds what is no request, or one that is impossible. No client's gets that far. */
   | "invalid_request"
   /** The member has no space for what the response holds. Writes are executed all the same. */
-  | "answer_too_large"
+  | "response_too_large"
   /** A value for the response could not be read from this member's disk. Writes are executed all the same. */
   | "unreadable"
   | AuthError;
@@ -55,7 +55,7 @@ export function finished(result: Outcome | Steps<Outcome>): Outcome {
 }
 
 /** Says when steps that go through a transaction's operations should let others have their turn. */
-export class Pace {
+export class StepBudget {
   #count = 0;
   #spent = 0;
 

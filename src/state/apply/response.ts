@@ -8,7 +8,7 @@ import type { Reservation } from "../../transport/admission/mod.ts";
 import { DeferredCopy, type RangeJob, RECORD_FULL, type Store } from "../mvcc/mod.ts";
 import type { PartSource } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
-import { type BodyPart, Pace } from "./outcome.ts";
+import { type BodyPart, StepBudget } from "./outcome.ts";
 
 /** Records that a read has found, as its response takes them out of the store: all at once, or piece by piece. */
 export interface FoundRange extends PartSource {
@@ -101,13 +101,13 @@ export function deletedBody(deleted: DeletedResult): BodyPart[] {
 }
 
 /**
- * TxnResponse without its header: succeeded(2), responses(3). Undefined where `answer` is over, perhaps since the last step: its
+ * TxnResponse without its header: succeeded(2), responses(3). Undefined where `reservation` is over, perhaps since the last step: its
  * records are not held any more.
  */
-export function* txnBody(txn: TxnResult, answer: Reservation): Steps<BodyPart[] | undefined> {
-  if (answer.isOver) return undefined;
+export function* txnBody(txn: TxnResult, reservation: Reservation): Steps<BodyPart[] | undefined> {
+  if (reservation.isOver) return undefined;
   const writer = new PartWriter();
-  return (yield* writer.txnBody(txn, answer, new Pace())) ? writer.finish() : undefined;
+  return (yield* writer.txnBody(txn, reservation, new StepBudget())) ? writer.finish() : undefined;
 }
 
 /** PutResponse without its header: prev_kv(2). */
@@ -145,8 +145,8 @@ class PartWriter {
     if (deleted.prevKvs !== undefined) this.#records(deleted.prevKvs);
   }
 
-  /** False: `answer` is over. */
-  *txnBody(txn: TxnResult, answer: Reservation, pace: Pace): Steps<boolean> {
+  /** False: `reservation` is over. */
+  *txnBody(txn: TxnResult, reservation: Reservation, pace: StepBudget): Steps<boolean> {
     this.#writer.boolField(2, txn.succeeded);
     for (const operation of txn.operations) {
       const writer = this.#writer;
@@ -156,12 +156,12 @@ class PartWriter {
       writer.varint(operation.size);
       if (operation.kind === "txn") {
         this.#header(0);
-        if (!(yield* this.txnBody(operation.txn, answer, pace))) return false;
+        if (!(yield* this.txnBody(operation.txn, reservation, pace))) return false;
       } else this.#operation(operation);
       pace.spend(Math.min(operation.size, RESPONSE_COPY_SIZE_MAX) >> 8);
       if (!pace.isOver()) continue;
       yield;
-      if (answer.isOver) return false;
+      if (reservation.isOver) return false;
     }
     return true;
   }

@@ -29,7 +29,7 @@ import {
   type TxnRequest,
 } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
-import { type ApplyError, failed, type Outcome, Pace, succeeded } from "./outcome.ts";
+import { type ApplyError, failed, type Outcome, StepBudget, succeeded } from "./outcome.ts";
 import { deleteSteps, finishRange, previousRecords, putIn } from "./operations.ts";
 import {
   deleteResult,
@@ -53,35 +53,35 @@ interface View {
 /**
  * A transaction that only reads, and is not replicated: all of it at the revision that is the newest when it begins,
  * though other entries may be applied between its steps. Fails if a compaction overtakes it there, which a transaction
- * of one step never sees. Whatever it holds is in `answer`, also when its steps are not run to their end.
+ * of one step never sees. Whatever it holds is in `reservation`, also when its steps are not run to their end.
  */
-export function* readTxn(keyspace: Keyspace, request: TxnRequest, answer: Reservation): Steps<Outcome> {
+export function* readTxn(keyspace: Keyspace, request: TxnRequest, reservation: Reservation): Steps<Outcome> {
   // A snapshot from the leader may take the keyspace's store and lessor away between two steps.
   const { store, lessor } = keyspace;
   const { revision } = store;
   const pin = store.pin(revision);
-  answer.keep({ close: () => pin.release() });
+  reservation.keep({ close: () => pin.release() });
   const view: View = {
     revision,
     openRange: (query) => store.openRange(query.revision <= 0 ? { ...query, revision } : query),
   };
-  const path = yield* choosePath(store, view, request, answer);
-  if (path === undefined) return failed(answer.isOver ? "answer_too_large" : "compacted");
+  const path = yield* choosePath(store, view, request, reservation);
+  if (path === undefined) return failed(reservation.isOver ? "response_too_large" : "compacted");
   if (path instanceof Error) return failed("unreadable");
   const error = yield* new BranchCheck({ store, lessor }, path, revision).check(request);
   if (error !== undefined) return failed(error);
-  const execution = newExecution(keyspace, view, undefined, path, answer);
+  const execution = newExecution(keyspace, view, undefined, path, reservation);
   const result = yield* execute(execution, request);
   if (result === undefined) return failed("compacted");
-  const body = yield* txnBody(result, answer);
+  const body = yield* txnBody(result, reservation);
   return body === undefined ? failed(execution.dropReason) : succeeded(revision, body);
 }
 
-/** A transaction from the log. `answer` is for its response, undefined where no caller here wants it. */
+/** A transaction from the log. `reservation` is for its response, undefined where no caller here wants it. */
 export function* applyTxn(
   keyspace: Keyspace,
   request: TxnRequest,
-  answer: Reservation | undefined,
+  reservation: Reservation | undefined,
 ): Steps<Outcome> {
   const { store } = keyspace;
   const before: View = { revision: 0, openRange: (query) => store.openRange(query) };
@@ -93,11 +93,11 @@ export function* applyTxn(
   const write = store.beginWrite();
   const firstRow = write.firstRow;
   const view: View = { revision: 0, openRange: (query) => write.openRange(query) };
-  const execution = newExecution(keyspace, view, write, path, answer);
+  const execution = newExecution(keyspace, view, write, path, reservation);
   const result = yield* execute(execution, request);
   assert(result !== undefined, "nothing is compacted while an entry is applied");
   const { revision, endRow } = write;
-  const body = answer === undefined ? [] : yield* txnBody(result, answer);
+  const body = reservation === undefined ? [] : yield* txnBody(result, reservation);
   // In the last step, so that no caller reads the new revision before it is published.
   write.commit();
   const outcome: Outcome = { error: undefined, revision, body: [], firstRow, endRow, compaction: undefined };
@@ -135,17 +135,17 @@ class Path {
 }
 
 /**
- * Undefined: a compaction has overtaken the view between two steps, or `answer` is over for want of space. Of an entry of the
+ * Undefined: a compaction has overtaken the view between two steps, or `reservation` is over for want of space. Of an entry of the
  * log nothing is counted: one is applied at a time, and it has to be. An error: a compared value could not be read.
  */
 function* choosePath(
   store: Store,
   view: View,
   request: TxnRequest,
-  answer: Reservation | undefined,
+  reservation: Reservation | undefined,
 ): Steps<boolean[] | Error | undefined> {
   const choices: boolean[] = [];
-  const choice: Choice = { store, view, choices, answer, pace: new Pace(), error: undefined };
+  const choice: Choice = { store, view, choices, reservation, pace: new StepBudget(), error: undefined };
   return (yield* choose(choice, request)) ? choices : choice.error;
 }
 
@@ -154,8 +154,8 @@ interface Choice {
   readonly store: Store;
   readonly view: View;
   readonly choices: boolean[];
-  readonly answer: Reservation | undefined;
-  readonly pace: Pace;
+  readonly reservation: Reservation | undefined;
+  readonly pace: StepBudget;
   error: Error | undefined;
 }
 
@@ -186,33 +186,33 @@ function mayNeedDisk(store: Store, compare: Compare): boolean {
 }
 
 function* compareValue(choice: Choice, compare: Compare): Steps<boolean | undefined> {
-  const { store, view, answer } = choice;
+  const { store, view, reservation } = choice;
   const row = store.getRow(compare.key, view.revision);
   if (store.isInMemory(row)) return compareRow(choice, compare, row);
   const size = store.recordSize(row, RECORD_FULL);
-  if (!tryHold(answer, size)) return undefined;
+  if (!tryHold(reservation, size)) return undefined;
   const holds = yield* withValue(store, row, () => compareRow(choice, compare, row));
-  answer?.give(size);
+  reservation?.give(size);
   if (!(holds instanceof Error)) return holds;
   choice.error = holds;
   return undefined;
 }
 
 function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefined> {
-  const { store, view, answer, pace } = choice;
+  const { store, view, reservation, pace } = choice;
   const job = view.openRange(newRangeRequest(compare.key, compare.rangeEnd));
   if (typeof job === "string") return undefined;
-  answer?.keep(job);
+  reservation?.keep(job);
   const window = new ValueWindow(store, "scan");
   try {
-    if (!(yield* finish(job, answer))) return undefined;
+    if (!(yield* finish(job, reservation))) return undefined;
     pace.spend(job.spent);
     let holds = job.rowCount > 0 || compareRow(choice, compare, NO_ROW);
     for (let i = 0; i < job.rowCount && holds; i++) {
       if (i >= window.end && mayNeedDisk(store, compare)) {
-        answer?.give(window.size);
+        reservation?.give(window.size);
         window.loadFrom(job.rows, i, job.rowCount);
-        if (!tryHold(answer, window.size)) return undefined;
+        if (!tryHold(reservation, window.size)) return undefined;
         if (window.wait !== undefined) yield window.wait;
         choice.error = window.error;
         if (choice.error !== undefined) return undefined;
@@ -220,7 +220,7 @@ function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefi
       holds = compareRow(choice, compare, job.row(i));
       if (pace.isOver()) yield;
     }
-    answer?.give(job.heldSize + window.size);
+    reservation?.give(job.heldSize + window.size);
     return holds;
   } finally {
     window.close();
@@ -229,21 +229,21 @@ function* compareRange(choice: Choice, compare: Compare): Steps<boolean | undefi
 }
 
 /** Runs the job of a comparison to its end. False: a compaction has overtaken it, or there is no space for what it holds. */
-function* finish(job: RangeJob, answer: Reservation | undefined): Steps<boolean> {
+function* finish(job: RangeJob, reservation: Reservation | undefined): Steps<boolean> {
   for (;;) {
     const held = job.heldSize;
     const state = job.step(JOB_STEP_BUDGET);
     if (state === "compacted") return false;
-    if (!tryHold(answer, job.heldSize - held)) return false;
+    if (!tryHold(reservation, job.heldSize - held)) return false;
     if (state === "done") return true;
     yield;
   }
 }
 
-/** Ends `answer` where it has no space. */
-function tryHold(answer: Reservation | undefined, size: number): boolean {
-  if (answer === undefined || answer.tryHold(size)) return true;
-  answer.end();
+/** Ends `reservation` where it has no space. */
+function tryHold(reservation: Reservation | undefined, size: number): boolean {
+  if (reservation === undefined || reservation.tryHold(size)) return true;
+  reservation.end();
   return false;
 }
 
@@ -300,7 +300,7 @@ class BranchCheck {
   /** Deletions of the earlier operations. They are gathered, and sorted only when a put needs them. */
   readonly #deletions: DeleteRangeRequest[] = [];
   #deleted: DeletedRanges | undefined;
-  readonly #pace = new Pace();
+  readonly #pace = new StepBudget();
 
   constructor(keyspace: Pick<Keyspace, "store" | "lessor">, path: readonly boolean[], revision: number) {
     this.#keyspace = keyspace;
@@ -360,10 +360,10 @@ interface Execution {
   readonly view: View;
   readonly write: WriteTransaction | undefined;
   readonly path: Path;
-  readonly answer: Reservation | undefined;
-  readonly pace: Pace;
-  /** Why there is no response, once `answer` is over. */
-  dropReason: "answer_too_large" | "unreadable";
+  readonly reservation: Reservation | undefined;
+  readonly pace: StepBudget;
+  /** Why there is no response, once `reservation` is over. */
+  dropReason: "response_too_large" | "unreadable";
 }
 
 function newExecution(
@@ -371,28 +371,36 @@ function newExecution(
   view: View,
   write: WriteTransaction | undefined,
   path: readonly boolean[],
-  answer: Reservation | undefined,
+  reservation: Reservation | undefined,
 ): Execution {
-  return { keyspace, view, write, path: new Path(path), answer, pace: new Pace(), dropReason: "answer_too_large" };
+  return {
+    keyspace,
+    view,
+    write,
+    path: new Path(path),
+    reservation,
+    pace: new StepBudget(),
+    dropReason: "response_too_large",
+  };
 }
 
 /** Undefined: a compaction has overtaken the view; nothing is held any more. */
 function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | undefined> {
-  const { keyspace, view, write, path, answer, pace } = execution;
+  const { keyspace, view, write, path, reservation, pace } = execution;
   const holds = path.take();
   const operations: OperationResult[] = [];
   for (const operation of holds ? request.success : request.failure) {
     switch (operation.kind) {
       case "range": {
         // No caller reads the response, so the range is skipped: it changes nothing.
-        if (answer === undefined || answer.isOver) break;
+        if (reservation === undefined || reservation.isOver) break;
         const job = view.openRange(operation.range);
         if (typeof job === "string") return undefined;
-        const state = yield* finishRange(job, answer);
+        const state = yield* finishRange(job, reservation);
         if (state === "compacted") return undefined;
         if (state === "unreadable") {
           execution.dropReason = state;
-          answer.end();
+          reservation.end();
         }
         pace.spend(job.spent);
         operations.push(rangeResult(job, view.revision === 0 ? job.headerRevision : view.revision));
@@ -401,8 +409,8 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
       case "put": {
         assert(write !== undefined, "a transaction with a put is written");
         const { put } = operation;
-        const prevKv = put.prevKv && answer !== undefined
-          ? yield* previousRecords(write, put.key, EMPTY_BYTES, answer)
+        const prevKv = put.prevKv && reservation !== undefined
+          ? yield* previousRecords(write, put.key, EMPTY_BYTES, reservation)
           : undefined;
         if (put.ignoreValue && keyspace.store.hasStubs) {
           const error = yield* withValue(keyspace.store, write.getRow(put.key, 0), () => putIn(keyspace, write, put));
@@ -415,7 +423,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
       }
       case "delete": {
         assert(write !== undefined, "a transaction with a deletion is written");
-        const deleted = yield* deleteSteps(keyspace, write, operation.delete, answer);
+        const deleted = yield* deleteSteps(keyspace, write, operation.delete, reservation);
         if (operation.delete.rangeEnd.length > 0) pace.spend(JOB_STEP_BUDGET);
         operations.push(deleteResult(write.revision, deleted));
         break;

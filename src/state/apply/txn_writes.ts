@@ -3,7 +3,7 @@ import { compareBytes, isFromKey, latin1, successor } from "../../base/bytes.ts"
 import { IntervalTree } from "../../base/interval_tree.ts";
 import type { DeleteRangeRequest, RequestOp } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
-import type { Pace } from "./outcome.ts";
+import type { StepBudget } from "./outcome.ts";
 
 /** Ranges of keys that deletions cover. */
 export class DeletedRanges {
@@ -38,7 +38,7 @@ export class DeletedRanges {
  * As in etcd, a deletion "from a key on" does not count here: a transaction may put a key that it covers. The operations
  * then take effect in their order.
  */
-export function* writesKeyTwice(operations: readonly RequestOp[], pace: Pace): Steps<boolean> {
+export function* writesKeyTwice(operations: readonly RequestOp[], pace: StepBudget): Steps<boolean> {
   return (yield* collectWrites(operations, pace)) === undefined;
 }
 
@@ -49,7 +49,7 @@ interface Writes {
 }
 
 /** Undefined: a key may be written twice. */
-function* collectWrites(operations: readonly RequestOp[], pace: Pace): Steps<Writes | undefined> {
+function* collectWrites(operations: readonly RequestOp[], pace: StepBudget): Steps<Writes | undefined> {
   let deletes = new DeletedRanges();
   for (const operation of operations) {
     if (operation.kind !== "delete" || isFromKey(operation.delete.rangeEnd)) continue;
@@ -97,7 +97,7 @@ function haveCommonKey(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, u
  * Whether a put may find its key gone that keeps the key's value or lease, since a deletion "from a key on" comes before it
  * in the same transaction. etcd does not foresee that: having written a part of the transaction, it ends.
  */
-export function* mayKeepDeletedKey(operations: readonly RequestOp[], pace: Pace): Steps<boolean> {
+export function* mayKeepDeletedKey(operations: readonly RequestOp[], pace: StepBudget): Steps<boolean> {
   return (yield* deletedFrom(operations, undefined, pace)) === "kept";
 }
 
@@ -105,7 +105,7 @@ export function* mayKeepDeletedKey(operations: readonly RequestOp[], pace: Pace)
 function* deletedFrom(
   operations: readonly RequestOp[],
   from: Uint8Array | undefined,
-  pace: Pace,
+  pace: StepBudget,
 ): Steps<Uint8Array | undefined | "kept"> {
   for (const operation of operations) {
     if (operation.kind === "delete" && isFromKey(operation.delete.rangeEnd)) from = lower(from, operation.delete.key);

@@ -17,4 +17,4 @@ export { type AuthError, AuthRecordError } from "./errors.ts";
 export type { KeySpan } from "./key_ranges.ts";
 export { failsToReduce, type Permission, PermissionType } from "./permission.ts";
 export { type User } from "./record.ts";
-export { type AuthRecords, AuthStore, type Login, NOBODY, type Requester, ROOT } from "./store.ts";
+export { type AuthRecords, AuthStore, type Login, NO_USER, type Requester, ROOT } from "./store.ts";

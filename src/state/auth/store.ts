@@ -31,7 +31,7 @@ export interface Requester {
 }
 
 /** No user: every caller while authentication is disabled, and the members themselves. */
-export const NOBODY: Requester = { username: "", authRevision: 0 };
+export const NO_USER: Requester = { username: "", authRevision: 0 };
 
 /** What is made up for a token before its entry is proposed, and where and when that entry is applied. */
 export interface Login {
@@ -262,7 +262,7 @@ export class AuthStore {
 
   /** On whose behalf the members themselves ask for something that users may need permissions for. */
   get ownRequester(): Requester {
-    return this.#isEnabled ? this.requesterOf(ROOT) : NOBODY;
+    return this.#isEnabled ? this.requesterOf(ROOT) : NO_USER;
   }
 
   // --- what a user may do, as the state machine asks it; undefined: it is allowed

@@ -246,9 +246,9 @@ export class History {
     const view = this.#stub;
     this.readHeadAt(this.chunk, position, view);
     if (this.chunk.isStub(position)) return fullChecksum(view);
-    const places = this.files.newest?.places;
-    const index = places?.indexOf(row) ?? -1;
-    return index >= 0 ? places!.checksumAt(index) : updateCrc32c(0, view.bytes, view.start, view.end);
+    const locations = this.files.newest?.locations;
+    const index = locations?.indexOf(row) ?? -1;
+    return index >= 0 ? locations!.checksumAt(index) : updateCrc32c(0, view.bytes, view.start, view.end);
   }
 
   recordSize(chunk: HistoryChunk, position: number): number {

@@ -1,7 +1,7 @@
 /**
  * The MVCC store: every revision of every key since the last compaction, each record once and in the bytes in which it is
  * served. Keys and the smallest values are in memory. All other rows are *evictable*: once a *value file* (the database, which the
- * caller reads) has a *place* for one, its value may leave the cache, and a *stub* stays. A *load* brings it back.
+ * caller reads) has a *location* for one, its value may leave the cache, and a *stub* stays. A *load* brings it back.
  *
  * It knows nothing of leases (an id in a record is just a number), watchers, users, the WAL, formats of files or time. It is
  * synchronous; long work is a job. Its caller steps it with a budget (a unit is about 0.2 us), and may read and change
@@ -22,7 +22,7 @@
  * bigints, 0n for none.
  *
  * The value file is not mapped: a page fault would block the only thread, and a read error would be a signal. A compaction's hash
- * is combined from the places' checksums, so it reads nothing. `Store.load` reads rows, verifies them and holds them until it is
+ * is combined from the locations' checksums, so it reads nothing. `Store.load` reads rows, verifies them and holds them until it is
  * released; a copy without a load is correct but blocks, which only offline tools and the WAL replay at startup may do.
  *
  * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has the cache and
@@ -37,7 +37,7 @@ export { RangeJob } from "./range/range_job.ts";
 export { CompactionJob } from "./compaction.ts";
 export { HashJob } from "./hash_job.ts";
 export type { Load, LoadKind } from "./values/loads.ts";
-export { Places } from "./values/places.ts";
+export { ValueLocations } from "./values/value_locations.ts";
 export type { ValueDamage, ValueFile } from "./values/value_files.ts";
 export type { ValueSource } from "./values/value_source.ts";
 export { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";

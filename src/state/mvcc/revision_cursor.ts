@@ -7,7 +7,7 @@
 import { EVICTABLE, type HistoryChunk, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import { framedSize } from "./record.ts";
 import { REVISION_KEY_SIZE, TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
-import { Places } from "./values/places.ts";
+import { ValueLocations } from "./values/value_locations.ts";
 import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";
 import type { StoreState } from "./state.ts";
 
@@ -32,7 +32,7 @@ export class RevisionCursor {
   valueSize = 0;
   /** Bytes of the rows passed so far in a database: key, value, and what the file spends on each. */
   passedSize = 0;
-  readonly places: Places = new Places();
+  readonly locations: ValueLocations = new ValueLocations();
 
   constructor(state: StoreState, afterRevision: number, endRow: number, compactRevision: number) {
     this.#state = state;
@@ -137,14 +137,14 @@ export class RevisionCursor {
     history.copyRecord(history.chunk, position, frameSize + start, frameSize + end, target, offset);
   }
 
-  /** The row may be evicted, and then the new file is the only place from which it can be read. */
-  get needsPlace(): boolean {
+  /** The row may be evicted, and then the new file is the only source from which it can be read. */
+  get needsLocation(): boolean {
     return this.#isEvictable;
   }
 
   /** The row's KeyValue is written at this position of a file. */
-  onPlaced(position: number): void {
-    if (this.#isEvictable) this.places.add(this.#row, position, this.#state.history.checksumOf(this.#row));
+  onWritten(position: number): void {
+    if (this.#isEvictable) this.locations.add(this.#row, position, this.#state.history.checksumOf(this.#row));
   }
 
   #survives(chunk: HistoryChunk, position: number): boolean {

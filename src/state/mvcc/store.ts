@@ -11,7 +11,7 @@ import { HashJob } from "./hash_job.ts";
 import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Load, LoadKind } from "./values/loads.ts";
 import type { Pin } from "./pin.ts";
-import type { Places } from "./values/places.ts";
+import type { ValueLocations } from "./values/value_locations.ts";
 import { RangeJob } from "./range/range_job.ts";
 import { RevisionCursor } from "./revision_cursor.ts";
 import { framedSize, type RecordView } from "./record.ts";
@@ -106,11 +106,11 @@ export class Store {
     return slabs.live - history.cache.copiedSize + history.files.size + history.rowCount * DATABASE_ROW_OVERHEAD;
   }
 
-  /** Bytes of memory outside the value cache: stubs, records that are not evictable, rows, places and the index. */
+  /** Bytes of memory outside the value cache: stubs, records that are not evictable, rows, locations and the index. */
   get unevictableSize(): number {
     const { slabs, history, index } = this.#state;
     const { cache, files } = history;
-    return slabs.live + slabs.dead - cache.usedSize + cache.listsSize + history.size + index.size + files.placesSize;
+    return slabs.live + slabs.dead - cache.usedSize + cache.listsSize + history.size + index.size + files.locationsSize;
   }
 
   sizes(): StoreSizes {
@@ -448,8 +448,8 @@ export class Store {
   }
 
   /** Bytes of evictable records that stay in memory until a checkpoint has written them. */
-  get unplacedSize(): number {
-    return this.#state.history.cache.unplacedSize;
+  get unwrittenSize(): number {
+    return this.#state.history.cache.unwrittenSize;
   }
 
   /** Rows of which a read has failed. They count until they are compacted, or a new file has them. */
@@ -462,8 +462,8 @@ export class Store {
   }
 
   /** The evictable rows of the newest file, in file order. Compaction may have removed some from the store: see `hasRow`. */
-  get places(): Places | undefined {
-    return this.#state.history.files.newest?.places;
+  get locations(): ValueLocations | undefined {
+    return this.#state.history.files.newest?.locations;
   }
 
   hasRow(row: number): boolean {
@@ -471,15 +471,15 @@ export class Store {
   }
 
   /** The next evictable rows of the newest file behind `afterRow`, in file order: about `sizeMax` bytes, and none at its end. */
-  placedRows(afterRow: number, sizeMax: number): number[] {
-    const { places } = this;
+  writtenRows(afterRow: number, sizeMax: number): number[] {
+    const { locations } = this;
     const { history } = this.#state;
     const rows: number[] = [];
-    if (places === undefined) return rows;
-    for (let index = places.seek(afterRow + 1), size = 0; index < places.count && size < sizeMax;) {
-      const row = places.rowAt(index);
+    if (locations === undefined) return rows;
+    for (let index = locations.seek(afterRow + 1), size = 0; index < locations.count && size < sizeMax;) {
+      const row = locations.rowAt(index);
       if (!this.hasRow(row)) {
-        index = places.seek(Math.max(history.rowFrom(row), row + 1));
+        index = locations.seek(Math.max(history.rowFrom(row), row + 1));
         continue;
       }
       rows.push(row);
@@ -496,25 +496,25 @@ export class Store {
     return framedSize(stubSize(view));
   }
 
-  /** The rows of a cursor for `restoreBatch`, evictable ones as stubs for these places. `numbers`: the file's rows so far. */
-  openBatches(cursor: RevisionCursor, places: Places, numbers: RowNumbers = new RowNumbers()): RowBatches {
-    return new RowBatches(this.#state, cursor, places, numbers);
+  /** The rows of a cursor for `restoreBatch`, evictable ones as stubs for these locations. `numbers`: the file's rows so far. */
+  openBatches(cursor: RevisionCursor, locations: ValueLocations, numbers: RowNumbers = new RowNumbers()): RowBatches {
+    return new RowBatches(this.#state, cursor, locations, numbers);
   }
 
   /** See ValueFiles.add. The store releases the file. */
-  addFile(file: ValueFile, places: Places, compactRevision: number): void {
+  addFile(file: ValueFile, locations: ValueLocations, compactRevision: number): void {
     const { history: { files, cache }, finishedCompactRevision } = this.#state;
-    files.add(file, places, compactRevision);
+    files.add(file, locations, compactRevision);
     files.prune(finishedCompactRevision);
-    for (const row of files.damaged) if (places.indexOf(row) >= 0) files.damaged.delete(row);
+    for (const row of files.damaged) if (locations.indexOf(row) >= 0) files.damaged.delete(row);
     this.resizeCache();
-    cache.onPlaced(places.lastRow);
+    cache.markWritten(locations.lastRow);
   }
 
-  addPlaces(places: Places): void {
+  addLocations(locations: ValueLocations): void {
     const { files, cache } = this.#state.history;
-    files.extend(places);
-    cache.onPlaced(places.lastRow);
+    files.extend(locations);
+    cache.markWritten(locations.lastRow);
   }
 
   /** Asks the newest file for the cache's limit, which falls as the store grows. `otherSize`: bytes to leave to another store. */

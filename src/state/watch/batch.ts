@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
 import { DeferredCopy, NO_ROW } from "../mvcc/mod.ts";
 import { eventSize, writeEvent } from "./event.ts";
-import type { Copier, History } from "./history.ts";
+import type { Copier, WatchedStore } from "./watched_store.ts";
 import { addRow, RowReader } from "./row_runs.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS, SELECTION_COUNT } from "./selection.ts";
 
@@ -62,7 +62,7 @@ export class EventCache {
     if (this.#events.size > 0) this.#events.clear();
   }
 
-  get(history: History, row: number, selection: number): Uint8Array {
+  get(history: WatchedStore, row: number, selection: number): Uint8Array {
     const withPrevious = selection & SELECT_PREVIOUS;
     const name = row * 2 + withPrevious;
     let event = this.#events.get(name);
@@ -75,7 +75,7 @@ export class EventCache {
   }
 
   /** For events whose values are on disk. */
-  defer(history: History, size: number): DeferredCopy {
+  defer(history: WatchedStore, size: number): DeferredCopy {
     const usedSize = this.#usedSize;
     const copy = new DeferredCopy(history, this.#allocate(size));
     if (this.#usedSize > usedSize) this.#copies.push(copy);
@@ -99,7 +99,7 @@ class EventSums {
   deleteSize = 0;
   deletePrevious = 0;
 
-  count(history: History, row: number, countsPrevious: boolean): void {
+  count(history: WatchedStore, row: number, countsPrevious: boolean): void {
     const size = eventSize(history, row, NO_ROW);
     const previous = countsPrevious ? history.previousKvRow(row) : NO_ROW;
     const added = previous === NO_ROW ? 0 : eventSize(history, row, previous) - size;
@@ -167,7 +167,7 @@ export class Batch extends EventSums {
   // One for each revision but the first. Made when the first watcher begins at one of them.
   #marks: Mark[] | undefined = undefined;
 
-  constructor(history: History, countsPrevious: boolean) {
+  constructor(history: WatchedStore, countsPrevious: boolean) {
     super();
     this.#compactRevision = history.compactRevision;
     this.countsPrevious = countsPrevious;
@@ -190,12 +190,12 @@ export class Batch extends EventSums {
   }
 
   /** A compaction has taken rows of it, or what their keys were before: it cannot be encoded any more. */
-  isStale(history: History): boolean {
+  isStale(history: WatchedStore): boolean {
     return history.compactRevision !== this.#compactRevision && this.firstMain <= history.compactRevision;
   }
 
   /** Adds a row of revision `main`, after all before. */
-  add(history: History, row: number, main: number): void {
+  add(history: WatchedStore, row: number, main: number): void {
     if (this.#revisionCount === 0) this.firstMain = main;
     // Each revision begins a run, so that a watcher may begin there.
     if (this.#revisionCount > 0 && main === this.lastMain) addRow(this.#rows, row, this.#lastRow);
@@ -209,7 +209,7 @@ export class Batch extends EventSums {
   }
 
   /** Where a watcher begins that wants no event below `minRevision`; undefined: at the start. It is not above `lastMain`. */
-  markAt(history: History, minRevision: number): Mark | undefined {
+  markAt(history: WatchedStore, minRevision: number): Mark | undefined {
     if (minRevision <= this.firstMain) return undefined;
     const marks = this.#marks ??= this.#makeMarks(history);
     let low = 0;
@@ -237,7 +237,7 @@ export class Batch extends EventSums {
   }
 
   /** Whether the selected events can be encoded without a read. */
-  isInMemory(history: History, selection: number): boolean {
+  isInMemory(history: WatchedStore, selection: number): boolean {
     if (!history.hasStubs) return true;
     for (const rows = this.rows(undefined); rows.row !== undefined; rows.next()) {
       if (!isSelected(history, rows.row, selection)) continue;
@@ -248,7 +248,7 @@ export class Batch extends EventSums {
 
   /** The selected events, encoded once for each selection. `revision` is the same in every call. */
   block(
-    history: History,
+    history: WatchedStore,
     selection: number,
     mark: Mark | undefined,
     revision: number,
@@ -276,7 +276,7 @@ export class Batch extends EventSums {
   /**
    * Visits only the rows before the last revision. That one may have millions; the others fill one response at most.
    */
-  #makeMarks(history: History): Mark[] {
+  #makeMarks(history: WatchedStore): Mark[] {
     const marks: Mark[] = [];
     const sums = new EventSums();
     const rows = this.rows(undefined);
@@ -293,7 +293,7 @@ export class Batch extends EventSums {
   }
 
   /** The end of the whole block. Less than a quarter of it is copied, so that no small response keeps a large one. */
-  #cut(history: History, selection: number, mark: Mark, revision: number): Block {
+  #cut(history: WatchedStore, selection: number, mark: Mark, revision: number): Block {
     const { events, copy } = this.block(history, selection, undefined, revision, undefined);
     const size = this.size(selection, mark);
     const start = events.length - size;
@@ -305,7 +305,7 @@ export class Batch extends EventSums {
     return new Block(revision, events.slice(start), this.eventCount(selection, mark), mark.main);
   }
 
-  #encode(history: History, selection: number, events: Uint8Array, copier: Copier): Uint8Array {
+  #encode(history: WatchedStore, selection: number, events: Uint8Array, copier: Copier): Uint8Array {
     let at = 0;
     for (const rows = this.rows(undefined); rows.row !== undefined; rows.next()) {
       if (isSelected(history, rows.row, selection)) {
@@ -318,16 +318,16 @@ export class Batch extends EventSums {
   }
 }
 
-export function isSelected(history: History, row: number, selection: number): boolean {
+export function isSelected(history: WatchedStore, row: number, selection: number): boolean {
   return (selection & (history.isTombstone(row) ? SELECT_NO_DELETES : SELECT_NO_PUTS)) === 0;
 }
 
-export function selectedSize(history: History, row: number, selection: number): number {
+export function selectedSize(history: WatchedStore, row: number, selection: number): number {
   return eventSize(history, row, previousRow(history, row, selection));
 }
 
 export function writeSelected(
-  history: History,
+  history: WatchedStore,
   row: number,
   selection: number,
   target: Uint8Array,
@@ -338,6 +338,6 @@ export function writeSelected(
 }
 
 /** The row of the prev_kv that an event has in this selection, or NO_ROW. */
-export function previousRow(history: History, row: number, selection: number): number {
+export function previousRow(history: WatchedStore, row: number, selection: number): number {
   return (selection & SELECT_PREVIOUS) === 0 ? NO_ROW : history.previousKvRow(row);
 }

@@ -6,7 +6,7 @@
 
 import { varintSize, writeVarint } from "../../base/varint.ts";
 import { NO_ROW, RECORD_EVENT, RECORD_FULL } from "../mvcc/mod.ts";
-import type { Copier, History } from "./history.ts";
+import type { Copier, WatchedStore } from "./watched_store.ts";
 
 const TAG_EVENTS = 0x5a;
 const TAG_TYPE = 0x08;
@@ -14,14 +14,14 @@ const TYPE_DELETE = 1;
 const TAG_PREV_KV = 0x1a;
 
 /** Bytes that `writeEvent` writes. `previous` is the row of prev_kv, or NO_ROW. */
-export function eventSize(history: History, row: number, previous: number): number {
+export function eventSize(history: WatchedStore, row: number, previous: number): number {
   const size = contentSize(history, row, previous);
   return 1 + varintSize(size) + size;
 }
 
 /** Writes an event with its field's tag, and returns the offset after it. */
 export function writeEvent(
-  history: History,
+  history: WatchedStore,
   row: number,
   previous: number,
   target: Uint8Array,
@@ -42,7 +42,7 @@ export function writeEvent(
   return end;
 }
 
-function contentSize(history: History, row: number, previous: number): number {
+function contentSize(history: WatchedStore, row: number, previous: number): number {
   let size = history.recordSize(row, RECORD_EVENT);
   if (history.isTombstone(row)) size += 2;
   if (previous !== NO_ROW) size += history.recordSize(previous, RECORD_FULL);

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
 import { CatchUp } from "./catch_up.ts";
-import type { History } from "./history.ts";
+import type { WatchedStore } from "./watched_store.ts";
 import type { InterestIndex } from "./interest_index.ts";
 import { Outbox, type OutboxOptions, Output } from "./outbox.ts";
 import { Publication } from "./publication.ts";
@@ -23,7 +23,7 @@ export class WatchHub {
   #former: CatchUp | undefined = undefined;
 
   /** `hashSeed`: any number. It keeps clients from choosing keys that collide in the hash table. */
-  constructor(history: History, hashSeed = 0) {
+  constructor(history: WatchedStore, hashSeed = 0) {
     this.#registry = new Registry(history, hashSeed);
     this.#publication = new Publication(this.#registry, this.#output);
     this.#catchUp = new CatchUp(this.#registry);
@@ -125,7 +125,7 @@ export class WatchHub {
    * A snapshot has replaced the store: every watcher catches up from the last revision it was sent. Large responses
    * that are being sent continue reading the old store.
    */
-  restore(history: History): void {
+  restore(history: WatchedStore): void {
     while (this.#restart?.next().done === false);
     const owedFrom = this.#publication.revision + 1;
     this.#registry.history = history;

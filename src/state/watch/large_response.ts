@@ -1,6 +1,6 @@
 import { CompactedError, VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "../mvcc/mod.ts";
 import { type Batch, isSelected, type Mark, previousRow, selectedSize, writeSelected } from "./batch.ts";
-import type { History } from "./history.ts";
+import type { WatchedStore } from "./watched_store.ts";
 import { FRAGMENT_MARK_SIZE, watchIdSize, writeFragmentMark, writeWatchId } from "./response.ts";
 import type { RowReader } from "./row_runs.ts";
 import { SELECT_PREVIOUS } from "./selection.ts";
@@ -44,7 +44,7 @@ export class LargeResponse {
   /** Size of the encoded events. */
   readonly size: number;
   readonly eventCount: number;
-  readonly #history: History;
+  readonly #history: WatchedStore;
   readonly #firstMain: number;
   readonly #compactRevision: number;
   /** It has previous values, or maybe a key that was deleted and put again in one transaction. */
@@ -53,7 +53,7 @@ export class LargeResponse {
   #rows: RowReader;
   #left: number;
 
-  constructor(history: History, recipient: Recipient, batch: Batch, mark: Mark | undefined, revision: number) {
+  constructor(history: WatchedStore, recipient: Recipient, batch: Batch, mark: Mark | undefined, revision: number) {
     this.#recipient = recipient;
     this.revision = revision;
     this.size = batch.size(recipient.selection, mark);

@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { WATCH_FOUND_MAX } from "./limits.ts";
 import { NO_ROW, RecordView } from "../mvcc/mod.ts";
 import { Batch, EventCache } from "./batch.ts";
-import type { HistoryPin } from "./history.ts";
+import type { HistoryPin } from "./watched_store.ts";
 import type { Output } from "./outbox.ts";
 import type { Registry } from "./registry.ts";
 import type { Interest, Watcher } from "./watcher.ts";

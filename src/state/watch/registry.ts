@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { WATCH_BLOCK_SIZE_MAX } from "./limits.ts";
 import type { Batch, EventCache } from "./batch.ts";
-import type { History } from "./history.ts";
+import type { WatchedStore } from "./watched_store.ts";
 import { InterestIndex } from "./interest_index.ts";
 import { LargeResponse } from "./large_response.ts";
 import { SELECT_PREVIOUS } from "./selection.ts";
@@ -12,14 +12,14 @@ const WATCH_LOADED_SIZE_MAX = 64 << 20;
 
 /** All watchers, counted and indexed by key, and the changes from one of their states to another. */
 export class Registry {
-  history: History;
+  history: WatchedStore;
   readonly index: InterestIndex;
   /** Watchers that still get events. */
   watcherCount = 0;
   /** Those of them that are behind. */
   slowCount = 0;
 
-  constructor(history: History, hashSeed: number) {
+  constructor(history: WatchedStore, hashSeed: number) {
     this.history = history;
     this.index = new InterestIndex(hashSeed);
   }

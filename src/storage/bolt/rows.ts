@@ -12,10 +12,10 @@ export interface RowCursor {
   copyKey(target: Uint8Array, offset: number): void;
   /** Copies the bytes [start, end) of the value to `target` at `offset`: a large value is asked for in pieces. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void;
-  /** Whether `onPlaced` must hear of this row. Its bucket is not written inline then. */
+  /** Whether `markWritten` must hear of this row. Its bucket is not written inline then. */
   readonly needsPlace?: boolean;
   /** Hears at which position of the file the value of the row begins, unless its bucket is inline. */
-  onPlaced?(position: number): void;
+  markWritten?(position: number): void;
 }
 
 /** A bucket to be written. `open` is called twice, for sizes and for bytes; both must give the same rows. */
@@ -112,7 +112,7 @@ export class ContinuedCursor implements RowCursor {
     return this.#present.needsPlace;
   }
 
-  onPlaced(position: number): void {
-    this.#present.onPlaced?.(position);
+  markWritten(position: number): void {
+    this.#present.markWritten?.(position);
   }
 }

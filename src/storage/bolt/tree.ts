@@ -236,7 +236,7 @@ export class Tree implements BranchWriter {
       assert(start + keySize + valueSize <= limit, "the rows are as long as they were in the first pass");
       cursor.copyKey(bytes, start);
       cursor.copyValue(bytes, start + keySize, 0, valueSize);
-      if (!this.isInline) cursor.onPlaced?.(this.#output!.positionOf(start + keySize));
+      if (!this.isInline) cursor.markWritten?.(this.#output!.positionOf(start + keySize));
       assert(compareRanges(before, beforeStart, beforeSize, bytes, start, keySize) < 0, "the rows are in order");
       this.#writeElement(view, element, start - element, keySize, valueSize);
       before = bytes;
@@ -269,7 +269,7 @@ export class Tree implements BranchWriter {
     this.#largePage = page;
     this.#largeCopied = 0;
     output.offset = start + keySize;
-    cursor.onPlaced?.(output.positionOf(output.offset));
+    cursor.markWritten?.(output.positionOf(output.offset));
     return start + keySize - offset;
   }
 

@@ -84,7 +84,7 @@ export class Security {
   /** What is shown, as a server and as a client; undefined: nothing. */
   readonly #server: WatchedFiles<KeyPair> | undefined;
   readonly #client: WatchedFiles<KeyPair> | undefined;
-  readonly #authorities: WatchedFiles<CaBundle> | undefined;
+  readonly #caBundle: WatchedFiles<CaBundle> | undefined;
   readonly #revoked: WatchedFiles<ReadonlySet<string>> | undefined;
   readonly #derived: SecretCredentials | undefined;
   #systemCas: string | undefined;
@@ -143,7 +143,7 @@ export class Security {
         })`,
       );
     }
-    if (caFile !== "") this.#authorities = watchCaBundle(caFile, this.#onBroken);
+    if (caFile !== "") this.#caBundle = watchCaBundle(caFile, this.#onBroken);
     if (revocationFile !== "") {
       this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), this.#onBroken);
     }
@@ -209,7 +209,7 @@ export class Security {
   /** Reads the files that have changed. Returns whether any has since the last call. */
   lookAtFiles(): boolean {
     const before = this.#seen;
-    this.#seen = [this.#server, this.#authorities, this.#revoked].map((files) => files?.stamp).join();
+    this.#seen = [this.#server, this.#caBundle, this.#revoked].map((files) => files?.stamp).join();
     return this.#seen !== before;
   }
 
@@ -219,9 +219,9 @@ export class Security {
     for (const pair of new Set([this.#server, this.#client])) {
       if (pair !== undefined) found.push({ file: pair.paths[0], notAfterMs: pair.current.own.notAfterMs });
     }
-    if (this.#authorities === undefined) return found;
-    const ends = this.#authorities.current.certificates.map(({ notAfterMs }) => notAfterMs);
-    return [...found, { file: this.#authorities.paths[0], notAfterMs: Math.min(...ends) }];
+    if (this.#caBundle === undefined) return found;
+    const ends = this.#caBundle.current.certificates.map(({ notAfterMs }) => notAfterMs);
+    return [...found, { file: this.#caBundle.paths[0], notAfterMs: Math.min(...ends) }];
   }
 
   /**
@@ -240,8 +240,8 @@ export class Security {
       const mismatch = hostMismatch(this.#server.current.own, host);
       if (mismatch !== undefined) warn(this.#server, mismatch);
     }
-    if (this.#authorities === undefined) return;
-    const anchors = this.#anchorsOf(this.#authorities.current.bundle);
+    if (this.#caBundle === undefined) return;
+    const anchors = this.#anchorsOf(this.#caBundle.current.bundle);
     const problemOf = (pair: WatchedFiles<KeyPair>, usage: ChainRequest["usage"]): string | undefined => {
       try {
         const certificates = certificatesIn(pair.current.certificate);
@@ -278,13 +278,13 @@ export class Security {
 
   /** The trusted CAs in PEM; undefined: none are configured. */
   get #bundle(): string | undefined {
-    const given = this.#authorities?.current.bundle;
+    const given = this.#caBundle?.current.bundle;
     return this.#derived === undefined ? given : this.#derived.current.bundle + (given ?? "");
   }
 
   get #requiresCertificate(): boolean {
     const { requiresCertificate, commonNames, hostNames } = this.options;
-    if (requiresCertificate || this.#authorities !== undefined) return true;
+    if (requiresCertificate || this.#caBundle !== undefined) return true;
     // A list of allowed names would mean nothing if a client could leave its certificate out.
     return this.#derived !== undefined && (this.#endpoint === "peer" || commonNames.length + hostNames.length > 0);
   }
@@ -296,14 +296,14 @@ export class Security {
   /** Throws where the other side is to be verified and there is no CA to verify it with. */
   #settingsOf(pair: KeyPair | undefined, verifies: boolean): TlsSettings {
     const { versionMin, versionMax, ciphers } = this.options;
-    const authorities = this.#bundle ?? (verifies ? this.#ofSystem() : undefined);
+    const caBundle = this.#bundle ?? (verifies ? this.#ofSystem() : undefined);
     // Only a holder of the secret has a peer certificate, and could sign one for any name. Members are dialled at addresses that change.
-    const ignoresHost = this.#endpoint === "peer" && this.#derived !== undefined && this.#authorities === undefined;
-    const verify = authorities === undefined
+    const ignoresHost = this.#endpoint === "peer" && this.#derived !== undefined && this.#caBundle === undefined;
+    const verify = caBundle === undefined
       ? undefined
       : (request: ChainRequest) =>
-        this.#anchorsOf(authorities).verify(ignoresHost ? { ...request, host: undefined } : request, Date.now());
-    return { certificate: pair?.certificate, key: pair?.key, authorities, versionMin, versionMax, ciphers, verify };
+        this.#anchorsOf(caBundle).verify(ignoresHost ? { ...request, host: undefined } : request, Date.now());
+    return { certificate: pair?.certificate, key: pair?.key, caBundle, versionMin, versionMax, ciphers, verify };
   }
 
   #anchorsOf(bundle: string): TrustAnchors {

@@ -4,14 +4,14 @@ import { readObject } from "./key_set.ts";
 const URL_SIZE_MAX = 2048;
 
 /** The text of the key set that an issuer names (OpenID Connect Discovery 1.0, section 4). Rejects with a reason for the log. */
-export async function discoverKeys(issuer: string, authorities: string): Promise<string> {
+export async function discoverKeys(issuer: string, caBundle: string): Promise<string> {
   const address = `${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
-  const { issuer: named, jwks_uri: keys } = readObject(await getDocument(address, authorities));
+  const { issuer: named, jwks_uri: keys } = readObject(await getDocument(address, caBundle));
   if (named !== issuer) {
     throw new Error(`${address} names the issuer ${JSON.stringify(named)?.slice(0, URL_SIZE_MAX)}, not "${issuer}"`);
   }
   if (typeof keys !== "string" || !keys.startsWith("https://") || keys.length > URL_SIZE_MAX) {
     throw new Error(`${address} has no https:// jwks_uri`);
   }
-  return await getDocument(keys, authorities);
+  return await getDocument(keys, caBundle);
 }

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ConsoleMode, Inspect, Role, Severity } from "../../../src/gen/keelson/v1/inspect_pb.ts";
-import { NO_PROCESS_FIGURES } from "../../../src/member/core/process_statistics.ts";
+import { NO_PROCESS_STATISTICS } from "../../../src/member/core/process_statistics.ts";
 import { Histogram } from "../../../src/base/histogram.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -41,7 +41,7 @@ test("the overview tells how the backup is doing, and only an administrator wher
     verifiedMs: 0,
   };
   const member = await TestMember.start({
-    member: { processStatistics: () => ({ ...NO_PROCESS_FIGURES, backup }) },
+    member: { processStatistics: () => ({ ...NO_PROCESS_STATISTICS, backup }) },
   });
   expect(await member.stream(overview, {}).next()).toMatchObject({
     backup: {
@@ -65,7 +65,7 @@ test("the overview tells how the backup is doing, and only an administrator wher
 test("a slow round trip stops being a finding after five minutes", async () => {
   const seconds = new Histogram([0.01, 1]), peerLatencies: { memberId: bigint; seconds: Histogram }[] = [];
   const member = await TestMember.start({
-    member: { processStatistics: () => ({ ...NO_PROCESS_FIGURES, peerLatencies }) },
+    member: { processStatistics: () => ({ ...NO_PROCESS_STATISTICS, peerLatencies }) },
   });
   const look = async () => {
     const stream = member.stream(overview, {});
@@ -90,7 +90,7 @@ test("the overview lists what the autopilot has done, and warns of a refusal tha
     isRefusal: true,
   }];
   const member = await TestMember.start({
-    member: { processStatistics: () => ({ ...NO_PROCESS_FIGURES, autopilot: { events, refusal } }) },
+    member: { processStatistics: () => ({ ...NO_PROCESS_STATISTICS, autopilot: { events, refusal } }) },
   });
   expect(await member.stream(overview, {}).next()).toMatchObject({
     autopilotEvents: [
@@ -165,7 +165,7 @@ test("a restricted user is told the number of keys that they may read", async ()
 
 test("the overview flags certificates as `doctor` does", async () => {
   const member = await TestMember.start({
-    member: { processStatistics: () => ({ ...NO_PROCESS_FIGURES, certificateEndMs: 1 }) },
+    member: { processStatistics: () => ({ ...NO_PROCESS_STATISTICS, certificateEndMs: 1 }) },
   });
   await member.clock.advance(10);
   expect((await member.stream(overview, {}).next())!.findings).toMatchObject([{ what: "has an expired certificate" }]);

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { Budget } from "../../../src/transport/admission/mod.ts";
-import { LongWorks } from "../../../src/api/inspect/progress.ts";
+import { LongOperations } from "../../../src/api/inspect/progress.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import type { StateFacade } from "../../../src/member/mod.ts";
 import { LocalStreamCall } from "../../../src/transport/rpc/call/local.ts";
 import { ManualClock } from "../../transport/rpc/clock.ts";
 
 test("an IPv6 host does not get more searches by rotating its address", () => {
-  const works = new LongWorks({ runJob() {} } as unknown as StateFacade, new ManualClock());
+  const works = new LongOperations({ runJob() {} } as unknown as StateFacade, new ManualClock());
   const search = (peer: string) => {
     const method = { kind: "server_streaming", path: "/search", handle() {} } as const;
     const call = new LocalStreamCall(method, { peer, budget: new Budget().share(peer) });

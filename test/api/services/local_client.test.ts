@@ -3,7 +3,7 @@ import { Budget } from "../../../src/transport/admission/mod.ts";
 import type { ServiceMethod } from "../../../src/api/service.ts";
 import { LocalClient, LocalServices } from "../../../src/api/services/local_client.ts";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { LocalUnaryCall } from "../../../src/transport/rpc/call/local.ts";
 import { ManualClock } from "../../transport/rpc/clock.ts";
 
@@ -18,7 +18,7 @@ function start() {
     handle: (call) => (deletes.count++, call.reply(EMPTY_BYTES)),
   };
   const call = new LocalUnaryCall({ ...method, handle() {} }, { budget: new Budget().share("10.0.0.1:1") });
-  return { clock, deletes, client: new LocalClient(new LocalServices([method], clock), call, ANYBODY) };
+  return { clock, deletes, client: new LocalClient(new LocalServices([method], clock), call, ANONYMOUS) };
 }
 
 test("a request waits for its client's turn", async () => {

@@ -14,7 +14,7 @@ import {
   wholeMessage,
 } from "../../../src/transport/rpc/call/local.ts";
 import { systemClock, systemCrypto } from "../../../src/io/system/mod.ts";
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 const CHUNK_SIZE = 32 * 1024;
@@ -61,7 +61,7 @@ function start(database: Database, clock: Clock = systemClock) {
   });
   if (method.kind !== "server_streaming") throw new Error("a snapshot is a stream of responses");
   const handle: StreamMethod["handle"] = (call: StreamCall, request?: Uint8Array) =>
-    method.handle(call, request!, ANYBODY);
+    method.handle(call, request!, ANONYMOUS);
   return { call: () => startStream({ ...method, handle } as StreamMethod, undefined) };
 }
 

@@ -33,7 +33,7 @@ async function mirror(from: string, to: string, ...more: string[]): Promise<stri
     { program: "etcdctl", interruptWhen: () => caughtUp(from, to) },
   );
   expect([flags, code]).toEqual([flags, 130]);
-  return /to go on: --rev (\d+)/.exec(error)![1];
+  return /to continue: --rev (\d+)/.exec(error)![1];
 }
 
 test("keys are copied as they are, then as they change, and the next mirror goes on where one ended", async () => {

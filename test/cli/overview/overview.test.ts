@@ -22,7 +22,7 @@ function member(name: string, status?: Init<StatusResponse>, isLearner = false, 
   const url = `http://${name}:2379`;
   return {
     member: { ID, name, peerURLs: [], clientURLs: [url], isLearner },
-    answer: full && { endpoint: url, tookMs, status: full },
+    response: full && { endpoint: url, tookMs, status: full },
     problem: full === undefined ? "refuses connections" : "",
   };
 }

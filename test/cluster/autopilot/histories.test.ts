@@ -10,13 +10,13 @@ import {
   type Report,
   type View,
 } from "../../../src/cluster/autopilot/mod.ts";
-import { ancestorsAfter, type History, type ListedMember } from "../../../src/cluster/membership/mod.ts";
+import { ancestorsAfter, type ClusterHistory, type ListedMember } from "../../../src/cluster/membership/mod.ts";
 
-const OLD: History = { clusterId: "c1", marks: { a: "first" }, ancestors: [] };
+const OLD: ClusterHistory = { clusterId: "c1", marks: { a: "first" }, ancestors: [] };
 const FORK = { memberIds: ["a", "b", "c"], term: 2, index: 10, revision: 5, ms: 1000 };
-const RECOVERED: History = { clusterId: "c2", marks: { x: "second" }, ancestors: ancestorsAfter(OLD, FORK) };
+const RECOVERED: ClusterHistory = { clusterId: "c2", marks: { x: "second" }, ancestors: ancestorsAfter(OLD, FORK) };
 /** From a snapshot, with the command line of the founding. */
-const RESTORED_AGAIN: History = {
+const RESTORED_AGAIN: ClusterHistory = {
   ...OLD,
   marks: { a: "again" },
   ancestors: [{ ...FORK, clusterId: "", marks: {} }],
@@ -141,7 +141,7 @@ test.each<[string, Report[], string]>([
   expect(verdictOf(reports)).toBe(expected);
 });
 
-function timeline(history: History, lastIndex: number, beganMs: number, endMs: number): ArchivedHistory {
+function timeline(history: ClusterHistory, lastIndex: number, beganMs: number, endMs: number): ArchivedHistory {
   return { history, lastIndex, beganMs, endMs, ageMs: 500_000 - beganMs };
 }
 

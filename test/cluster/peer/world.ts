@@ -55,7 +55,7 @@ export class RecordingHandler implements TransportHandler {
     this.snapshots.push({ message, size, hash });
   }
 
-  answer(question: PeerRequest): Promise<PeerResponse> {
+  respond(question: PeerRequest): Promise<PeerResponse> {
     this.questions.push(question);
     return this.answerTo(question);
   }

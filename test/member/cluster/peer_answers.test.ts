@@ -1,4 +1,4 @@
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
@@ -29,7 +29,7 @@ interface Recorded {
 
 async function propose(cluster: Cluster, { running }: ClusterMember, operation: number, body: Uint8Array) {
   const error = await cluster.clockUntilSettled<string | undefined>((settle) =>
-    running.facade.propose(ANYBODY, operation, body, (outcome, reason) => settle(reason ?? outcome?.error))
+    running.facade.propose(ANONYMOUS, operation, body, (outcome, reason) => settle(reason ?? outcome?.error))
   );
   expect(error).toBeUndefined();
 }
@@ -201,9 +201,9 @@ test("hashes are computed for so many at a time; the others are told at once", a
     contentType: "",
     body: utf8('{"revision":0}'),
   };
-  const asked = Array.from({ length: LONG_REQUESTS_MAX + 3 }, () => handler.answer(question));
+  const asked = Array.from({ length: LONG_REQUESTS_MAX + 3 }, () => handler.respond(question));
   const answers = await cluster.wait(Promise.all(asked));
   expect(answers.map(({ status }) => status)).toEqual([...Array(LONG_REQUESTS_MAX).fill(200), 503, 503, 503]);
-  expect((await cluster.wait(handler.answer(question))).status).toBe(200);
+  expect((await cluster.wait(handler.respond(question))).status).toBe(200);
   await cluster.stopAll();
 });

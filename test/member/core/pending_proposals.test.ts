@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type MemberError, Proposals, PROPOSALS_SIZE_MAX } from "../../../src/member/core/pending_proposals.ts";
+import { type MemberError, PendingProposals, PROPOSALS_SIZE_MAX } from "../../../src/member/core/pending_proposals.ts";
 import { RequestIds } from "../../../src/member/core/request_ids.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
@@ -9,7 +9,7 @@ const LARGE = new Uint8Array(PROPOSALS_SIZE_MAX / 4);
 
 test("what was given up leaves its room to what comes, also while there is no leader", () => {
   const statistics = new Statistics();
-  const proposals = new Proposals(new RequestIds(1n, 0), Infinity, statistics);
+  const proposals = new PendingProposals(new RequestIds(1n, 0), Infinity, statistics);
   const errors: (MemberError | undefined)[] = [];
   const add = (body: Uint8Array, nowMs: number): void =>
     proposals.add(RaftOperation.PUT, body, 0, nowMs, (_, error) => errors.push(error));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "../../../src/io/clock.ts";
-import { Timeline } from "../../../src/member/core/timeline.ts";
+import { EntryTimeline } from "../../../src/member/core/entry_timeline.ts";
 
 test("a slow answer is explained by the time that its entry was written, committed and applied", () => {
   let nowMs = 0;
@@ -9,7 +9,7 @@ test("a slow answer is explained by the time that its entry was written, committ
       return nowMs;
     },
   };
-  const timeline = new Timeline({ monotonicMs: () => nowMs } as Clock, turn);
+  const timeline = new EntryTimeline({ monotonicMs: () => nowMs } as Clock, turn);
   const at = (ms: number, step: () => void) => {
     nowMs = ms;
     step();
@@ -20,22 +20,22 @@ test("a slow answer is explained by the time that its entry was written, committ
   at(60, () => timeline.onCommitted(7));
   nowMs = 100;
   expect(timeline.phases(4)).toBeUndefined();
-  timeline.answered = 5;
+  timeline.servedIndex = 5;
   expect(timeline.phases(4)).toEqual({ queue: 6, disk: 20, raft: 30, apply: 40 });
   // Committed before this member's own disk had it.
-  timeline.answered = 7;
+  timeline.servedIndex = 7;
   expect(timeline.phases(30)).toEqual({ queue: 1, disk: 29, raft: 0, apply: 40 });
 });
 
 test("what is long past is forgotten, and not made up", () => {
-  const timeline = new Timeline({ monotonicMs: () => 1 } as Clock, { startMs: 1 });
+  const timeline = new EntryTimeline({ monotonicMs: () => 1 } as Clock, { startMs: 1 });
   for (let index = 1; index < 3000; index++) {
     timeline.onWriteBegun(index);
     timeline.onWritten(index);
     timeline.onCommitted(index);
   }
-  timeline.answered = 3;
+  timeline.servedIndex = 3;
   expect(timeline.phases(0)).toBeUndefined();
-  timeline.answered = 2999;
+  timeline.servedIndex = 2999;
   expect(timeline.phases(0)).toEqual({ queue: 1, disk: 0, raft: 0, apply: 0 });
 });

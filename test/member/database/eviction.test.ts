@@ -6,7 +6,7 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { RECORD_FULL } from "../../../src/state/mvcc/mod.ts";
-import { Places } from "../../../src/state/mvcc/values/places.ts";
+import { ValueLocations } from "../../../src/state/mvcc/values/value_locations.ts";
 import { type ValueFile, ValueFiles } from "../../../src/state/mvcc/values/value_files.ts";
 import { TestMember } from "../../harness/member.ts";
 import { open } from "../../state/mvcc/support.ts";
@@ -102,7 +102,7 @@ test("of the files that were written while a compaction waits, only the first an
   const files = new ValueFiles(), released: number[] = [];
   files.stubCount = 1;
   for (const [number, compactRevision] of [5, 9, 9, 9].entries()) {
-    files.add({ release: () => void released.push(number) } as ValueFile, new Places(), compactRevision);
+    files.add({ release: () => void released.push(number) } as ValueFile, new ValueLocations(), compactRevision);
     files.prune(5);
   }
   expect(released).toEqual([1, 2]);

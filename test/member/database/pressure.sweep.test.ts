@@ -3,7 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { DeleteRangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
@@ -28,7 +28,7 @@ async function start(count: number) {
 }
 
 function expectLimited({ running }: ClusterMember): void {
-  expect(running.keyspace.store.unplacedSize).toBeWithin(LIMIT, LIMIT + 2 * VALUE.length);
+  expect(running.keyspace.store.unwrittenSize).toBeWithin(LIMIT, LIMIT + 2 * VALUE.length);
 }
 
 async function fill(cluster: Cluster, machine: ClusterMember): Promise<Set<unknown>> {
@@ -44,11 +44,11 @@ test("a single member rejects puts, serves reads and deletes, and accepts puts a
   expectLimited(leader);
   const body = toBinary(DeleteRangeRequestSchema, create(DeleteRangeRequestSchema, { key: utf8("key0") }));
   await cluster.clockUntilSettled((settle) =>
-    leader.running.facade.propose(ANYBODY, RaftOperation.DELETE_RANGE, body, settle)
+    leader.running.facade.propose(ANONYMOUS, RaftOperation.DELETE_RANGE, body, settle)
   );
   expect([await read(cluster, leader, "key0"), await read(cluster, leader, "key1")]).toEqual(["nothing", VALUE]);
   full.clear();
-  await cluster.until(() => leader.running.keyspace.store.unplacedSize === 0);
+  await cluster.until(() => leader.running.keyspace.store.unwrittenSize === 0);
   expect(await fill(cluster, leader)).toEqual(new Set(["done"]));
   await cluster.stopAll();
 });
@@ -133,6 +133,6 @@ test("puts that keep a large value bring about checkpoints, although they hardly
     proposeUseOf(leader, 1, "keep");
     await cluster.until(() => store.revision > revision);
   }
-  expect(store.unplacedSize).toBeLessThan(LIMIT);
+  expect(store.unwrittenSize).toBeLessThan(LIMIT);
   await cluster.stopAll();
 });

@@ -112,7 +112,7 @@ test("a long rewrite never blocks, holds few values, and lets checkpoints and sn
   const before = store.revision;
   await story.writeUntil(Promise.all([rewrite, compacted]), () => {
     if (!log.with("still rewriting").some(({ fields }) => fields["catch-up"])) {
-      unplacedSizeMax = Math.max(unplacedSizeMax, store.unplacedSize);
+      unplacedSizeMax = Math.max(unplacedSizeMax, store.unwrittenSize);
     }
     heldSizeMax = Math.max(heldSizeMax, store.sizes().loaded);
   });

@@ -1,4 +1,4 @@
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -32,7 +32,7 @@ const MANY_STEPS: Txn = {
 async function carryOut(cluster: Cluster, { running }: ClusterMember, txn: Txn): Promise<void> {
   const body = toBinary(TxnRequestSchema, create(TxnRequestSchema, txn));
   const error = await cluster.clockUntilSettled((settle) =>
-    running.facade.propose(ANYBODY, RaftOperation.TXN, body, (outcome, error) => settle(error ?? outcome?.error))
+    running.facade.propose(ANONYMOUS, RaftOperation.TXN, body, (outcome, error) => settle(error ?? outcome?.error))
   );
   expect(error).toBeUndefined();
 }

@@ -4,7 +4,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { Budget } from "../../../src/transport/admission/budget.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { ANYBODY, type Caller } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type Caller } from "../../../src/member/mod.ts";
 import { decodeRangeRequest, decodeTxnRequest, RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 
@@ -35,11 +35,11 @@ test("a facade does for a caller what this one may do, and nothing for nobody on
       new Promise((resolve) => facade.propose(caller, RaftOperation.PUT, put, (outcome) => resolve(outcome?.error))),
     ]));
 
-  expect(await askAll(ANYBODY)).toEqual([undefined, undefined, undefined]);
+  expect(await askAll(ANONYMOUS)).toEqual([undefined, undefined, undefined]);
   const records = auth.records();
   auth.restore({ ...records, auth: [[utf8("authEnabled"), Uint8Array.of(1)], ...records.auth] });
-  expect(await askAll(ANYBODY)).toEqual(["user_empty", "user_empty", "user_empty"]);
-  const stranger: Caller = { ...ANYBODY, identify: () => ({ username: "ann", authRevision: auth.revision }) };
+  expect(await askAll(ANONYMOUS)).toEqual(["user_empty", "user_empty", "user_empty"]);
+  const stranger: Caller = { ...ANONYMOUS, identify: () => ({ username: "ann", authRevision: auth.revision }) };
   expect(await askAll(stranger)).toEqual(["permission_denied", "permission_denied", "permission_denied"]);
   await server.stop();
 });

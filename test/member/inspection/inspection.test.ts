@@ -11,7 +11,7 @@ import {
 } from "../../../src/member/inspection/folder.ts";
 import { Reader } from "../../../src/member/inspection/reader.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
-import { ANYBODY, type Caller } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type Caller } from "../../../src/member/mod.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { Replica } from "../../../src/member/core/replica.ts";
 
@@ -19,7 +19,7 @@ class SpanReader extends Reader {
   readonly #spans: readonly KeySpan[];
 
   constructor(replica: Replica, spans: readonly KeySpan[]) {
-    super(replica, ANYBODY);
+    super(replica, ANONYMOUS);
     this.#spans = spans;
   }
 
@@ -110,7 +110,7 @@ test("whatever the keys and the rights, pages together show each folder once, wi
 test("a key that is the prefix itself does not keep a reader on the first page", () => {
   const replica = newReplica();
   put(replica, ["a/", "a/1", "a/2"]);
-  const reader = new Reader(replica, ANYBODY);
+  const reader = new Reader(replica, ANONYMOUS);
   const first = pageOf(reader, { prefix: bytesFromLatin1("a/"), limit: 1 });
   expect([first.items.map(shown), first.more]).toEqual([[" 0", "1 0"], true]);
   const second = pageOf(reader, { prefix: bytesFromLatin1("a/"), limit: 1, after: first.items[1].name });
@@ -136,7 +136,7 @@ test("somebody of several groups sees the keys of all of them, each once", () =>
 
 test("a page costs its items, not the keys that they stand for", () => {
   const replica = newReplica();
-  const reader = new Reader(replica, ANYBODY);
+  const reader = new Reader(replica, ANONYMOUS);
   const keysOf = function* (folder: string, count: number) {
     for (let i = 0; i < count; i++) yield `${folder}/${String(i).padStart(6, "0")}`;
   };

@@ -11,13 +11,13 @@ import { TaskGroup } from "../../../src/io/tasks.ts";
 import type { KeyValueHash, Store } from "../../../src/state/mvcc/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
-import type { Position } from "../../../src/member/integrity/position.ts";
+import type { StatePosition } from "../../../src/member/integrity/position.ts";
 
 /** Member 1 is the one whose checks run; what it and the others answer is set by each test. */
 let own: KvHash[];
 let peers: Map<bigint, (revision: number) => KvHash | PeerHashError>;
-const OWN_POSITION: Position = { index: 30, revision: 20, compactRevision: 10 };
-let positions: Map<bigint, Position>;
+const OWN_POSITION: StatePosition = { index: 30, revision: 20, compactRevision: 10 };
+let positions: Map<bigint, StatePosition>;
 let compactionHashes: KeyValueHash[];
 let isLeader: boolean;
 let isReadable: boolean;
@@ -189,7 +189,7 @@ describe("from time to time, a leader", () => {
 describe("between compactions, a leader", () => {
   const [lagging, ahead] = [{ index: 25, revision: 15, compactRevision: 5 }, { ...OWN_POSITION, revision: 25 }];
 
-  test.each<[string, Position[], bigint[]]>([
+  test.each<[string, StatePosition[], bigint[]]>([
     ["accepts members that lag", [lagging, OWN_POSITION], []],
     ["tells a member that has other revisions after the same entries", [lagging, ahead], [3n]],
     ["tells a member at which a compaction failed", [{ ...OWN_POSITION, compactRevision: 5 }, lagging], [2n]],

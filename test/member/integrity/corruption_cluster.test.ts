@@ -5,7 +5,7 @@ import {
   AlarmRequestSchema,
   AlarmType,
 } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { ANYBODY, CorruptionError, type CorruptionOptions, MemberRemovedError } from "../../../src/member/mod.ts";
+import { ANONYMOUS, CorruptionError, type CorruptionOptions, MemberRemovedError } from "../../../src/member/mod.ts";
 import type { Transport } from "../../../src/cluster/peer/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
@@ -23,7 +23,7 @@ function corruptIds({ running }: ClusterMember): bigint[] {
 
 async function propose(cluster: Cluster, { running }: ClusterMember, operation: number, body: Uint8Array) {
   const error = await cluster.clockUntilSettled<string | undefined>((settle) =>
-    running.facade.propose(ANYBODY, operation, body, (outcome, reason) => settle(reason ?? outcome?.error))
+    running.facade.propose(ANONYMOUS, operation, body, (outcome, reason) => settle(reason ?? outcome?.error))
   );
   expect(error).toBeUndefined();
 }

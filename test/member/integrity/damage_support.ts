@@ -8,7 +8,7 @@ import {
   PutRequestSchema,
   TxnRequestSchema,
 } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { ANYBODY, type MemberOptions } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type MemberOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { put, untilEqual, valueAt } from "../cluster_support.ts";
@@ -71,7 +71,7 @@ export function expectAllValues(machine: ClusterMember): void {
 export async function compactAll(cluster: Cluster, { running: { facade, keyspace } }: ClusterMember): Promise<void> {
   const request = create(CompactionRequestSchema, { revision: BigInt(keyspace.store.revision) });
   await cluster.clockUntilSettled((settle) =>
-    facade.propose(ANYBODY, RaftOperation.COMPACTION, toBinary(CompactionRequestSchema, request), settle)
+    facade.propose(ANONYMOUS, RaftOperation.COMPACTION, toBinary(CompactionRequestSchema, request), settle)
   );
 }
 
@@ -80,7 +80,7 @@ export function proposeUseOf({ running: { facade } }: ClusterMember, index: numb
   const key = utf8(`key${index}`);
   if (use === "keep") {
     const body = toBinary(PutRequestSchema, create(PutRequestSchema, { key, ignoreValue: true }));
-    return facade.propose(ANYBODY, RaftOperation.PUT, body, () => {});
+    return facade.propose(ANONYMOUS, RaftOperation.PUT, body, () => {});
   }
   const txn = create(TxnRequestSchema, {
     compare: [{
@@ -90,5 +90,5 @@ export function proposeUseOf({ running: { facade } }: ClusterMember, index: numb
     }],
     success: [{ request: { case: "requestPut", value: { key: utf8("swapped"), value: utf8("yes") } } }],
   });
-  facade.propose(ANYBODY, RaftOperation.TXN, toBinary(TxnRequestSchema, txn), () => {});
+  facade.propose(ANONYMOUS, RaftOperation.TXN, toBinary(TxnRequestSchema, txn), () => {});
 }

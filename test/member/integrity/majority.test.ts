@@ -4,7 +4,7 @@ import type { IntegrityRequests, KvHash, PeerHashError } from "../../../src/memb
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import type { Store } from "../../../src/state/mvcc/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
-import type { Position } from "../../../src/member/integrity/position.ts";
+import type { StatePosition } from "../../../src/member/integrity/position.ts";
 
 /** A member that has applied so many entries, ends at revision 7, and has this hash there. */
 interface Shorter {
@@ -14,7 +14,7 @@ interface Shorter {
 
 type PeerResponse = KvHash | PeerHashError | "other_program" | Shorter;
 
-const OWN: Position = { index: 20, revision: 10, compactRevision: 3 };
+const OWN: StatePosition = { index: 20, revision: 10, compactRevision: 3 };
 const shorter = (index: number, hashAt7 = 6): Shorter => ({ index, hashAt7 });
 const isShorter = (answer: PeerResponse): answer is Shorter => typeof answer === "object" && "index" in answer;
 

@@ -7,7 +7,7 @@ import { silentLogger } from "../../../src/io/log.ts";
 import type { Method } from "../../../src/transport/rpc/call/call.ts";
 import { startStream, startUnary } from "../../../src/transport/rpc/call/local.ts";
 import { systemCrypto } from "../../../src/io/system/mod.ts";
-import { ANYBODY, type CorruptionOptions } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type CorruptionOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import type { Fault } from "../../harness/simulated_disk.ts";
@@ -27,7 +27,7 @@ async function compact(cluster: Cluster): Promise<void> {
   const { keyspace: { store }, facade } = leader.running;
   const body = toBinary(CompactionRequestSchema, create(CompactionRequestSchema, { revision: BigInt(store.revision) }));
   const error = await cluster.clockUntilSettled<string | undefined>((settle) =>
-    facade.propose(ANYBODY, RaftOperation.COMPACTION, body, (outcome, reason) => settle(reason ?? outcome?.error))
+    facade.propose(ANONYMOUS, RaftOperation.COMPACTION, body, (outcome, reason) => settle(reason ?? outcome?.error))
   );
   expect(error).toBeUndefined();
 }
@@ -115,8 +115,8 @@ test("a member that hangs while it should send its database is not waited for", 
   let hanging: bigint | undefined;
   for (const { running: { id } } of cluster.others(bad)) {
     const { handler } = cluster.network.endpoints.get(id)!;
-    const answer = handler.answer.bind(handler);
-    handler.answer = (question) => {
+    const answer = handler.respond.bind(handler);
+    handler.respond = (question) => {
       if (question.path !== "/keelson/v1/database" || hanging !== undefined) return answer(question);
       hanging = id;
       return new Promise(() => {});

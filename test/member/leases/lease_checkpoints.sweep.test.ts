@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { ANYBODY, type MemberOptions } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type MemberOptions } from "../../../src/member/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 
 const TTL = 100;
 const CHECKPOINTED: Partial<MemberOptions> = { leaseCheckpointIntervalMs: 20_000 };
 
 function renew(cluster: Cluster, { running }: ClusterMember, id: bigint): Promise<number> {
-  return cluster.clockUntilSettled<number>((settle) => running.facade.leases.renew(ANYBODY, id, settle));
+  return cluster.clockUntilSettled<number>((settle) => running.facade.leases.renew(ANONYMOUS, id, settle));
 }
 
 /** Another member leads from now on. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
@@ -31,7 +31,7 @@ async function marginMs(cluster: Cluster, leader: ClusterMember): Promise<number
   let promisedMs = 0;
   while (other.running.keyspace.lessor.has(LEASE)) {
     const sentMs = clock.nowMs;
-    leader.running.facade.leases.renew(ANYBODY, LEASE, (ttl) => {
+    leader.running.facade.leases.renew(ANONYMOUS, LEASE, (ttl) => {
       if (ttl > 0) promisedMs = Math.max(promisedMs, sentMs + 1000 * ttl);
     });
     await clock.advance(50);
@@ -42,7 +42,7 @@ async function marginMs(cluster: Cluster, leader: ClusterMember): Promise<number
 
 function renew(cluster: Cluster, { running }: ClusterMember, id: bigint): Promise<number | string> {
   return cluster.clockUntilSettled((settle) =>
-    running.facade.leases.renew(ANYBODY, id, (ttl, error) => settle(error ?? ttl))
+    running.facade.leases.renew(ANONYMOUS, id, (ttl, error) => settle(error ?? ttl))
   );
 }
 

@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "../../../src/member/loop/apply_queue.ts";
 import type { Replica } from "../../../src/member/core/replica.ts";
-import { Timeline } from "../../../src/member/core/timeline.ts";
+import { EntryTimeline } from "../../../src/member/core/entry_timeline.ts";
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
 import { encodeRaftRequest, RaftOperation } from "../../../src/transport/wire/mod.ts";
 
@@ -32,7 +32,7 @@ function queueOf(parts: Partial<ApplyQueueParts>): ApplyQueue {
   const all: Partial<ApplyQueueParts> = {
     raft: { applied() {} } as unknown as ApplyQueueParts["raft"],
     replica: { phase: "whole", advance() {} } as unknown as Replica,
-    timeline: new Timeline(systemClock, { startMs: 0 }),
+    timeline: new EntryTimeline(systemClock, { startMs: 0 }),
     isCommitDurable: () => true,
     isCheckingRights: () => false,
     applyConfChange() {},

@@ -3,7 +3,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
-import { ANYBODY } from "../../../src/member/mod.ts";
+import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { Cluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
@@ -91,7 +91,10 @@ test("of overlapping namespaces that three members create at once, one is create
         limits,
         children: [],
       };
-      return running.facade.namespaceAdministration.create({ caller: ANYBODY, call: { isClosed: false } }, definition);
+      return running.facade.namespaceAdministration.create(
+        { caller: ANONYMOUS, call: { isClosed: false } },
+        definition,
+      );
     })));
     return results.filter(({ status }) => status === "fulfilled").length;
   };

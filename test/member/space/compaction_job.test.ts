@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { COMPACTION_PAUSE_MS } from "../../../src/config/flags/table.ts";
-import { PacedCompaction } from "../../../src/member/space/compaction_job.ts";
+import { PacedCompaction } from "../../../src/member/space/paced_compaction.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { Store } from "../../../src/state/mvcc/mod.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { MemberError, Settle } from "../../../src/member/core/mod.ts";
 import type { Requests } from "../../../src/member/loop/mod.ts";
-import { Publication } from "../../../src/member/startup/publication.ts";
+import { AttributePublication } from "../../../src/member/startup/publication.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
@@ -22,7 +22,7 @@ function behind() {
     tasks,
     log,
     proposals,
-    publication: new Publication({ ...identity, tasks, log, requests, timeoutMs: 7000 }),
+    publication: new AttributePublication({ ...identity, tasks, log, requests, timeoutMs: 7000 }),
   };
 }
 

@@ -30,7 +30,7 @@ test("the fullest 100 tenants have series, and none is named on a page that tena
 });
 
 test("status names the members that enforce nothing, once there are namespaces", () => {
-  const answer = {
+  const response = {
     leader: 1n,
     commitIndex: 1,
     appliedIndex: 1,
@@ -42,7 +42,7 @@ test("status names the members that enforce nothing, once there are namespaces",
   const findings = (namespaceCount: number, ignoredCount: number, committedRatio = 1) => {
     const keelson = metricsText(namespaceMetrics({ namespaceCount, ignoredCount, committedRatio, tenants: [] }, false));
     const members = [keelson, 'etcd_server_version{server_version="3.7.1"} 1\n', "a proxy's page"].map((page, i) => (
-      { id: BigInt(i + 1), name: `m${i + 1}`, isLearner: false, answer, problem: "", measured: namespacesOf(page) }
+      { id: BigInt(i + 1), name: `m${i + 1}`, isLearner: false, response, problem: "", measured: namespacesOf(page) }
     ));
     return findingsOf({ members, alarms: [] }).map(({ text }) => text);
   };

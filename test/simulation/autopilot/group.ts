@@ -3,7 +3,7 @@
  * reaches, if those are a quorum. Raft itself is the subject of the main simulation.
  */
 
-import { ancestorsAfter, type History, type ListedMember } from "../../../src/cluster/membership/mod.ts";
+import { ancestorsAfter, type ClusterHistory, type ListedMember } from "../../../src/cluster/membership/mod.ts";
 import type { Process } from "./machine.ts";
 
 export interface Configuration {
@@ -19,7 +19,7 @@ export interface Entry extends Configuration {
 }
 
 export class Group {
-  readonly history: History;
+  readonly history: ClusterHistory;
   readonly log: Entry[];
   /** The group that this one was restored, recovered or branched from. */
   readonly parent: Group | undefined;
@@ -28,7 +28,7 @@ export class Group {
   leader: Process | undefined;
   term: number;
 
-  constructor(history: History, log: Entry[], parent?: Group) {
+  constructor(history: ClusterHistory, log: Entry[], parent?: Group) {
     this.history = history;
     this.log = log;
     this.parent = parent;

@@ -10,7 +10,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { PutRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { ANYBODY, type Member } from "../../../src/member/mod.ts";
+import { ANONYMOUS, type Member } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { restoredKeyCount, writeRestoredState } from "../../harness/restored_state.ts";
 import type { Machine } from "./machine.ts";
@@ -101,7 +101,7 @@ class DivergedStart {
   #write(): void {
     const process = this.#world.readyProcess(this.#random);
     const body = toBinary(PutRequestSchema, create(PutRequestSchema, { key: utf8("written"), value: utf8("later") }));
-    process?.time.run(0, () => process.member!.facade.propose(ANYBODY, RaftOperation.PUT, body, () => {}));
+    process?.time.run(0, () => process.member!.facade.propose(ANONYMOUS, RaftOperation.PUT, body, () => {}));
   }
 
   #findings(): string[] {

@@ -10,7 +10,7 @@ import { AuthStore } from "../../../src/state/auth/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
-import { Proposals } from "../../../src/member/core/pending_proposals.ts";
+import { PendingProposals } from "../../../src/member/core/pending_proposals.ts";
 import { SnapshotInstall } from "../../../src/member/database/snapshot_install.ts";
 import { Replica } from "../../../src/member/core/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
@@ -357,8 +357,8 @@ function wrapDoors(): void {
     }
     locate.call(this, chunk, position);
   };
-  const { add } = Proposals.prototype;
-  Proposals.prototype.add = function (this: Proposals, ...parameters) {
+  const { add } = PendingProposals.prototype;
+  PendingProposals.prototype.add = function (this: PendingProposals, ...parameters) {
     current?.busyLoops.count(`${current.entered?.machine.name} proposes operation ${parameters[0]}`);
     add.apply(this, parameters);
   };

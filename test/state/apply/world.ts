@@ -127,8 +127,8 @@ export class World {
     const { isWaitedFor, requester } = this;
     const held = () => [this.keyspace.store.openRangeCount, this.budget.used];
     const heldBefore = held();
-    const answer = isWaitedFor ? new Reservation(this.budget.share("client")) : undefined;
-    const context = { index: 1, nowMs: 0, isWaitedFor, answer, isReplay: false, requester };
+    const reservation = isWaitedFor ? new Reservation(this.budget.share("client")) : undefined;
+    const context = { index: 1, nowMs: 0, isWaitedFor, reservation, isReplay: false, requester };
     const result = this.applier.apply(operation, body, context);
     let stepCount = 1;
     let outcome: Outcome;
@@ -140,7 +140,7 @@ export class World {
     const { error, revision, compaction } = outcome;
     if (compaction !== undefined) { while (compaction.step(1000) !== "done"); }
     const response = concatBytes(outcome.body.map(wholePart));
-    answer?.end();
+    reservation?.end();
     expect(held()).toEqual(heldBefore);
     return { error, revision, stepCount, body: response };
   }

@@ -2,13 +2,13 @@ import { expect, spyOn, test } from "bun:test";
 import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { WireError } from "../../../src/base/varint.ts";
 import { KeyIndex } from "../../../src/state/mvcc/key_index.ts";
-import { type CompactionJob, Places, RowNumbers, Store } from "../../../src/state/mvcc/mod.ts";
+import { type CompactionJob, RowNumbers, Store, ValueLocations } from "../../../src/state/mvcc/mod.ts";
 import { compact, finish, finishHash, open, put, Random, remove } from "./support.ts";
 
 function restored(source: Store): Store {
   const store = new Store();
   store.beginBulkRestore();
-  const batches = source.openBatches(source.openRevisions(0, source.endRow, 0), new Places());
+  const batches = source.openBatches(source.openRevisions(0, source.endRow, 0), new ValueLocations());
   for (let batch = batches.next(); batch !== undefined; batch = batches.next()) store.restoreBatch(batch);
   store.endBulkRestore(-1);
   store.finishRestore(source.revision, -1);
@@ -87,7 +87,7 @@ function runIndexedLife(seed: number): void {
     const pin = store.pin(Math.max(compactRevision, 1));
     if (isNew) [payloads, numbers] = [[], new RowNumbers()];
     const cursor = store.openRevisions(isNew ? 0 : indexedRevision, endRow, isNew ? compactRevision : 0);
-    const batches = store.openBatches(cursor, new Places(), numbers = numbers.copy());
+    const batches = store.openBatches(cursor, new ValueLocations(), numbers = numbers.copy());
     for (let payload = batches.next(); payload !== undefined; payload = batches.next()) {
       payloads.push(payload.slice());
       for (let i = random.below(20); i > 0; i--) change();
@@ -148,7 +148,7 @@ test("a start reads no key of an index file to find its position", () => {
   for (const round of [0, 1]) {
     const { revision } = source;
     for (let i = 0; i < 5000; i++) put(source, utf8(`k${(i * 7919 + round * 2500) % 7500}`), utf8("value"));
-    const batches = source.openBatches(source.openRevisions(revision, source.endRow, 0), new Places(), numbers);
+    const batches = source.openBatches(source.openRevisions(revision, source.endRow, 0), new ValueLocations(), numbers);
     for (let batch = batches.next(); batch !== undefined; batch = batches.next()) store.restoreBatch(batch);
   }
   using find = spyOn(KeyIndex.prototype, "find");
@@ -172,7 +172,7 @@ test("links cross chunks of the history, and evictable values without a place st
 test("a batch whose parts do not fit together, or that is out of order, adds no row", () => {
   const source = new Store();
   for (const key of ["a", "b"]) put(source, utf8(key), utf8("value"));
-  const batch = source.openBatches(source.openRevisions(0, source.endRow, 0), new Places()).next()!;
+  const batch = source.openBatches(source.openRevisions(0, source.endRow, 0), new ValueLocations()).next()!;
   const store = new Store();
   store.beginBulkRestore();
   const order = new Uint8Array(Uint32Array.of(1, 0xffffffff).buffer);

@@ -91,7 +91,7 @@ export function runCacheModel(seed: number, stepCount: number): void {
     [8, compact],
     [5, () => disk.append()],
     [1, () => disk.rewrite()],
-    [1, () => store.load(store.placedRows(random.below(store.endRow), 9000), "verify", () => {}).release()],
+    [1, () => store.load(store.writtenRows(random.below(store.endRow), 9000), "verify", () => {}).release()],
   ];
   const lots = actions.flatMap(([weight, act]) => Array<() => void>(weight).fill(act));
   for (let step = 0; step < stepCount; step++) {
@@ -106,7 +106,7 @@ export function runCacheModel(seed: number, stepCount: number): void {
   expect(store.compactionHashes).toEqual(model.hashes);
   expect([store.hasStubs, store.valueCounts.blockingReads, disk.damages, disk.openCount]).toEqual([true, 0, [], 1]);
   const { cached, loaded, slabLive, unevictable } = store.sizes();
-  expect([loaded, store.unplacedSize]).toEqual([0, 0]);
+  expect([loaded, store.unwrittenSize]).toEqual([0, 0]);
   expect(cached).toBeWithin(0, disk.cacheSizeMax + 1);
   expect(slabLive).toBeLessThanOrEqual(unevictable + cached);
 }

@@ -1,5 +1,5 @@
 /** Database files in memory for a store, whose asynchronous reads end when a test says so. */
-import { type Places, type Store, type ValueDamage, type ValueFile } from "../../../src/state/mvcc/mod.ts";
+import { type Store, type ValueDamage, type ValueFile, type ValueLocations } from "../../../src/state/mvcc/mod.ts";
 
 /** What a real file has between two KeyValues: the next row's key. */
 const GAP_SIZE = 17;
@@ -36,7 +36,7 @@ export class TestDisk {
 
   append(): void {
     if (this.files.length === 0) return this.rewrite();
-    this.#store.addPlaces(this.#write(this.file, this.#revision, -1));
+    this.#store.addLocations(this.#write(this.file, this.#revision, -1));
   }
 
   rewrite(): void {
@@ -54,7 +54,7 @@ export class TestDisk {
     while (this.pending.length > 0) this.pending.pop()!();
   }
 
-  #write(file: TestFile, afterRevision: number, compactRevision: number): Places {
+  #write(file: TestFile, afterRevision: number, compactRevision: number): ValueLocations {
     const store = this.#store;
     const cursor = store.openRevisions(afterRevision, store.endRow, compactRevision);
     const { isCached } = this;
@@ -65,12 +65,12 @@ export class TestDisk {
       if (!load.isDone) this.endReads();
       const position = file.reserve(cursor.valueSize);
       cursor.copyValue(file.bytes, position, 0, cursor.valueSize);
-      cursor.onPlaced(position);
+      cursor.onWritten(position);
       load.release();
     }
     this.isCached = isCached;
     this.#revision = store.revision;
-    return cursor.places;
+    return cursor.locations;
   }
 }
 

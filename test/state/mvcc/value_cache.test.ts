@@ -1,7 +1,14 @@
 /** The value cache and loads of a store, on files in memory. */
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { CompactedError, type LoadKind, Places, RecordView, SlabPool, Store } from "../../../src/state/mvcc/mod.ts";
+import {
+  CompactedError,
+  type LoadKind,
+  RecordView,
+  SlabPool,
+  Store,
+  ValueLocations,
+} from "../../../src/state/mvcc/mod.ts";
 import { runCacheModel } from "./cache_model.ts";
 import { TestDisk, TestFile } from "./test_disk.ts";
 import { compact, put } from "./support.ts";
@@ -52,7 +59,7 @@ describe("the value cache", () => {
     const later = numbers(100, 10).map(write);
     disk.evict();
     expect([...rows, ...later].every((row) => store.isResident(row))).toBe(true);
-    expect(store.unplacedSize).toBeGreaterThan(100 * VALUE_SIZE);
+    expect(store.unwrittenSize).toBeGreaterThan(100 * VALUE_SIZE);
   });
 
   test("is unchanged by a scan of everything", () => {
@@ -122,9 +129,9 @@ describe("small values", () => {
   test("enter the free space of the cache by a scan, which evicts nothing", () => {
     const { store: from, disk, rows } = small(500, 40_000);
     const store = new Store();
-    store.addFile(disk.file, new Places(), -1);
+    store.addFile(disk.file, new ValueLocations(), -1);
     store.beginBulkRestore();
-    store.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.places!).next()!);
+    store.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.locations!).next()!);
     store.endBulkRestore(-1);
     disk.isCached = () => true;
     store.load(rows, "scan", () => {}).release();
@@ -181,7 +188,7 @@ describe("a load", () => {
     load([rows[1]], "point");
     const [endFirst] = disk.pending.splice(0);
     // The rewrite must not wait for that read.
-    store.addFile(disk.files[1] = Object.assign(new TestFile(disk), { bytes: disk.file.bytes }), store.places!, -1);
+    store.addFile(disk.files[1] = Object.assign(new TestFile(disk), { bytes: disk.file.bytes }), store.locations!, -1);
     load([rows[2]], "point");
     store.closeFiles();
     expect(disk.openCount).toBe(2);
@@ -195,7 +202,7 @@ describe("a load", () => {
 describe("a damaged value", () => {
   test("is named and never served, its neighbours are, and a compaction gives no hash", () => {
     const { store, disk, rows, load } = filled(10, 1);
-    const position = store.places!.positionAt(4);
+    const position = store.locations!.positionAt(4);
     disk.file.bytes[position + 500] ^= 1;
     const held = load(rows.slice(0, 8), "point");
     disk.endReads();
@@ -217,14 +224,14 @@ describe("a damaged value", () => {
 
   test("stays in memory if a verification finds it there, until a rewrite has repaired the file", () => {
     const { store, disk, rows, write, read } = filled(10, 20);
-    disk.file.bytes[store.places!.positionAt(0) + 500] ^= 1;
-    read(store.placedRows(0, Infinity), "verify");
+    disk.file.bytes[store.locations!.positionAt(0) + 500] ^= 1;
+    read(store.writtenRows(0, Infinity), "verify");
     expect(disk.damages).toMatchObject([{ key: key(0), hasCopy: true }]);
     numbers(100, 10).forEach(write);
     disk.checkpoint();
     expect([store.isResident(rows[0]), store.isResident(rows[1])]).toEqual([true, false]);
     disk.rewrite();
-    read(store.placedRows(0, Infinity), "verify");
+    read(store.writtenRows(0, Infinity), "verify");
     expect([store.damagedCount, disk.damages.length]).toEqual([0, 1]);
   });
 });
@@ -233,7 +240,7 @@ describe("a restore", () => {
   function restored(addRow: (from: Store, to: Store, index: number, file: TestFile) => void): Store {
     const { store: from, disk, rows } = filled(100, 20);
     const to = new Store();
-    to.addFile(disk.file, new Places(), -1);
+    to.addFile(disk.file, new ValueLocations(), -1);
     for (const index of numbers(100)) addRow(from, to, index, disk.file);
     to.finishRestore(from.revision, -1);
     expect([to.storedSize, disk.readCount]).toEqual([from.storedSize, 0]);
@@ -245,7 +252,9 @@ describe("a restore", () => {
     const store = restored((from, to, index) => {
       if (index > 0) return;
       to.beginBulkRestore();
-      expect(to.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.places!).next()!)).toBe(100);
+      expect(to.restoreBatch(from.openBatches(from.openRevisions(0, from.endRow, 0), from.locations!).next()!)).toBe(
+        100,
+      );
       to.endBulkRestore(-1);
     });
     expect(store.sizes().cached).toBe(0);
@@ -253,7 +262,7 @@ describe("a restore", () => {
 
   test("by a scan keeps values only while they fit", () => {
     const store = restored((from, to, index, file) => {
-      const row = from.places!.rowAt(index), position = from.places!.positionAt(index);
+      const row = from.locations!.rowAt(index), position = from.locations!.positionAt(index);
       const head = new RecordView();
       from.readHead(row, head);
       to.restoreRow(from.rowMain(row), 0, false, file.bytes, position, head.size, position);
@@ -263,7 +272,7 @@ describe("a restore", () => {
 });
 
 test("places are found among many, dense or sparse", () => {
-  const places = new Places();
+  const places = new ValueLocations();
   const rowAt = (i: number) => i < 20_000 ? 5 + i : 3 * i;
   for (const i of numbers(40_000)) places.add(rowAt(i), 2 ** 33 + i, i);
   const some = [0, 1, 16_383, 16_384, 19_999, 20_000, 39_999];

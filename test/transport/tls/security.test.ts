@@ -90,13 +90,13 @@ describe("who must show a certificate", () => {
 
 test("without an authority in a file, those of this machine vouch for the others, in both directions", () => {
   const ofSystem = getCACertificates("system").join("\n");
-  const listening = () => open({ requiresCertificate: true }).server(PORT).settings().authorities;
-  const calling = () => open().client().settings().authorities;
+  const listening = () => open({ requiresCertificate: true }).server(PORT).settings().caBundle;
+  const calling = () => open().client().settings().caBundle;
   for (const authorities of [listening, calling]) {
     if (ofSystem === "") expect(authorities).toThrow("this machine has no trusted CAs");
     else expect(authorities()).toBe(ofSystem);
   }
-  expect(open().server(PORT).settings().authorities).toBeUndefined();
+  expect(open().server(PORT).settings().caBundle).toBeUndefined();
 });
 
 describe("who is let in with a good certificate", () => {
@@ -147,7 +147,7 @@ describe("files that change", () => {
     expect(tls.settings()).toMatchObject({ certificate: renewed.certificate, key: renewed.key });
     const other = await Authority.create("another authority");
     writeFileSync(path("ca.crt"), authority.certificate + other.certificate);
-    expect(tls.settings().authorities).toBe(authority.certificate + other.certificate);
+    expect(tls.settings().caBundle).toBe(authority.certificate + other.certificate);
   });
 
   test("a certificate without its key, garbage and missing files leave the old ones in force, and are told of once", async () => {

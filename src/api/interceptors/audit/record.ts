@@ -84,10 +84,10 @@ const REVISION = wireTag(3, WIRE_VARINT);
 const reader = new WireReader(new Uint8Array(0));
 
 /** The revision in the header that most responses begin with; 0 where there is none. */
-export function revisionOf(answer: Uint8Array): number {
-  if (answer.length < 2 || answer[0] !== HEADER) return 0;
+export function revisionOf(response: Uint8Array): number {
+  if (response.length < 2 || response[0] !== HEADER) return 0;
   // A header is shorter than 128 bytes, so that its length takes one.
-  reader.reset(answer, 2, Math.min(answer.length, 2 + answer[1]));
+  reader.reset(response, 2, Math.min(response.length, 2 + response[1]));
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
     if (tag === REVISION) return reader.int64();
     reader.skip(tag);

@@ -90,7 +90,7 @@ export interface AuditedMethod {
   readonly isChange: boolean | ((request: Uint8Array) => boolean);
   readonly describe: (request: Uint8Array) => Fields;
   /** The same where the call went well, from its response: for what the server has chosen. */
-  readonly describeResponse?: (answer: Uint8Array) => Fields;
+  readonly describeResponse?: (response: Uint8Array) => Fields;
 }
 
 const nothing = (): Fields => "";

@@ -123,9 +123,9 @@ async function confirm(console: Console, { prefix, each }: Namespace, count: num
   if (!console.isInputTerminal) throw badArguments(`this would delete ${what}; pass --yes to confirm`);
   console.error(`Delete ${what}? [y/N] `);
   const lines = readLines(console.input());
-  const { value: answer } = await lines.next();
+  const { value: response } = await lines.next();
   await lines.return();
-  if (!/^y(es)?$/i.test(answer?.trim() ?? "")) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
+  if (!/^y(es)?$/i.test(response?.trim() ?? "")) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
 }
 
 function keysText(count: number): string {

@@ -25,7 +25,7 @@ const Form = { LINK_HEARTBEAT: 0, NEXT_ENTRIES: 1, MESSAGE: 2 } as const;
 const NO_FORM = -1;
 
 /** Term and index after the last append. Both ends keep them, so that the next append need not repeat them. */
-class Position {
+class AppendPosition {
   term = 0;
   index = 0;
 
@@ -42,7 +42,7 @@ class Position {
 
 /** Writes appends for one connection. A new connection needs a new encoder. */
 export class AppendStreamEncoder {
-  readonly #position = new Position();
+  readonly #position = new AppendPosition();
 
   /**
    * Writes an APPEND behind what `writer` holds. Send the bytes of every call, in order: the other end derives
@@ -86,7 +86,7 @@ export class AppendStreamDecoder {
   readonly #local: bigint;
   readonly #remote: bigint;
   readonly #receive: (message: Message) => void;
-  readonly #position = new Position();
+  readonly #position = new AppendPosition();
   readonly #messages = new SizedFrameReader(PEER_MESSAGE_SIZE_MAX);
   readonly #nextEntries = new NextEntriesReader();
   #form: number = NO_FORM;

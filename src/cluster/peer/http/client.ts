@@ -121,14 +121,14 @@ function keyOf({ scheme, address }: PeerUrl): string {
 class Collector implements HttpCallListener {
   call: HttpCall | undefined;
   readonly #sizeMax: number;
-  readonly #resolve: (answer: HttpResponse) => void;
+  readonly #resolve: (response: HttpResponse) => void;
   readonly #reject: (error: HttpError) => void;
   readonly #chunks: Uint8Array[] = [];
   #size = 0;
   #status = 0;
   #headers: readonly HttpField[] = [];
 
-  constructor(sizeMax: number, resolve: (answer: HttpResponse) => void, reject: (error: HttpError) => void) {
+  constructor(sizeMax: number, resolve: (response: HttpResponse) => void, reject: (error: HttpError) => void) {
     this.#sizeMax = sizeMax;
     this.#resolve = resolve;
     this.#reject = reject;

@@ -15,7 +15,7 @@ export interface ExchangeConnection {
   pauseBody(): void;
   resumeBody(): void;
   /** The response is complete. `isReusable`: the client can tell where it ends, so the connection may continue. */
-  answered(isReusable: boolean): void;
+  onResponded(isReusable: boolean): void;
   drop(): void;
 }
 
@@ -161,7 +161,7 @@ export class ServerExchange implements HttpExchange {
     if (this.#framing === "chunked") this.#connection.output.lastChunk(trailers);
     if (this.#framing === "length") assert(this.#left === 0, "a body is not shorter than was said");
     this.#isClosed = true;
-    this.#connection.answered(this.#isReusable);
+    this.#connection.onResponded(this.#isReusable);
   }
 
   abort(): void {

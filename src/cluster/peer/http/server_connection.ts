@@ -33,10 +33,10 @@ export interface ConnectionServer {
 /**
  * - "head": between two requests, or within a header block.
  * - "body": within a request's body, whether its response is complete or not.
- * - "answer": the request is complete, its response is not, or waits for the client to read.
+ * - "response": the request is complete, its response is not, or waits for the client to read.
  * - "linger": nothing is said any more; what comes is not looked at.
  */
-type State = "head" | "body" | "answer" | "linger" | "closed";
+type State = "head" | "body" | "response" | "linger" | "closed";
 
 export class ServerConnection implements ByteStreamListener, InputReader, OutputListener, ExchangeConnection {
   readonly output: Output;
@@ -101,7 +101,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
 
   onDrained(): void {
     if (this.#exchange !== undefined) this.#exchange.deliverDrain();
-    else if (this.#state === "answer") this.#next();
+    else if (this.#state === "response") this.#next();
   }
 
   onEnded(): void {
@@ -179,7 +179,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
       this.#next();
       return;
     }
-    this.#state = "answer";
+    this.#state = "response";
     this.#exchange.deliverEnd();
   }
 
@@ -233,7 +233,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
     this.#input.resume();
   }
 
-  answered(isReusable: boolean): void {
+  onResponded(isReusable: boolean): void {
     this.#exchange = undefined;
     this.#isReusable = isReusable;
     if (this.#body!.isDone) {
@@ -262,7 +262,7 @@ export class ServerConnection implements ByteStreamListener, InputReader, Output
     this.#isPaused = false;
     // A client that does not read its responses may not send more requests.
     if (!this.output.mayWriteOn) {
-      this.#state = "answer";
+      this.#state = "response";
       this.#patience.stop();
       return;
     }

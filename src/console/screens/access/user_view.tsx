@@ -90,7 +90,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
               </select>
             )}
           </section>
-          <Question user={user} />
+          <AccessCheck user={user} />
           {mayChange && (
             <section class="section">
               <h3>Password</h3>
@@ -109,10 +109,10 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
 }
 
 /** "What may alice read?" */
-function Question({ user }: { readonly user: User }) {
+function AccessCheck({ user }: { readonly user: User }) {
   const [text, setText] = useState("");
   const key = keyBytes(text);
-  const answer = (what: string, roles: readonly string[]) => (
+  const respond = (what: string, roles: readonly string[]) => (
     <p>
       {roles.length > 0
         ? (
@@ -141,8 +141,8 @@ function Question({ user }: { readonly user: User }) {
       </label>
       {text !== "" && (
         <div role="status" class="section">
-          {answer("read", rolesThatAllow(user, key, false))}
-          {answer("write", rolesThatAllow(user, key, true))}
+          {respond("read", rolesThatAllow(user, key, false))}
+          {respond("write", rolesThatAllow(user, key, true))}
         </div>
       )}
     </section>

@@ -37,15 +37,15 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
     const found: Match[] = [];
     try {
       const request = { text: utf8(text), in_values: isInValues, limit: BigInt(MATCHES_MAX) };
-      for await (const answer of etcd.stream(Inspect.search, request, { signal })) {
-        found.push(...answer.matches);
-        const share = `${count(answer.searched_keys)} of ${count(answer.total_keys)}`;
-        const status = !answer.is_done
+      for await (const response of etcd.stream(Inspect.search, request, { signal })) {
+        found.push(...response.matches);
+        const share = `${count(response.searched_keys)} of ${count(response.total_keys)}`;
+        const status = !response.is_done
           ? `${counted(found.length, "match", "matches")}, scanned ${share} keys`
-          : answer.more
+          : response.more
           ? `The first ${count(found.length)} matches`
           : counted(found.length, "match", "matches");
-        setState({ matches: [...found], status, problem: "", isDone: answer.is_done });
+        setState({ matches: [...found], status, problem: "", isDone: response.is_done });
       }
     } catch (error) {
       if (!signal.aborted) setState({ ...NOTHING, status: "", problem: explain(error), isDone: true });

@@ -34,7 +34,7 @@ export const WhoAmIRequestSchema: GenMessage<WhoAmIRequest> = /*@__PURE__*/
  */
 export type WhoAmIResponse = Message<"keelson.v1.WhoAmIResponse"> & {
   /**
-   * Empty: nobody in particular. Where access control is enabled such a caller has to log in first.
+   * Empty: no user. Where access control is enabled such a caller has to log in first.
    *
    * @generated from field: string user = 1;
    */
@@ -79,7 +79,7 @@ export type WhoAmIResponse = Message<"keelson.v1.WhoAmIResponse"> & {
   clusterId: bigint;
 
   /**
-   * The member that answers, and its name, which is empty for those who have to log in first.
+   * The member that responds, and its name, which is empty for those who have to log in first.
    *
    * @generated from field: uint64 member_id = 8;
    */
@@ -137,7 +137,7 @@ export type OverviewResponse = Message<"keelson.v1.OverviewResponse"> & {
   findings: Finding[];
 
   /**
-   * Of the member that answers.
+   * Of the member that responds.
    *
    * @generated from field: keelson.v1.Quota quota = 3;
    */
@@ -282,7 +282,7 @@ export type MemberState = Message<"keelson.v1.MemberState"> & {
   clientUrls: string[];
 
   /**
-   * Has no vote; also told of a member that does not answer.
+   * Has no vote; also told of a member that does not respond.
    *
    * @generated from field: bool is_learner = 7;
    */
@@ -998,7 +998,7 @@ export type SearchResponse = Message<"keelson.v1.SearchResponse"> & {
   totalKeys: bigint;
 
   /**
-   * The last answer.
+   * The last response.
    *
    * @generated from field: bool is_done = 4;
    */
@@ -1122,7 +1122,7 @@ export type SpaceResponse = Message<"keelson.v1.SpaceResponse"> & {
   totalRevisions: bigint;
 
   /**
-   * The last answer.
+   * The last response.
    *
    * @generated from field: bool is_done = 5;
    */
@@ -1202,7 +1202,7 @@ export const SlowCallsRequestSchema: GenMessage<SlowCallsRequest> = /*@__PURE__*
  */
 export type SlowCall = Message<"keelson.v1.SlowCall"> & {
   /**
-   * When it was answered.
+   * When the response was sent.
    *
    * @generated from field: int64 time_ms = 1;
    */
@@ -1228,7 +1228,7 @@ export type SlowCall = Message<"keelson.v1.SlowCall"> & {
   rangeEnd: Uint8Array;
 
   /**
-   * Empty: nobody in particular.
+   * Empty: no user.
    *
    * @generated from field: string user = 5;
    */
@@ -1313,7 +1313,7 @@ export type Phases = Message<"keelson.v1.Phases"> & {
   applyMs: number;
 
   /**
-   * Until the connection had taken all of a large answer.
+   * Until the connection had taken all of a large response.
    *
    * @generated from field: double sending_ms = 5;
    */
@@ -1339,7 +1339,7 @@ export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
   isDay: boolean;
 
   /**
-   * Default: the member that answers. One of etcd has none.
+   * Default: the member that responds. One of etcd has none.
    *
    * @generated from field: uint64 member_id = 2;
    */
@@ -1457,7 +1457,7 @@ export const ConsoleModeSchema: GenEnum<ConsoleMode> = /*@__PURE__*/
  */
 export enum Role {
   /**
-   * It does not answer.
+   * It does not respond.
    *
    * @generated from enum value: ROLE_UNSPECIFIED = 0;
    */
@@ -1525,9 +1525,9 @@ export const SeveritySchema: GenEnum<Severity> = /*@__PURE__*/
   enumDesc(file_keelson_v1_inspect, 2);
 
 /**
- * Every method answers what the caller's roles allow, and nothing else: who may read a part of the keys sees folders,
+ * Every method returns what the caller's roles allow, and nothing else: who may read a part of the keys sees folders,
  * matches, sizes and slow calls of that part. Any user may ask for Overview and Series. Without access control everybody
- * may ask for everything. The member that is asked answers by itself, also without a leader; its state may be a moment old.
+ * may ask for everything. The member that is asked responds by itself, also without a leader; its state may be a moment old.
  *
  * Times are milliseconds since 1970 in UTC, sizes are bytes.
  *

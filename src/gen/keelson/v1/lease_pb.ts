@@ -20,7 +20,7 @@ export const file_keelson_v1_lease: GenFile = /*@__PURE__*/
  */
 export const Lease: GenService<{
   /**
-   * One renewal, answered as a message of etcdserverpb.Lease.LeaseKeepAlive is: with TTL 0 if the lease is gone. Call it
+   * One renewal, with the response of etcdserverpb.Lease.LeaseKeepAlive: with TTL 0 if the lease is gone. Call it
    * again after a third of the TTL.
    *
    * @generated from rpc keelson.v1.Lease.KeepAlive

@@ -73,7 +73,7 @@ export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
  */
 export type Heartbeat = Message<"keelson.v1.Heartbeat"> & {
   /**
-   * Every event up to this revision was sent to all watchers of the stream: where to go on after a lost connection
+   * Every event up to this revision was sent to all watchers of the stream: where to resume after a lost connection
    * (start_revision = revision + 1). 0 if some watcher is still catching up.
    *
    * @generated from field: int64 revision = 1;
@@ -95,7 +95,7 @@ export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
  */
 export const Watch: GenService<{
   /**
-   * Opens every watcher of the request on one stream, in order, and answers each as etcd would. Ending the call ends
+   * Opens every watcher of the request on one stream, in order, and responds to each as etcd would. Ending the call ends
    * them all. A heartbeat comes at least every 15 seconds, so that a silent stream is a broken one. The stream ends by
    * itself when its last watcher was canceled by the server.
    *

@@ -1,7 +1,7 @@
 /** Listening sockets and connections of Bun, without node's streams around them. */
 
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
-import { BunStream, HANDLER, NOBODY, type SocketOwner } from "./bun_stream.ts";
+import { BunStream, HANDLER, NO_OWNER, type SocketOwner } from "./bun_stream.ts";
 import { acceptTls, dialTls } from "./bun_tls.ts";
 import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./address.ts";
 
@@ -13,7 +13,7 @@ export const bunNetwork: Network = {
         const remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort);
         const isTaken = acceptor.admitsConnection?.(remoteAddress) ?? true;
         if (!isTaken) {
-          socket.data = NOBODY;
+          socket.data = NO_OWNER;
           socket.terminate();
         } else if (tls === undefined) {
           const stream = new BunStream(socket, acceptor, undefined, remoteAddress);

@@ -13,7 +13,7 @@ export interface SocketOwner {
 }
 
 /** Ignores the events of a socket that was refused or is not a stream yet. */
-export const NOBODY: SocketOwner = { receive() {}, receiveEnd() {}, drain() {}, closed() {} };
+export const NO_OWNER: SocketOwner = { receive() {}, receiveEnd() {}, drain() {}, closed() {} };
 
 export type Socket = Bun.Socket<SocketOwner>;
 

@@ -17,7 +17,7 @@ import {
   type TlsServer,
   type TlsSettings,
 } from "../../net.ts";
-import { BunStream, HANDLER, NOBODY, type Socket, type SocketOwner } from "./bun_stream.ts";
+import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
 import { systemClock } from "../clock.ts";
 import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
 import { cleartextAlert, sealedAlert, secretIn } from "./tls_alert.ts";
@@ -155,7 +155,7 @@ class ServerHandshake implements SocketOwner {
     const upgrade = (settings: TlsSettings): ServerUpgrade => ({
       isServer: true,
       initialData: head,
-      data: NOBODY,
+      data: NO_OWNER,
       tls: {
         ...optionsOf(settings),
         requestCert: requiresCertificate || acceptsCertificate,
@@ -340,7 +340,7 @@ function missingCertificate(socket: Socket): TlsError {
 /** Discards what a refused TLS 1.3 peer sends, as it considers the handshake complete, until it closes or the time is up. */
 function linger(socket: Socket): void {
   const timer = systemClock.after(ALERT_LINGER_MS, () => socket.terminate());
-  socket.data = { ...NOBODY, receiveEnd: () => socket.terminate(), closed: () => timer.cancel() };
+  socket.data = { ...NO_OWNER, receiveEnd: () => socket.terminate(), closed: () => timer.cancel() };
   socket.resume();
 }
 
@@ -385,11 +385,11 @@ function secureHandler({ onHandshake, onKey, onAlert }: SecureEvents): Bun.Socke
 }
 
 function optionsOf(settings: TlsSettings): Record<string, unknown> {
-  const { certificate, key, authorities, versionMin, versionMax, ciphers } = settings;
+  const { certificate, key, caBundle, versionMin, versionMax, ciphers } = settings;
   return {
     cert: certificate,
     key,
-    ca: authorities,
+    ca: caBundle,
     minVersion: VERSIONS[versionMin],
     maxVersion: VERSIONS[versionMax],
     ciphers,

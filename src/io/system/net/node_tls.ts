@@ -125,11 +125,11 @@ export function dialTls(
 }
 
 function optionsOf(settings: TlsSettings) {
-  const { certificate, key, authorities, versionMin, versionMax, ciphers } = settings;
+  const { certificate, key, caBundle, versionMin, versionMax, ciphers } = settings;
   return {
     cert: certificate,
     key,
-    ca: authorities,
+    ca: caBundle,
     // As in Go, every certificate of the bundle is a trust anchor.
     allowPartialTrustChain: true,
     minVersion: `TLSv${versionMin}` as const,

@@ -10,7 +10,7 @@
  */
 
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
-import type { Pin, Places } from "../../../state/mvcc/mod.ts";
+import type { Pin, ValueLocations } from "../../../state/mvcc/mod.ts";
 import { areaSizeOf, type BoltDatabase } from "../../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../../storage/database.ts";
 import type { MemberOptions, Replica } from "../../core/mod.ts";
@@ -43,7 +43,7 @@ export interface WrittenFile {
   readonly database: BoltDatabase;
   readonly state: CapturedState;
   /** Of all its large rows; undefined if values stay in memory. */
-  readonly places: Places | undefined;
+  readonly locations: ValueLocations | undefined;
   readonly storedSize: number;
   readonly finishedCompactRevision: number;
 }
@@ -148,7 +148,7 @@ export class CheckpointFile {
       pace,
     );
     this.#onWritten(capture, finished, storedSize + keys.passedSize);
-    eviction.onWritten(keys.places, false, state.compactRevision);
+    eviction.onWritten(keys.locations, false, state.compactRevision);
     return written;
   }
 
@@ -170,14 +170,14 @@ export class CheckpointFile {
     let capture = first;
     let storedSize = 0;
     const next = async (written: BoltDatabase): Promise<Appendix | undefined> => {
-      const { places } = parts[0], last = parts.at(-1)!;
+      const { locations } = parts[0], last = parts.at(-1)!;
       last.release();
       storedSize += last.passedSize;
-      if (last !== parts[0]) addPlaces(places, last.places);
+      if (last !== parts[0]) addLocations(locations, last.locations);
       await onRound?.({
         database: written,
         state: capture.state,
-        places: options.keepsOldValues ? undefined : places,
+        locations: options.keepsOldValues ? undefined : locations,
         storedSize,
         finishedCompactRevision: finished,
       });
@@ -193,7 +193,7 @@ export class CheckpointFile {
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
       this.#onWritten(capture, finished, storedSize);
       this.#isPacked = true;
-      eviction.onWritten(parts[0].places, true, finished);
+      eviction.onWritten(parts[0].locations, true, finished);
       return { ...written, capture };
     } finally {
       parts.at(-1)!.release();
@@ -225,6 +225,6 @@ async function prepareLeases(state: CapturedState, pace: WritePace): Promise<Lea
   return leases;
 }
 
-function addPlaces(all: Places, later: Places): void {
+function addLocations(all: ValueLocations, later: ValueLocations): void {
   for (let i = 0; i < later.count; i++) all.add(later.rowAt(i), later.positionAt(i), later.checksumAt(i));
 }

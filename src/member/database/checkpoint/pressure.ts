@@ -111,7 +111,7 @@ export class WritePressure {
 
   get #hasManyValues(): boolean {
     const { options, replica, isRepairing } = this.#parts;
-    if (replica.keyspace.store.unplacedSize <= this.#backlogSizeMax) return false;
+    if (replica.keyspace.store.unwrittenSize <= this.#backlogSizeMax) return false;
     // A broken state takes no further values.
     return options.keepsOldValues !== true && !replica.isBroken && !isRepairing();
   }

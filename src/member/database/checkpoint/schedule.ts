@@ -91,7 +91,7 @@ export class Schedule {
   /** Puts that keep a large value fill memory without filling the WAL. */
   get hasManyValues(): boolean {
     const { options, replica } = this.#parts;
-    return options.keepsOldValues !== true && replica.keyspace.store.unplacedSize > backlogSizeMax(options) / 2;
+    return options.keepsOldValues !== true && replica.keyspace.store.unwrittenSize > backlogSizeMax(options) / 2;
   }
 
   /** Call it often. */

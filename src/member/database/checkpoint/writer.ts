@@ -171,7 +171,13 @@ export class CheckpointWriter {
   #updateIndex({ state }: Capture, pace: WritePace): Promise<void> {
     const { replica: { keyspace: { store } }, directory: { database }, file } = this.#parts;
     const { storedSize, finishedCompactRevision } = file.state;
-    const written = { database: database.state!, state, places: store.places, storedSize, finishedCompactRevision };
+    const written = {
+      database: database.state!,
+      state,
+      locations: store.locations,
+      storedSize,
+      finishedCompactRevision,
+    };
     return this.#index.update(store, written, pace);
   }
 

@@ -73,7 +73,7 @@ export class OfflineValueFile implements ValueFile {
   release(): void {}
 
   isSpillDue(store: Store): boolean {
-    return this.#place !== undefined && store.unplacedSize >= (this.#place.size ?? SPILL_SIZE);
+    return this.#place !== undefined && store.unwrittenSize >= (this.#place.size ?? SPILL_SIZE);
   }
 
   /** Writes the evictable values after `revision`, the newest one that the files have, and evicts. Rejects with DiskError. */
@@ -88,18 +88,18 @@ export class OfflineValueFile implements ValueFile {
       filled = 0;
     };
     while (cursor.next()) {
-      if (!cursor.needsPlace) continue;
+      if (!cursor.needsLocation) continue;
       const { valueSize } = cursor;
       if (filled + valueSize > this.#buffer.length) {
         await flush();
         if (valueSize > this.#buffer.length) this.#buffer = new Uint8Array(Math.max(valueSize, SPILL_WRITE_SIZE));
       }
       cursor.copyValue(this.#buffer, filled, 0, valueSize);
-      cursor.onPlaced(this.#database.size + this.#spilledSize + filled);
+      cursor.onWritten(this.#database.size + this.#spilledSize + filled);
       filled += valueSize;
     }
     await flush();
-    store.addPlaces(cursor.places);
+    store.addLocations(cursor.locations);
     for (const job = store.evict(store.revision); !job.step(JOB_STEP_BUDGET););
   }
 

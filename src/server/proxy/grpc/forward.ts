@@ -30,9 +30,9 @@ export interface ForwardOptions {
   /** Default: messages stay as they are. */
   readonly translation?: Translation;
   /** As `UpstreamCall.isOld`. */
-  isOld?(answer: Uint8Array): boolean;
+  isOld?(response: Uint8Array): boolean;
   /** Hears how the call ended, before its client does; with a response, as the client gets it, unless it failed. */
-  onOutcome?(answer: Uint8Array | undefined): void;
+  onOutcome?(response: Uint8Array | undefined): void;
 }
 
 /** Passes one call on, and its response back. `request` is kept until then. */
@@ -71,35 +71,35 @@ export function forwardCall(
         options.onOutcome?.(undefined);
         return fail(refusalOf(outcome));
       }
-      let answer: Uint8Array;
+      let response: Uint8Array;
       try {
-        answer = translation.response(outcome);
+        response = translation.response(outcome);
       } catch (error) {
         options.onOutcome?.(undefined);
         return fail(malformed(error));
       }
-      options.onOutcome?.(answer);
-      reply(call, answer, held);
+      options.onOutcome?.(response);
+      reply(call, response, held);
     },
   });
 }
 
-function reply(call: UnaryCall, answer: Uint8Array, held: Reservation): void {
-  if (answer.length > PROXY_COPIED_SIZE_MAX) {
+function reply(call: UnaryCall, response: Uint8Array, held: Reservation): void {
+  if (response.length > PROXY_COPIED_SIZE_MAX) {
     // Counted until the client has taken it.
-    call.replyBody(new Parts([answer], held));
+    call.replyBody(new Parts([response], held));
   } else {
-    call.reply(answer);
+    call.reply(response);
     held.end();
   }
 }
 
-/** Responds to a call after several requests to the cluster, one after the other. `answer` rejects with an RpcError. */
+/** Responds to a call after several requests to the cluster, one after the other. `respond` rejects with an RpcError. */
 export async function respondBy(
   upstream: Upstream,
   call: UnaryCall,
   requestSize: number,
-  answer: (ask: Ask) => Promise<Uint8Array>,
+  respond: (ask: Ask) => Promise<Uint8Array>,
 ): Promise<void> {
   const held = new Reservation(call.budget);
   if (!held.tryHold(PROXY_CALL_COST + requestSize)) throw NO_ROOM;
@@ -121,7 +121,7 @@ export async function respondBy(
       };
     });
   try {
-    const bytes = await answer(ask);
+    const bytes = await respond(ask);
     if (call.isClosed) held.end();
     else reply(call, bytes, held);
   } catch (error) {
@@ -198,15 +198,15 @@ class ForwardedStream {
   }
 
   #passOn(message: Uint8Array): void {
-    let answer: Uint8Array;
+    let response: Uint8Array;
     try {
-      answer = this.#translation.response(message);
+      response = this.#translation.response(message);
     } catch (error) {
       this.#current?.cancel();
       const { code, message } = malformed(error);
       return this.#call.fail(code, message);
     }
-    if (this.#call.send(answer) || this.#isPaused) return;
+    if (this.#call.send(response) || this.#isPaused) return;
     this.#isPaused = true;
     this.#current?.pause();
   }

@@ -6,9 +6,9 @@ import { WireReader, WireWriter } from "../../../base/varint.ts";
 const HEADER = 1, REVISION = 3;
 
 /** The revision at which a response was given; 0 without a response. */
-export function revisionOf(answer: Uint8Array | undefined): number {
-  if (answer === undefined) return 0;
-  const reader = new WireReader(answer);
+export function revisionOf(response: Uint8Array | undefined): number {
+  if (response === undefined) return 0;
+  const reader = new WireReader(response);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
     if (tag >>> 3 !== HEADER) reader.skip(tag);
     else return readRevision(reader.view());
@@ -27,9 +27,9 @@ export function readRevision(header: Uint8Array): number {
 }
 
 /** A response without a header, behind one in wire form; an empty one is left out. */
-export function withHeader(header: Uint8Array, answer: Uint8Array): Uint8Array {
-  const writer = new WireWriter(header.length + answer.length + 8);
+export function withHeader(header: Uint8Array, response: Uint8Array): Uint8Array {
+  const writer = new WireWriter(header.length + response.length + 8);
   writer.messageField(HEADER, header);
-  writer.raw(answer);
+  writer.raw(response);
   return writer.view();
 }

@@ -39,7 +39,7 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
   const forward = (call: UnaryCall, request: Uint8Array, options: ForwardOptions) =>
     leasing === undefined ? forwardCall(upstream, call, request, options) : leasing.forward(call, request, options);
   let newestRevision = 0;
-  const isOld = isOrdered ? (answer: Uint8Array) => revisionOf(answer) < newestRevision : undefined;
+  const isOld = isOrdered ? (response: Uint8Array) => revisionOf(response) < newestRevision : undefined;
   const range: Handler = (call, bytes, translation) => {
     const request = decode(decodeRangeRequest, bytes);
     const asker = headersKey(passedHeaders(call));
@@ -48,33 +48,33 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
       const found = cache.get(request, asker, askedMs);
       if (found !== undefined && isOld?.(found) !== true) return call.reply(found);
     }
-    const onOutcome = (answer?: Uint8Array) => {
-      if (answer === undefined) return;
-      const revision = revisionOf(answer);
+    const onOutcome = (response?: Uint8Array) => {
+      if (response === undefined) return;
+      const revision = revisionOf(response);
       newestRevision = Math.max(newestRevision, revision);
-      cache.add(request, asker, answer, revision, askedMs);
+      cache.add(request, asker, response, revision, askedMs);
     };
     return forward(call, bytes, { translation, isOld, onOutcome });
   };
   const put: Handler = (call, bytes, translation) => {
     const { key } = decode(decodePutRequest, bytes);
-    const onOutcome = (answer?: Uint8Array) => cache.forget(key, EMPTY_BYTES, revisionOf(answer));
+    const onOutcome = (response?: Uint8Array) => cache.forget(key, EMPTY_BYTES, revisionOf(response));
     return forward(call, bytes, { translation, onOutcome });
   };
   const deleteRange: Handler = (call, bytes, translation) => {
     const { key, rangeEnd } = decode(decodeDeleteRangeRequest, bytes);
-    const onOutcome = (answer?: Uint8Array) => cache.forget(key, rangeEnd, revisionOf(answer));
+    const onOutcome = (response?: Uint8Array) => cache.forget(key, rangeEnd, revisionOf(response));
     return forward(call, bytes, { translation, onOutcome });
   };
   const txn: Handler = (call, bytes, translation) => {
     const request = decode(decodeTxnRequest, bytes);
-    const onOutcome = (answer?: Uint8Array) => forgetWritten(cache, request, revisionOf(answer));
+    const onOutcome = (response?: Uint8Array) => forgetWritten(cache, request, revisionOf(response));
     return forward(call, bytes, { translation, onOutcome });
   };
   const compact: Handler = (call, bytes, translation) => {
     const { revision } = decode(decodeCompactionRequest, bytes);
-    const onOutcome = (answer?: Uint8Array) => {
-      if (answer !== undefined) cache.compact(revision);
+    const onOutcome = (response?: Uint8Array) => {
+      if (response !== undefined) cache.compact(revision);
     };
     return forward(call, bytes, { translation, onOutcome });
   };

@@ -65,7 +65,7 @@ interface Owned {
   /** At which the leasing key was made. */
   readonly revision: bigint;
   /** What the cluster would return for a plain read. */
-  answer: RangeResponse;
+  response: RangeResponse;
   /** Writes that are under way: what they make of the value is not known yet. */
   writeCount: number;
   /** When the request was sent by which the cluster last allowed a read of it. */
@@ -120,7 +120,7 @@ export class Leasing {
   /** As `forwardCall`, for the calls of KV. */
   forward(call: UnaryCall, request: Uint8Array, options: ForwardOptions): void | Promise<void> {
     const { upstream } = this.#options;
-    const answer = (by: (ask: Ask) => Promise<Uint8Array>) =>
+    const respond = (by: (ask: Ask) => Promise<Uint8Array>) =>
       respondBy(upstream, call, request.length, by).then(undefined, (error) => {
         options.onOutcome?.(undefined);
         throw error;
@@ -137,17 +137,17 @@ export class Leasing {
         if (!isPlain || range.key.length === 0 || passedHeaders(call).some(([name]) => name !== "hasleader")) break;
         const owned = this.#owned.get(latin1(range.key));
         if (owned !== undefined && !this.#isVerified(owned)) {
-          return answer(async (ask) => told(await this.#verify(ask, owned, range, request, options)));
+          return respond(async (ask) => told(await this.#verify(ask, owned, range, request, options)));
         }
         const found = this.#read(range);
         if (found !== undefined) return call.reply(told(RangeResponse.encode(found)));
         if (!this.#mayAcquire(range.key)) break;
-        return answer(async (ask) => told(await this.#acquire(ask, range, request, options)));
+        return respond(async (ask) => told(await this.#acquire(ask, range, request, options)));
       }
       case KV.put.path: {
         const put = PutRequest.decode(request);
         if (put.key.length === 0) break;
-        return answer(async (ask) => {
+        return respond(async (ask) => {
           const { header, response } = await this.#writeOne(ask, put.key, { request_put: put });
           return told(PutResponse.encode({ ...response.response_put, header }));
         });
@@ -156,7 +156,7 @@ export class Leasing {
         const range = DeleteRangeRequest.decode(request);
         if (range.key.length === 0) break;
         const operation = { request_delete_range: range };
-        return answer(async (ask) => {
+        return respond(async (ask) => {
           const { header, response } = range.range_end.length === 0
             ? await this.#writeOne(ask, range.key, operation)
             : await this.#writeMany(ask, [range], operation);
@@ -167,7 +167,7 @@ export class Leasing {
         const txn = TxnRequest.decode(request);
         const written = writtenBy(txn);
         if (written.length === 0) break;
-        return answer(async (ask) => {
+        return respond(async (ask) => {
           const { header, response } = await this.#writeMany(ask, written, { request_txn: txn });
           return told(TxnResponse.encode({ ...response.response_txn, header }));
         });
@@ -190,15 +190,15 @@ export class Leasing {
   #read({ key, keys_only, count_only, ...bounds }: RangeRequest): RangeResponse | undefined {
     const owned = this.#owned.get(latin1(key));
     if (owned === undefined || owned.writeCount > 0 || this.#lease?.isHeld !== true) return undefined;
-    const { answer } = owned;
+    const { response } = owned;
     const kvs = count_only
       ? []
-      : answer.kvs.filter(({ mod_revision: mod, create_revision: create }) =>
+      : response.kvs.filter(({ mod_revision: mod, create_revision: create }) =>
         mod >= bounds.min_mod_revision && (bounds.max_mod_revision <= 0n || mod <= bounds.max_mod_revision) &&
         create >= bounds.min_create_revision &&
         (bounds.max_create_revision <= 0n || create <= bounds.max_create_revision)
       );
-    return { ...answer, kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: EMPTY_BYTES })) : kvs };
+    return { ...response, kvs: keys_only ? kvs.map((kv) => ({ ...kv, value: EMPTY_BYTES })) : kvs };
   }
 
   /** A member also breaks our watch when authentication is enabled, so an interruption ends the trust early. */
@@ -248,12 +248,12 @@ export class Leasing {
         success: [{ request_range: { key } }, { request_put: { key: leasingKey, lease: lease.id } }],
         failure: [{ request_range: { key } }],
       });
-      const answer = { ...responses[0].response_range!, header };
+      const response = { ...responses[0].response_range!, header };
       const isOurs = succeeded && lease === this.#lease && this.#acquiring.get(id)! <= header!.revision;
-      if (isOurs && this.#hasRoomFor(answer)) {
-        this.#owned.set(id, { revision: header!.revision, answer, writeCount: 0, verifiedMs });
-        this.#size += sizeOf(answer);
-        return RangeResponse.encode(this.#read(range) ?? answer);
+      if (isOurs && this.#hasRoomFor(response)) {
+        this.#owned.set(id, { revision: header!.revision, response, writeCount: 0, verifiedMs });
+        this.#size += sizeOf(response);
+        return RangeResponse.encode(this.#read(range) ?? response);
       }
       if (succeeded) void this.#release(key, header!.revision);
     } catch (error) {
@@ -281,8 +281,8 @@ export class Leasing {
           failure: [{ request_put: { key: leasingKey, value: utf8(REVOKE), ignore_lease: true } }],
         });
         if (succeeded) {
-          const answer = { ...responses[1].response_range!, header };
-          if (owned !== undefined) this.#renew(key, owned, answer);
+          const response = { ...responses[1].response_range!, header };
+          if (owned !== undefined) this.#renew(key, owned, response);
           return { header, response: responses[0] };
         }
         // It is not ours any more.
@@ -332,16 +332,16 @@ export class Leasing {
   }
 
   /** After a write or a read of our own. */
-  #renew(key: Uint8Array, owned: Owned, answer: RangeResponse): void {
-    if (answer.header!.revision <= owned.answer.header!.revision) return;
+  #renew(key: Uint8Array, owned: Owned, response: RangeResponse): void {
+    if (response.header!.revision <= owned.response.header!.revision) return;
     if (!this.#forget(latin1(key), owned)) return;
     // With a lease it may expire without any write.
-    if (answer.kvs.some(({ lease }) => lease !== 0n) || !this.#hasRoomFor(answer)) {
+    if (response.kvs.some(({ lease }) => lease !== 0n) || !this.#hasRoomFor(response)) {
       return void this.#release(key, owned.revision);
     }
-    owned.answer = answer;
+    owned.response = response;
     this.#owned.set(latin1(key), owned);
-    this.#size += sizeOf(answer);
+    this.#size += sizeOf(response);
   }
 
   /** Resolves when the leasing key of `id` was deleted since this call, or may have been. */
@@ -366,15 +366,15 @@ export class Leasing {
 
   // Owning
 
-  #hasRoomFor(answer: RangeResponse): boolean {
-    const size = sizeOf(answer);
+  #hasRoomFor(response: RangeResponse): boolean {
+    const size = sizeOf(response);
     return size <= PROXY_CACHED_RANGE_SIZE_MAX && this.#size + size <= PROXY_CACHE_SIZE_MAX;
   }
 
   /** Whether it was still ours. */
   #forget(id: string, owned: Owned): boolean {
     if (this.#owned.get(id) !== owned) return false;
-    this.#size -= sizeOf(owned.answer);
+    this.#size -= sizeOf(owned.response);
     return this.#owned.delete(id);
   }
 

@@ -189,10 +189,10 @@ function translation<Request, Response>(
   request: Schema<Request>,
   ask: (message: Request) => Request,
   response: Schema<Response>,
-  answer: (message: Response) => Response,
+  respond: (message: Response) => Response,
 ): Translation {
   return {
     request: (message) => request.encode(ask(request.decode(message)) as Parameters<typeof request.encode>[0]),
-    response: (message) => response.encode(answer(response.decode(message)) as Parameters<typeof response.encode>[0]),
+    response: (message) => response.encode(respond(response.decode(message)) as Parameters<typeof response.encode>[0]),
   };
 }

@@ -16,7 +16,7 @@ interface Cached {
   readonly untilMs: number;
   /** Bytes that it takes, its keys included. */
   readonly size: number;
-  readonly answer: Uint8Array;
+  readonly response: Uint8Array;
   /** The revision that was asked for; 0: the current one. */
   readonly revision: number;
   /** The keys whose change ends it; undefined: it tells of the past, which does not change. */
@@ -50,22 +50,22 @@ export class RangeCache {
     this.hitCount++;
     this.#cached.delete(id);
     this.#cached.set(id, found);
-    return found.answer;
+    return found.response;
   }
 
   /**
    * Keeps a response that was requested at `askedMs` and given at `responseRevision`. Its bytes, and those of the request, are
    * copied. A linearizable response only replaces an entry: most are never asked for again as serializable within the TTL.
    */
-  add(request: RangeRequest, asker: string, answer: Uint8Array, responseRevision: number, askedMs: number): void {
+  add(request: RangeRequest, asker: string, response: Uint8Array, responseRevision: number, askedMs: number): void {
     const { revision } = request;
     const id = rangeQueryId(request) + asker;
     if (responseRevision < this.#changeRevision || !(request.serializable || this.#cached.has(id))) return;
     this.#remove(id);
-    const size = answer.length + 3 * id.length;
+    const size = response.length + 3 * id.length;
     if (size > PROXY_CACHED_RANGE_SIZE_MAX) return;
     const interval = revision === 0 ? intervalOf(request.key.slice(), request.rangeEnd.slice()) : undefined;
-    this.#cached.set(id, { untilMs: askedMs + CACHE_TTL_MS, size, answer: answer.slice(), revision, interval });
+    this.#cached.set(id, { untilMs: askedMs + CACHE_TTL_MS, size, response: response.slice(), revision, interval });
     if (interval !== undefined) {
       const { start, end } = interval;
       const sameKeys = this.#present.get(start, end);

@@ -34,7 +34,7 @@ export interface UpstreamCall {
   /** Asked before memory is taken for a response of that size. False ends the call with RESOURCE_EXHAUSTED. */
   admits?(size: number): boolean;
   /** Whether another member may have a newer response: the call is then made again. Default: never. */
-  isOld?(answer: Uint8Array): boolean;
+  isOld?(response: Uint8Array): boolean;
   /** Called once, unless the call is cancelled before. The response belongs to the listener. */
   onDone(outcome: Uint8Array | EtcdError): void;
 }
@@ -143,7 +143,7 @@ class Attempts implements CallListener {
   #current: TransportCall | undefined;
   #pause: Timer | undefined;
   #oldCount = 0;
-  #answer: Uint8Array | undefined;
+  #response: Uint8Array | undefined;
 
   constructor(upstream: Upstream, call: UpstreamCall) {
     this.#upstream = upstream;
@@ -159,7 +159,7 @@ class Attempts implements CallListener {
 
   #begin(): void {
     this.#count++;
-    this.#answer = undefined;
+    this.#response = undefined;
     this.#transport = this.#upstream.next();
     const { path, headers, request } = this.#call;
     const current = this.#current = this.#transport.open(path, headers, this);
@@ -172,11 +172,11 @@ class Attempts implements CallListener {
   }
 
   onMessage(message: Uint8Array): void {
-    this.#answer = message;
+    this.#response = message;
   }
 
   onEnd(error: EtcdError | undefined): void {
-    const outcome = error ?? this.#answer ?? new EtcdError("INTERNAL", "the member has sent no response");
+    const outcome = error ?? this.#response ?? new EtcdError("INTERNAL", "the member has sent no response");
     if (error?.status === "UNAVAILABLE") this.#upstream.rest(this.#transport);
     if (outcome instanceof Uint8Array) {
       if (this.#call.isOld?.(outcome) !== true) return this.#call.onDone(outcome);

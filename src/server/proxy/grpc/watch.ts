@@ -145,7 +145,7 @@ class WatchSession implements ProgressListener {
   }
 
   #refuse(reason: string): void {
-    this.answer({ watch_id: NO_WATCHER, created: true, canceled: true, cancel_reason: reason });
+    this.respond({ watch_id: NO_WATCHER, created: true, canceled: true, cancel_reason: reason });
   }
 
   /** An unknown id gets no response, as in etcd. */
@@ -158,7 +158,7 @@ class WatchSession implements ProgressListener {
     }
     this.#group.remove(watcher);
     this.forget(watcher);
-    this.answer({ watch_id: id, canceled: true });
+    this.respond({ watch_id: id, canceled: true });
   }
 
   /** The group must not know it any more. */
@@ -186,7 +186,7 @@ class WatchSession implements ProgressListener {
   }
 
   /** A response of the proxy itself, with the newest header of the cluster. */
-  answer(response: Init<WatchResponse>): void {
+  respond(response: Init<WatchResponse>): void {
     this.#note(this.call.send(withHeader(this.#group.header, WatchResponse.encode(response))));
   }
 
@@ -264,7 +264,7 @@ class ClientWatcher implements ProxyWatcher {
     if (isRefusal && this.isCreated) {
       // The proxy had to create it again, with the token of the original call. Only the client can get a new one.
       if (TOKEN_REASON.test(message.cancelReason)) return this.#session.fail(REAUTHENTICATE);
-      this.#session.answer({ watch_id: this.id, canceled: true, cancel_reason: message.cancelReason });
+      this.#session.respond({ watch_id: this.id, canceled: true, cancel_reason: message.cancelReason });
     } else {
       this.#session.send(new SharedResponse(message.body), isRefusal ? idField(NO_WATCHER) : this.#idField);
     }

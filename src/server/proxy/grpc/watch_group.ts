@@ -91,7 +91,7 @@ export class WatchGroup implements CallListener {
   /** Undefined: there is no stream now. */
   #call: TransportCall | undefined;
   /** A member confirms creations in their order. */
-  #unanswered: Feed[] = [];
+  #pendingFeeds: Feed[] = [];
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(CLIENT_RETRY_MS, 40 * CLIENT_RETRY_MS);
   #progress: Timer | undefined;
@@ -143,13 +143,13 @@ export class WatchGroup implements CallListener {
     this.#retry = undefined;
     const { upstream, headers } = this.#options;
     this.#transport = upstream.next();
-    this.#unanswered = [];
+    this.#pendingFeeds = [];
     this.#call = this.#transport.open(Watch.watch.path, headers, this);
     for (const feed of this.#feeds.values()) this.#create(feed);
   }
 
   #create(feed: Feed): void {
-    this.#unanswered.push(feed);
+    this.#pendingFeeds.push(feed);
     this.#send({
       create_request: {
         ...this.#options.request(feed.range.request),
@@ -171,7 +171,7 @@ export class WatchGroup implements CallListener {
     upstream.rest(this.#transport!);
     for (const feed of [...this.#feeds.values()]) {
       // Who has half of a revision cannot be sent the rest of it alone.
-      if (feed.isCut || (error !== undefined && !this.#mayGoOn(error))) {
+      if (feed.isCut || (error !== undefined && !this.#canResume(error))) {
         this.#fail(feed, error ?? new EtcdError("UNAVAILABLE", "the connection to the member was lost"));
       } else if (feed.watchers.size === 0) this.#drop(feed);
       feed.isCreated = feed.isSynced = false;
@@ -180,7 +180,7 @@ export class WatchGroup implements CallListener {
     this.#retry = upstream.clock.after(this.#backoff.next(), () => this.#open());
   }
 
-  #mayGoOn({ code, status }: EtcdError): boolean {
+  #canResume({ code, status }: EtcdError): boolean {
     const needsLeader = this.#options.headers.some(([name]) => name === "hasleader");
     if (needsLeader && code === "etcdserver: no leader") return false;
     return status === "UNAVAILABLE" || status === "INTERNAL";
@@ -234,7 +234,7 @@ export class WatchGroup implements CallListener {
   }
 
   #created(message: WatchMessage): void {
-    const feed = this.#unanswered.shift();
+    const feed = this.#pendingFeeds.shift();
     if (feed === undefined) return;
     if (message.isCanceled) return this.#ended(feed, message);
     feed.isCreated = true;

@@ -21,7 +21,7 @@
 
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { CREATE, EVICTABLE, HAS_LEASE, type HistoryChunk, STUB, TOMBSTONE } from "../history_chunk.ts";
-import type { Places } from "../values/places.ts";
+import type { ValueLocations } from "../values/value_locations.ts";
 import { framedSize, writeFrame } from "../record.ts";
 import type { RevisionCursor } from "../revision_cursor.ts";
 import type { RowNumbers } from "./row_numbers.ts";
@@ -50,7 +50,7 @@ const ORDER_PAYLOAD_KEYS = INDEX_PAYLOAD_SIZE / 32;
 export class RowBatches {
   readonly #state: StoreState;
   readonly #cursor: RevisionCursor;
-  readonly #places: Places;
+  readonly #locations: ValueLocations;
   #bytes = new Uint8Array(0);
   readonly #descriptors = new DataView(new ArrayBuffer(INDEX_PAYLOAD_SIZE + DESCRIPTOR_SIZE));
   readonly #numbers: RowNumbers;
@@ -60,11 +60,11 @@ export class RowBatches {
   #lastMain = 0;
   #orderKey: Uint8Array | undefined;
 
-  /** `places` are those of the cursor's rows in the database. The caller pins the rows. They are added to `numbers`. */
-  constructor(state: StoreState, cursor: RevisionCursor, places: Places, numbers: RowNumbers) {
+  /** `locations` are those of the cursor's rows in the database. The caller pins the rows. They are added to `numbers`. */
+  constructor(state: StoreState, cursor: RevisionCursor, locations: ValueLocations, numbers: RowNumbers) {
     this.#state = state;
     this.#cursor = cursor;
-    this.#places = places;
+    this.#locations = locations;
     this.#numbers = numbers;
     this.#isNewFile = numbers.count === 0;
     this.#orderKey = this.#isNewFile ? EMPTY_BYTES : undefined;
@@ -90,23 +90,23 @@ export class RowBatches {
   /** Returns the size of the record. */
   #writeRow(at: number, descriptor: number): number {
     const { history, view } = this.#state;
-    const cursor = this.#cursor, places = this.#places, descriptors = this.#descriptors;
+    const cursor = this.#cursor, locations = this.#locations, descriptors = this.#descriptors;
     const position = history.get(cursor.row);
     const { chunk } = history;
-    const place = cursor.needsPlace ? places.indexOf(cursor.row) : -1;
+    const location = cursor.needsLocation ? locations.indexOf(cursor.row) : -1;
     let flags = chunk.flagsAt(position) & BATCH_FLAGS & ~STUB;
     let size = framedSize(cursor.valueSize);
-    if (place >= 0) {
+    if (location >= 0) {
       history.readHeadAt(chunk, position, view);
       size = framedSize(stubSize(view));
       flags |= STUB | (view.end - view.leaseStart) << LEASE_SIZE_SHIFT;
-      writeStub(this.#reserve(at, size), at, view, places.checksumAt(place));
+      writeStub(this.#reserve(at, size), at, view, locations.checksumAt(location));
     } else {
       const bytes = this.#reserve(at, size);
       cursor.copyValue(bytes, writeFrame(bytes, at, cursor.valueSize), 0, cursor.valueSize);
     }
     descriptors.setFloat64(descriptor + DESCRIPTOR_MAIN, chunk.mainAt(position), true);
-    descriptors.setFloat64(descriptor + DESCRIPTOR_POSITION, place >= 0 ? places.positionAt(place) : 0, true);
+    descriptors.setFloat64(descriptor + DESCRIPTOR_POSITION, location >= 0 ? locations.positionAt(location) : 0, true);
     descriptors.setUint32(descriptor + DESCRIPTOR_SUB, chunk.subAt(position), true);
     descriptors.setUint32(descriptor + DESCRIPTOR_FLAGS, flags, true);
     descriptors.setInt32(descriptor + DESCRIPTOR_LINK, this.#linkOf(chunk, position), true);

@@ -69,7 +69,7 @@ export class RowRestore {
       slabs.reserve(keptSize, MOVED);
       writeStub(slabs.buffers[slabs.slab], slabs.offset, view, checksum);
       const row = this.#append(main, sub, flags | STUB);
-      this.#placeStub(row, framedSize(size) - keptSize, position, checksum);
+      this.#addStub(row, framedSize(size) - keptSize, position, checksum);
       return row;
     }
     slabs.reserve(framedSize(size), isEvictable ? FRESH_VALUES : FRESH);
@@ -77,8 +77,8 @@ export class RowRestore {
     bytes.set(source.subarray(start, start + size), writeFrame(bytes, slabs.offset, size));
     const row = this.#append(main, sub, flags);
     if (!isPlaced) return row;
-    history.files.newest!.places.add(row, position, checksum);
-    history.cache.onPlaced(row);
+    history.files.newest!.locations.add(row, position, checksum);
+    history.cache.markWritten(row);
     return row;
   }
 
@@ -119,7 +119,7 @@ export class RowRestore {
       const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
       const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
       const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
-      this.#placeStub(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
+      this.#addStub(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
     }
     this.#link(links, words, recordsSize, firstRow);
     return history.nextRow - firstRow;
@@ -135,11 +135,11 @@ export class RowRestore {
     }
   }
 
-  #placeStub(row: number, savedSize: number, position: number, checksum: number): void {
+  #addStub(row: number, savedSize: number, position: number, checksum: number): void {
     const { files } = this.#state.history;
-    const placed = files.newest;
-    assert(placed !== undefined, "a stub is restored with its file");
-    placed.places.add(row, position, checksum);
+    const source = files.newest;
+    assert(source !== undefined, "a stub is restored with its file");
+    source.locations.add(row, position, checksum);
     files.stubCount++;
     files.size += savedSize;
   }

@@ -48,7 +48,7 @@ export class EvictionJob {
     this.#segment = cache.isFull || cache.hasManyOutdated ? cache.mostOutdated(this.#sequenceEnd) : undefined;
     this.#keepsCurrent = this.#segment !== undefined;
     if (this.#segment === undefined && cache.isFull) this.#segment = cache.oldest();
-    this.#end = this.#segment?.placed ?? 0;
+    this.#end = this.#segment?.writtenCount ?? 0;
     return this.#segment !== undefined;
   }
 

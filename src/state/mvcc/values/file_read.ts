@@ -2,7 +2,7 @@
 
 import { BufferPool } from "../../../base/buffer_pool.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../../base/bytes.ts";
-import type { PlacedFile } from "./value_files.ts";
+import type { SourceFile } from "./value_files.ts";
 
 /** Space before a KeyValue for its record's frame, which the file does not have. */
 export const FRAME_SIZE_MAX = 6;
@@ -58,7 +58,7 @@ export class HeldRow {
 
 /** One read of neighbouring rows. */
 export class FileRead {
-  readonly placed: PlacedFile;
+  readonly source: SourceFile;
   readonly rows: HeldRow[];
   readonly position: number;
   size: number;
@@ -72,8 +72,8 @@ export class FileRead {
   isUrgent = false;
   readonly waiters: (() => void)[] = [];
 
-  constructor(placed: PlacedFile, first: HeldRow, isCheck: boolean) {
-    this.placed = placed;
+  constructor(source: SourceFile, first: HeldRow, isCheck: boolean) {
+    this.source = source;
     this.rows = [first];
     this.position = first.position;
     this.size = first.size;
@@ -81,9 +81,9 @@ export class FileRead {
   }
 
   /** Adds a later row, if the bytes in between are fewer than its own. */
-  tryToAdd(placed: PlacedFile, row: HeldRow): boolean {
+  tryToAdd(source: SourceFile, row: HeldRow): boolean {
     const gap = row.position - this.position - this.size;
-    if (placed !== this.placed || gap < FRAME_SIZE_MAX || gap > row.size + 64) return false;
+    if (source !== this.source || gap < FRAME_SIZE_MAX || gap > row.size + 64) return false;
     if (this.size + gap + row.size > FILE_READ_SIZE_MAX) return false;
     this.rows.push(row);
     this.size += gap + row.size;
@@ -101,6 +101,6 @@ export function allocate(reads: readonly FileRead[]): void {
     end = read.offset + read.size;
     read.target = buffer.bytes.subarray(read.offset, end);
     buffer.retain();
-    read.placed.retain();
+    read.source.retain();
   }
 }

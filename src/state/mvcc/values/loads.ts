@@ -17,7 +17,7 @@ import { EVICTABLE, type HistoryChunk, HOT } from "../history_chunk.ts";
 import type { HistoryRows } from "./history_rows.ts";
 import { framedSize, RecordView, writeFrame } from "../record.ts";
 import { allocate, FileRead, HeldRow, LoadBuffer } from "./file_read.ts";
-import type { PlacedFile } from "./value_files.ts";
+import type { SourceFile } from "./value_files.ts";
 import { CompactedError, type ValueCounts } from "../types.ts";
 import type { ValueCache } from "./value_cache.ts";
 
@@ -102,7 +102,7 @@ export class Loads {
     const missing: HeldRow[] = [];
     for (let i = 0; i < rows.length; i++) this.#hold(load, rows[i], kind, missing);
     for (const read of this.#plan(missing, kind === "verify")) {
-      if (!read.isCheck && read.placed.file.readCached(read.target, read.position)) this.#finish(read, undefined);
+      if (!read.isCheck && read.source.file.readCached(read.target, read.position)) this.#finish(read, undefined);
       else if (kind !== "point") this.#patient.push(read);
     }
     const waiter = (): void => {
@@ -182,13 +182,13 @@ export class Loads {
     const { files } = this.#history;
     for (const held of rows.sort((a, b) => a.id - b.id)) {
       if (files.isClosed) held.error = new CompactedError();
-      const placed = files.find(held.id);
-      assert(placed !== undefined || isCheck || files.isClosed, "a file has the value of each stub");
-      if (placed === undefined) continue;
-      const index = placed.places.indexOf(held.id);
-      held.position = placed.places.positionAt(index);
-      held.checksum = placed.places.checksumAt(index);
-      if (reads.at(-1)?.tryToAdd(placed, held) !== true) reads.push(new FileRead(placed, held, isCheck));
+      const source = files.find(held.id);
+      assert(source !== undefined || isCheck || files.isClosed, "a file has the value of each stub");
+      if (source === undefined) continue;
+      const index = source.locations.indexOf(held.id);
+      held.position = source.locations.positionAt(index);
+      held.checksum = source.locations.checksumAt(index);
+      if (reads.at(-1)?.tryToAdd(source, held) !== true) reads.push(new FileRead(source, held, isCheck));
       held.read = reads.at(-1);
       if (!isCheck) this.counts.misses++;
     }
@@ -210,7 +210,7 @@ export class Loads {
 
   #start(read: FileRead, queue: ReadQueue): void {
     queue.flightCount++;
-    read.placed.file.readLater(read.target, read.position, (error) => {
+    read.source.file.readLater(read.target, read.position, (error) => {
       queue.flightCount--;
       this.#finish(read, error);
       this.#startReads(queue);
@@ -221,13 +221,13 @@ export class Loads {
   /** Verifies the rows that are still wanted. */
   #finish(read: FileRead, error: Error | undefined): void {
     const history = this.#history;
-    const { buffer, placed } = read;
+    const { buffer, source } = read;
     for (const held of read.rows) {
       held.read = undefined;
       if (held.userCount === 0) continue;
       const start = read.offset + held.position - read.position;
       if (error !== undefined || updateCrc32c(0, buffer.bytes, start, start + held.size) !== held.checksum) {
-        held.error = this.#fail(placed, held, error);
+        held.error = this.#fail(source, held, error);
         continue;
       }
       if (read.isCheck) continue;
@@ -240,18 +240,18 @@ export class Loads {
       if (position >= 0) this.#cache.admit(history.chunk, position, buffer.bytes, held.offset);
     }
     buffer.release();
-    placed.release();
+    source.release();
   }
 
   /** Reports the damage, unless the row is not needed any more, and returns the error for its readers. */
-  #fail(placed: PlacedFile, { id: row, position, size }: HeldRow, error: Error | undefined): Error {
+  #fail(source: SourceFile, { id: row, position, size }: HeldRow, error: Error | undefined): Error {
     const history = this.#history;
     const at = history.files.isClosed || error instanceof CompactedError ? -1 : history.find(row);
     if (at < 0) return new CompactedError();
     const { chunk } = history;
     history.files.damaged.add(row);
     history.readHeadAt(chunk, at, this.#view);
-    return placed.file.onDamage({
+    return source.file.onDamage({
       row,
       key: this.#view.key(),
       main: chunk.mainAt(at),
@@ -275,7 +275,7 @@ export class Loads {
     this.counts.blockingReads++;
     let error: Error | undefined;
     try {
-      read.placed.file.read(read.target, read.position);
+      read.source.file.read(read.target, read.position);
     } catch (thrown) {
       error = thrown as Error;
     }

@@ -36,7 +36,7 @@ export class ValueCache {
   /** Bytes of value slabs that count towards the limit, with the dead records between the others. */
   size = 0;
   /** Bytes of the records that no checkpoint has written. */
-  unplacedSize = 0;
+  unwrittenSize = 0;
   /** Bytes of the copies. */
   copiedSize = 0;
   /** Bytes appended to the value slabs that exist, swept ones included. */
@@ -46,8 +46,8 @@ export class ValueCache {
   readonly #onEvicting: EvictionListener;
   /** By slab number. */
   readonly #segments: (ValueSegment | undefined)[] = [];
-  /** The segments that have unplaced records. */
-  #unplaced: ValueSegment[] = [];
+  /** The segments that have records that no database file has yet. */
+  #unwritten: ValueSegment[] = [];
   #sequence = 0;
   #entryCount = 0;
   /** The size of the largest copy for which there was no space since the last eviction. */
@@ -72,7 +72,7 @@ export class ValueCache {
 
   /** Whether eviction is near enough that point reads should mark their rows. */
   get isTracking(): boolean {
-    return 2 * (this.size + this.unplacedSize) > this.sizeMax;
+    return 2 * (this.size + this.unwrittenSize) > this.sizeMax;
   }
 
   get isFull(): boolean {
@@ -93,24 +93,26 @@ export class ValueCache {
   /** A new row's record was appended to a slab of FRESH_VALUES. */
   onWritten(row: number, slab: number, size: number): void {
     const segment = this.#segmentOf(slab);
-    if (segment.placed === segment.count) this.#unplaced.push(segment);
+    if (segment.writtenCount === segment.count) this.#unwritten.push(segment);
     this.#push(segment, row, size);
-    this.unplacedSize += size;
+    this.unwrittenSize += size;
     segment.currentSize += size;
   }
 
   /** The newest file has the evictable rows up to `lastRow`, except those that are compacted. */
-  onPlaced(lastRow: number): void {
+  markWritten(lastRow: number): void {
     let keptCount = 0;
-    for (const segment of this.#unplaced) {
-      const first = segment.placed;
-      while (segment.placed < segment.count && segment.rowAt(segment.placed) <= lastRow) segment.placed++;
-      const size = segment.sizeOf(first, segment.placed);
-      this.unplacedSize -= size;
+    for (const segment of this.#unwritten) {
+      const first = segment.writtenCount;
+      while (segment.writtenCount < segment.count && segment.rowAt(segment.writtenCount) <= lastRow) {
+        segment.writtenCount++;
+      }
+      const size = segment.sizeOf(first, segment.writtenCount);
+      this.unwrittenSize -= size;
       this.size += size;
-      if (segment.placed < segment.count) this.#unplaced[keptCount++] = segment;
+      if (segment.writtenCount < segment.count) this.#unwritten[keptCount++] = segment;
     }
-    this.#unplaced.length = keptCount;
+    this.#unwritten.length = keptCount;
   }
 
   /** An evictable row's key was written again. Watchers may still need its value as `prev_kv`. */
@@ -185,7 +187,7 @@ export class ValueCache {
   oldest(): ValueSegment | undefined {
     let oldest: ValueSegment | undefined;
     for (const segment of this.#segments) {
-      if (segment === undefined || segment.swept === segment.placed) continue;
+      if (segment === undefined || segment.swept === segment.writtenCount) continue;
       if (oldest === undefined || segment.sequence < oldest.sequence) oldest = segment;
     }
     return oldest;
@@ -197,7 +199,7 @@ export class ValueCache {
     let bestShare = 1 / 2;
     const { isFull } = this;
     for (const segment of this.#segments) {
-      if (segment === undefined || segment.swept === segment.placed || segment.sequence >= sequenceEnd) continue;
+      if (segment === undefined || segment.swept === segment.writtenCount || segment.sequence >= sequenceEnd) continue;
       if (!isFull && !segment.hasLargeRecords) continue;
       const share = segment.currentSize / segment.sizeOf(segment.swept, segment.count);
       if (share >= bestShare) continue;
@@ -220,14 +222,14 @@ export class ValueCache {
 
   #writeStub(chunk: HistoryChunk, position: number, size: number): boolean {
     const { slabs, files } = this.#history;
-    const { places } = files.newest!;
-    const index = places.indexOf(chunk.rowAt(position));
+    const { locations } = files.newest!;
+    const index = locations.indexOf(chunk.rowAt(position));
     if (index < 0) return false;
     const view = this.#view;
     this.#history.readHeadAt(chunk, position, view);
     const keptSize = framedSize(stubSize(view));
     slabs.reserve(keptSize, MOVED);
-    writeStub(slabs.buffers[slabs.slab], slabs.offset, view, places.checksumAt(index));
+    writeStub(slabs.buffers[slabs.slab], slabs.offset, view, locations.checksumAt(index));
     chunk.setAddress(position, slabs.slab, slabs.offset);
     files.stubCount++;
     files.size += size - keptSize;
@@ -241,7 +243,7 @@ export class ValueCache {
     slabs.buffers[slabs.slab].set(record, slabs.offset);
     const segment = this.#segmentOf(slabs.slab);
     this.#push(segment, chunk.rowAt(position), record.length);
-    segment.placed++;
+    segment.writtenCount++;
     // A slab that fills slowly would otherwise be the oldest, and the record would be evicted next.
     segment.sequence = this.#sequence++;
     this.size += record.length;
@@ -270,9 +272,9 @@ export class ValueCache {
     this.#segments[slab] = undefined;
     this.usedSize -= segment.sizeOf(0, segment.count);
     this.#entryCount -= segment.count;
-    this.size -= segment.sizeOf(segment.swept, segment.placed);
-    this.unplacedSize -= segment.sizeOf(segment.placed, segment.count);
-    if (segment.placed < segment.count) this.#unplaced = this.#unplaced.filter((other) => other !== segment);
-    segment.swept = segment.placed = segment.count;
+    this.size -= segment.sizeOf(segment.swept, segment.writtenCount);
+    this.unwrittenSize -= segment.sizeOf(segment.writtenCount, segment.count);
+    if (segment.writtenCount < segment.count) this.#unwritten = this.#unwritten.filter((other) => other !== segment);
+    segment.swept = segment.writtenCount = segment.count;
   }
 }

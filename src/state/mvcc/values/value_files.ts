@@ -1,12 +1,12 @@
 /**
- * A *value file* is a database file with the *places* of the evictable rows in it: where each begins, and its checksum. Once a
- * row is placed its value may leave memory (value_cache.ts), and is then read from the file (loads.ts).
+ * A *value file* is a database file with the *locations* of the evictable rows in it: where each begins, and its checksum. Once a
+ * row is written its value may leave memory (value_cache.ts), and is then read from the file (loads.ts).
  *
  * A row's checksum is computed once, from memory, when a checkpoint writes the row or a start reads it, and every read is
- * verified against it: whatever is wrong with a file or a place, no other bytes are ever served.
+ * verified against it: whatever is wrong with a file or a location, no other bytes are ever served.
  */
 import type { Pins } from "../pin.ts";
-import type { Places } from "./places.ts";
+import type { ValueLocations } from "./value_locations.ts";
 
 /** A value that a file does not have as it was written. */
 export interface ValueDamage {
@@ -19,7 +19,7 @@ export interface ValueDamage {
   readonly size: number;
   /** The read's error, or that the checksum does not match. */
   readonly reason: string;
-  /** The value is still in memory, and stays there until a rewrite has placed it again. */
+  /** The value is still in memory, and stays there until a rewrite has written it again. */
   readonly hasCopy: boolean;
 }
 
@@ -39,9 +39,9 @@ export interface ValueFile {
   release(): void;
 }
 
-export class PlacedFile {
+export class SourceFile {
   readonly file: ValueFile;
-  readonly places: Places;
+  readonly locations: ValueLocations;
   /** The file lacks the rows that a compaction at this revision removes; -1: none. */
   readonly compactRevision: number;
   /** Once a compaction at this revision has finished, a newer value file has all rows of this one that are left. */
@@ -49,9 +49,9 @@ export class PlacedFile {
   /** The store, and each read that is queued or in flight. */
   #userCount = 1;
 
-  constructor(file: ValueFile, places: Places, compactRevision: number) {
+  constructor(file: ValueFile, locations: ValueLocations, compactRevision: number) {
     this.file = file;
-    this.places = places;
+    this.locations = locations;
     this.compactRevision = compactRevision;
   }
 
@@ -68,13 +68,13 @@ export class ValueFiles {
   /** Bytes by which evicted records are larger than their stubs. */
   size = 0;
   stubCount = 0;
-  /** Rows of which a read has failed since they were last placed. */
+  /** Rows of which a read has failed since they were last written. */
   readonly damaged: Set<number> = new Set();
   /** The newest first. */
-  #files: PlacedFile[] = [];
+  #files: SourceFile[] = [];
   #isClosed = false;
 
-  get newest(): PlacedFile | undefined {
+  get newest(): SourceFile | undefined {
     return this.#files[0];
   }
 
@@ -82,36 +82,36 @@ export class ValueFiles {
     return this.#isClosed;
   }
 
-  /** Bytes of memory that the places take. */
-  get placesSize(): number {
-    return this.#files.reduce((sum, { places }) => sum + places.size, 0);
+  /** Bytes of memory that the locations take. */
+  get locationsSize(): number {
+    return this.#files.reduce((sum, { locations }) => sum + locations.size, 0);
   }
 
   /** The newest value file that has the row. */
-  find(row: number): PlacedFile | undefined {
-    for (const placed of this.#files) if (placed.places.indexOf(row) >= 0) return placed;
+  find(row: number): SourceFile | undefined {
+    for (const source of this.#files) if (source.locations.indexOf(row) >= 0) return source;
     return undefined;
   }
 
   /** A new file has all rows so far, except those that a compaction at `compactRevision` removes. */
-  add(file: ValueFile, places: Places, compactRevision: number): void {
-    for (const placed of this.#files) {
-      const isNeeded = this.stubCount > 0 && placed.compactRevision !== compactRevision;
-      placed.neededUntil = isNeeded ? Math.min(placed.neededUntil, compactRevision) : -Infinity;
+  add(file: ValueFile, locations: ValueLocations, compactRevision: number): void {
+    for (const source of this.#files) {
+      const isNeeded = this.stubCount > 0 && source.compactRevision !== compactRevision;
+      source.neededUntil = isNeeded ? Math.min(source.neededUntil, compactRevision) : -Infinity;
     }
-    this.#files.unshift(new PlacedFile(file, places, compactRevision));
+    this.#files.unshift(new SourceFile(file, locations, compactRevision));
   }
 
   /** Later rows were appended to the newest file. */
-  extend(added: Places): void {
-    const { places } = this.#files[0];
-    for (let i = 0; i < added.count; i++) places.add(added.rowAt(i), added.positionAt(i), added.checksumAt(i));
+  extend(added: ValueLocations): void {
+    const { locations } = this.#files[0];
+    for (let i = 0; i < added.count; i++) locations.add(added.rowAt(i), added.positionAt(i), added.checksumAt(i));
   }
 
   /** Releases the files that are not needed after a compaction at this revision. They take disk space until then. */
   prune(finishedCompactRevision: number): void {
-    const isNeeded = ({ neededUntil }: PlacedFile) => neededUntil > finishedCompactRevision;
-    for (const placed of this.#files) if (!isNeeded(placed)) placed.release();
+    const isNeeded = ({ neededUntil }: SourceFile) => neededUntil > finishedCompactRevision;
+    for (const source of this.#files) if (!isNeeded(source)) source.release();
     this.#files = this.#files.filter(isNeeded);
   }
 

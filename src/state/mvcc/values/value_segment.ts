@@ -8,7 +8,7 @@ export const SMALL_RECORD_SIZE_MAX = 1024;
  * The evictable records of one slab, in the order in which they were appended. An entry is stale once its row is removed or
  * its record has moved.
  *
- *     0 ... evicted or moved ... swept ... in a database file ... placed ... in memory only ... count
+ *     0 ... evicted or moved ... swept ... in a database file ... writtenCount ... in memory only ... count
  */
 export class ValueSegment {
   readonly slab: number;
@@ -16,7 +16,7 @@ export class ValueSegment {
   sequence: number;
   count = 0;
   swept = 0;
-  placed = 0;
+  writtenCount = 0;
   /** Bytes of the records here that are the newest of their keys. */
   currentSize = 0;
   #rows = new Float64Array(ENTRIES_MIN);

@@ -140,7 +140,7 @@ export type Method = MethodName & MethodHandler;
 interface MethodName {
   readonly path: string;
   /** Counters of its calls, for whichever transport serves them. Default: none. */
-  readonly figures?: CallMetrics;
+  readonly metrics?: CallMetrics;
   /** A call may wait for other clients without a time limit. Its handler counts what it keeps of the request. */
   readonly mayBlock?: true;
 }

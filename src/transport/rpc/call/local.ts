@@ -112,16 +112,16 @@ abstract class LocalCall implements Call {
   readonly certificate: Uint8Array | undefined;
   readonly deadlineMs: number;
   readonly budget: MemoryBudget;
-  protected readonly figures: CallMetrics;
+  protected readonly metrics: CallMetrics;
   readonly #begun: number;
   #isClosed = false;
   #cause: RpcError | undefined;
   #cancelListeners: ((cause: RpcError) => void)[] = [];
 
-  constructor({ path, figures = UNCOUNTED }: Method, options: LocalCallOptions) {
+  constructor({ path, metrics = UNCOUNTED }: Method, options: LocalCallOptions) {
     this.path = path;
-    this.figures = figures;
-    this.#begun = figures.begin();
+    this.metrics = metrics;
+    this.#begun = metrics.begin();
     this.metadata = options.metadata ?? NO_METADATA;
     this.peer = options.peer ?? "local";
     this.certificate = options.certificate;
@@ -165,7 +165,7 @@ abstract class LocalCall implements Call {
   /** The call is over without a cancellation. */
   protected close(code: Code): void {
     this.#isClosed = true;
-    this.figures.end(code, this.#begun);
+    this.metrics.end(code, this.#begun);
     this.#cancelListeners = [];
   }
 
@@ -190,7 +190,7 @@ export class LocalUnaryCall extends LocalCall implements UnaryCall {
 
   reply(message: Uint8Array): void {
     if (this.isClosed) return;
-    this.figures.sent(message.length);
+    this.metrics.sent(message.length);
     this.close(Code.OK);
     this.#resolve(message.slice());
   }
@@ -200,7 +200,7 @@ export class LocalUnaryCall extends LocalCall implements UnaryCall {
       body.close();
       return;
     }
-    this.figures.sent(body.size);
+    this.metrics.sent(body.size);
     this.close(Code.OK);
     this.#resolve(body);
   }
@@ -342,7 +342,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   }
 
   #enqueue(message: LocalMessage, size: number): boolean {
-    this.figures.sent(size);
+    this.metrics.sent(size);
     const receiver = this.#receiver;
     if (receiver !== undefined) {
       this.#receiver = undefined;
@@ -394,7 +394,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   #deliver(): void {
     while (this.#requests.length > 0 && !this.#isPaused && this.#messageListener !== undefined && !this.isClosed) {
       const message = this.#requests.shift()!;
-      this.figures.received(message.length);
+      this.metrics.received(message.length);
       try {
         this.#messageListener(message);
       } catch (reason) {
@@ -420,7 +420,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
 /** Starts a unary call. The handler runs before this returns. */
 export function startUnary(method: UnaryMethod, request: Uint8Array, options: LocalCallOptions = {}): LocalUnaryCall {
   const call = new LocalUnaryCall(method, options);
-  method.figures?.received(request.length);
+  method.metrics?.received(request.length);
   run(call, () => method.handle(call, request));
   return call;
 }
@@ -451,7 +451,7 @@ export function startStream(
   const call = new LocalStreamCall(method, options);
   if (method.kind === "server_streaming") {
     const message = request ?? new Uint8Array(0);
-    method.figures?.received(message.length);
+    method.metrics?.received(message.length);
     run(call, () => method.handle(call, message));
   } else {
     run(call, () => method.handle(call));

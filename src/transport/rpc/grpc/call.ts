@@ -105,7 +105,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
 
   /** The call counts from now on. */
   protected begin(): void {
-    this.#begun = this.request.figures.begin();
+    this.#begun = this.request.metrics.begin();
   }
 
   /** A whole message, valid until this returns. */
@@ -269,7 +269,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   #takeWhole(message: Uint8Array): void {
-    this.request.figures.received(message.length);
+    this.request.metrics.received(message.length);
     this.takeMessage(message);
   }
 
@@ -286,7 +286,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   // --- Responding.
 
   protected sendMessage(message: Uint8Array): boolean | undefined {
-    this.request.figures.sent(message.length);
+    this.request.metrics.sent(message.length);
     if (this.request.compressesReplies && message.length > 0 && message.length <= GRPC_COMPRESSED_MESSAGE_MAX) {
       const packed = gzip(message);
       setPrefix(IS_COMPRESSED, packed.length);
@@ -297,7 +297,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   protected sendMessageBody(body: MessageBody): boolean {
-    this.request.figures.sent(body.size);
+    this.request.metrics.sent(body.size);
     setPrefix(0, body.size);
     return this.stream.writeBody(prefix, body);
   }
@@ -361,7 +361,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
 
   #close(code: Code): void {
     this.isClosed = true;
-    if (this.#begun >= 0) this.request.figures.end(code, this.#begun);
+    if (this.#begun >= 0) this.request.metrics.end(code, this.#begun);
     if (this.deadlineSlot >= 0) this.shared.deadlines.remove(this);
     if (this.#partialSize > 0) this.#dropPartial();
     this.#room?.end();

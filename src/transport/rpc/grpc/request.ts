@@ -68,15 +68,15 @@ export interface Rejection {
 }
 
 /** The headers of responses, by content subtype: grpc-go echoes whatever the client named. */
-const answerHeaders = new Map<string, { readonly plain: HeaderTemplate; readonly gzip: HeaderTemplate }>();
+const headersBySubtype = new Map<string, { readonly plain: HeaderTemplate; readonly gzip: HeaderTemplate }>();
 
 function headersFor(subtype: string): { readonly plain: HeaderTemplate; readonly gzip: HeaderTemplate } {
-  const known = answerHeaders.get(subtype);
+  const known = headersBySubtype.get(subtype);
   if (known !== undefined) return known;
   // Templates are kept for good, so clients cannot have new ones made without end.
-  if (answerHeaders.size >= GRPC_CONTENT_SUBTYPES_MAX) return headersFor("");
+  if (headersBySubtype.size >= GRPC_CONTENT_SUBTYPES_MAX) return headersFor("");
   const made = { plain: responseHeaders(subtype, false), gzip: responseHeaders(subtype, true) };
-  answerHeaders.set(subtype, made);
+  headersBySubtype.set(subtype, made);
   return made;
 }
 
@@ -105,7 +105,7 @@ export class GrpcRequest {
   readonly metadata: RequestMetadata;
   /** The method; undefined if and only if there is a rejection. */
   readonly method: Method | undefined;
-  readonly figures: CallMetrics;
+  readonly metrics: CallMetrics;
   readonly rejection: Rejection | undefined;
   /** Infinity without a timeout. */
   readonly timeoutMs: number;
@@ -134,14 +134,14 @@ export class GrpcRequest {
     this.timeoutMs = typeof timeout === "number" ? timeout : Infinity;
     this.isGzip = encoding === "gzip";
     this.compressesReplies = this.isGzip && /(?:^|,) *gzip *(?:,|$)/.test(acceptedEncodings);
-    const answers = headersFor(contentSubtype(headers.contentType) ?? "");
-    this.responseHeaders = this.compressesReplies ? answers.gzip : answers.plain;
+    const templates = headersFor(contentSubtype(headers.contentType) ?? "");
+    this.responseHeaders = this.compressesReplies ? templates.gzip : templates.plain;
 
     const method = methods.get(this.path);
     this.rejection = whyRefused(headers, { hostCount, timeout, corruptField }) ??
       (method === undefined ? reject(200, Code.UNIMPLEMENTED, unknownPath(this.path, services)) : whyUnread(encoding));
     if (this.rejection === undefined) this.method = method;
-    this.figures = method?.figures ?? UNCOUNTED;
+    this.metrics = method?.metrics ?? UNCOUNTED;
   }
 }
 

@@ -358,7 +358,7 @@ export class FrameHandler {
     if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PING on a stream");
     if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
     this.#credit.spend(1);
-    if ((flags & Flag.ACK) === 0) this.#pings.answer(bytes, start);
+    if ((flags & Flag.ACK) === 0) this.#pings.respond(bytes, start);
     else if (this.#pings.isDrainResponse(bytes, start)) this.#onDrainResponse();
   }
 

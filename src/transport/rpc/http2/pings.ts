@@ -55,7 +55,7 @@ export class Pings {
   }
 
   /** Responds to the client's ping in `bytes[start, start + 8)`. Pings are forgiven where a call got a response since the last one. */
-  answer(bytes: Uint8Array, start: number): void {
+  respond(bytes: Uint8Array, start: number): void {
     if (this.#isProbeHeld || !isSame(BANDWIDTH_PROBE, bytes, start)) {
       this.#writer.frame(FrameType.PING, Flag.ACK, 0, bytes.subarray(start, start + 8));
     } else {

@@ -82,7 +82,7 @@ export class CoreRelay {
 }
 
 /** Whether a lane's records are handled as they come, wait for a later turn, or wait until its responses have left. */
-type Reading = "at once" | "in turn" | "after answers";
+type Reading = "at once" | "in turn" | "after responses";
 
 /** A lane is a connection to the scheduler of the core thread, with an account of its own. */
 class CoreLane extends Lane implements CallLane {
@@ -154,7 +154,7 @@ class CoreLane extends Lane implements CallLane {
 
   protected override sendUnsent(sizeMax: number): boolean {
     const hasMore = super.sendUnsent(sizeMax);
-    if (this.#reading === "after answers" && !hasMore) this.#readInTurn();
+    if (this.#reading === "after responses" && !hasMore) this.#readInTurn();
     if (this.#relay.waiting.size > 0 && !hasMore) queueMicrotask(this.#relay.drain);
     return hasMore;
   }
@@ -195,7 +195,7 @@ class CoreLane extends Lane implements CallLane {
       this.#takenSize = 0;
     }
     this.nowMs = clock.monotonicMs();
-    if (this.unsent.size > RELAY_RESPONSES_SIZE_MAX) this.#reading = "after answers";
+    if (this.unsent.size > RELAY_RESPONSES_SIZE_MAX) this.#reading = "after responses";
     else if (this.#relay.scheduler.isTimeUp(this.nowMs)) this.#reading = "in turn";
     return this.#reading === "at once";
   }

@@ -48,7 +48,7 @@ export abstract class CoreCall implements Call {
   readonly startMs: number;
   isClosed = false;
   protected readonly lane: CallLane;
-  protected readonly figures: CallMetrics;
+  protected readonly metrics: CallMetrics;
   /** What the call holds of its budget. */
   protected cost: number;
   readonly #begun: number;
@@ -64,8 +64,8 @@ export abstract class CoreCall implements Call {
     this.deadlineMs = deadlineMs;
     this.startMs = lane.nowMs;
     this.cost = cost;
-    this.figures = method.figures ?? UNCOUNTED;
-    this.#begun = this.figures.begin();
+    this.metrics = method.metrics ?? UNCOUNTED;
+    this.#begun = this.metrics.begin();
     lane.calls.add(this);
   }
 
@@ -104,7 +104,7 @@ export abstract class CoreCall implements Call {
 
   protected close(code: Code): void {
     this.isClosed = true;
-    this.figures.end(code, this.#begun);
+    this.metrics.end(code, this.#begun);
     this.lane.calls.delete(this.id);
     this.budget.endCall(this.cost);
   }
@@ -112,7 +112,7 @@ export abstract class CoreCall implements Call {
 
 export class CoreUnaryCall extends CoreCall implements UnaryCall {
   start(method: UnaryMethod, request: Uint8Array): void {
-    this.figures.received(request.length);
+    this.metrics.received(request.length);
     try {
       const pending = method.handle(this, request);
       if (pending instanceof Promise) pending.catch(this.#threw.bind(this));
@@ -123,14 +123,14 @@ export class CoreUnaryCall extends CoreCall implements UnaryCall {
 
   reply(message: Uint8Array): void {
     if (this.isClosed) return;
-    this.figures.sent(message.length);
+    this.metrics.sent(message.length);
     this.lane.send(ToFront.MESSAGE, this.id, 0, message);
     this.close(Code.OK);
   }
 
   replyBody(body: MessageBody): void {
     if (this.isClosed) return body.close();
-    this.figures.sent(body.size);
+    this.metrics.sent(body.size);
     this.close(Code.OK);
     this.lane.sendBody(this.id, body, true);
   }
@@ -161,7 +161,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
 
   start(method: StreamMethod, request: Uint8Array): void {
     if (method.kind !== "server_streaming") return this.#run(() => method.handle(this));
-    this.figures.received(request.length);
+    this.metrics.received(request.length);
     this.#run(() => method.handle(this, request));
   }
 
@@ -252,14 +252,14 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   }
 
   #onSent(size: number): boolean {
-    this.figures.sent(size);
+    this.metrics.sent(size);
     this.#sentCost += costOf(size);
     if (this.#sentCost >= RELAY_RESPONSE_WINDOW_SIZE) this.#needsDrain = true;
     return !this.#needsDrain;
   }
 
   #deliver(message: Uint8Array): void {
-    this.figures.received(message.length);
+    this.metrics.received(message.length);
     this.#isDelivering = true;
     this.#run(() => this.#messageListener?.(message));
     this.#isDelivering = false;

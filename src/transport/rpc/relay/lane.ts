@@ -88,12 +88,12 @@ export abstract class Lane implements Sender {
   }
 
   #takeRecords(bytes: Uint8Array, view: DataView, at: number, end: number): number {
-    for (let goesOn = true; goesOn && !this.isClosed && at + RECORD_HEAD_SIZE <= end;) {
+    for (let continues = true; continues && !this.isClosed && at + RECORD_HEAD_SIZE <= end;) {
       const start = at + RECORD_HEAD_SIZE;
       const next = start + view.getUint32(at, true);
       if (next > end) break;
       const kind = view.getInt32(at + 4, true), id = view.getInt32(at + 8, true);
-      goesOn = this.take(kind, id, view.getFloat64(at + 12, true), bytes.subarray(start, next));
+      continues = this.take(kind, id, view.getFloat64(at + 12, true), bytes.subarray(start, next));
       at = next;
     }
     return at;

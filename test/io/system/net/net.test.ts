@@ -36,7 +36,7 @@ const TLS_SERVER: TlsServer = {
 
 const TLS_CLIENT: TlsClient = {
   skipsVerification: false,
-  settings: () => ({ authorities: authority.certificate, ...VERSIONS }),
+  settings: () => ({ caBundle: authority.certificate, ...VERSIONS }),
   admit() {},
 };
 

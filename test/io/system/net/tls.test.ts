@@ -49,7 +49,7 @@ class Greeter {
       allowsCleartext: false,
       requiresCertificate: true,
       protocols: ["h2", "http/1.1"],
-      settings: () => ({ ...server, authorities: trusted.certificate, ...VERSIONS }),
+      settings: () => ({ ...server, caBundle: trusted.certificate, ...VERSIONS }),
       admit() {},
       refused: (_address, _name, reason) => {
         greeter.refusals.push(reason.code);
@@ -143,12 +143,12 @@ describe.each([["Bun's sockets", bunNetwork], ["node:net", nodeNetwork]] as cons
   });
 
   test("a certificate that changes is shown without a restart", async () => {
-    let settings = { ...server, authorities: trusted.certificate, ...VERSIONS };
+    let settings = { ...server, caBundle: trusted.certificate, ...VERSIONS };
     const greeter = await Greeter.start(network, { settings: () => settings });
     expect(await hearFrom(greeter, shown(client))).toBe("hello");
     settings = {
       ...await foreign.issue("localhost", { names: ["127.0.0.1"] }),
-      authorities: trusted.certificate,
+      caBundle: trusted.certificate,
       ...VERSIONS,
     };
     // In Bun from the next connection on, with node's sockets within a second.
@@ -159,7 +159,7 @@ describe.each([["Bun's sockets", bunNetwork], ["node:net", nodeNetwork]] as cons
 
   test("an old version of TLS is refused", async () => {
     const greeter = await Greeter.start(network, {
-      settings: () => ({ ...server, authorities: trusted.certificate, versionMin: "1.3", versionMax: "1.3" }),
+      settings: () => ({ ...server, caBundle: trusted.certificate, versionMin: "1.3", versionMax: "1.3" }),
     });
     expect(await hearFrom(greeter, { ...shown(client), maxVersion: "TLSv1.2" })).toBe("refused");
     expect(await hearFrom(greeter, shown(client))).toBe("hello");
@@ -195,11 +195,11 @@ describe.each([["Bun's sockets", bunNetwork], ["node:net", nodeNetwork]] as cons
 
   test("a server is trusted by authority and name, or not at all", async () => {
     const greeter = await Greeter.start(network, { requiresCertificate: false });
-    const dial = (authorities: string, serverName?: string, skipsVerification = false) =>
+    const dial = (caBundle: string, serverName?: string, skipsVerification = false) =>
       network.connect({ host: "127.0.0.1", port: greeter.port }, 2000, {
         serverName,
         skipsVerification,
-        settings: () => ({ authorities, ...VERSIONS }),
+        settings: () => ({ caBundle, ...VERSIONS }),
         admit() {},
       }).then((stream) =>
         new Promise<string>((resolve) =>
@@ -267,7 +267,7 @@ test("settings that the runtime cannot use refuse the client, and do not end the
   const greeter = await Greeter.start(bunNetwork, {
     settings: () => ({
       ...server,
-      authorities: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----",
+      caBundle: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----",
       ...VERSIONS,
     }),
   });

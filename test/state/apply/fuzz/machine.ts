@@ -67,20 +67,20 @@ export class Machine {
     if (isConfChange) return this.#change(data);
     const request = readEntry(data);
     const { isWaitedFor } = this.#options;
-    const answer = isWaitedFor ? new Reservation(this.#client) : undefined;
+    const reservation = isWaitedFor ? new Reservation(this.#client) : undefined;
     const context = {
       index: this.#index,
       nowMs: this.#nowMs++,
       isWaitedFor,
-      answer,
+      reservation,
       isReplay: false,
       requester: request,
     };
     const result = this.#applier.apply(request.operation, request.body, context);
     const { error, revision, body, compaction } = "next" in result ? runThrough(result) : result;
     for (const part of body) wholePart(part);
-    answer?.end();
-    if (this.#client.used > 0) throw new Error("an answer that is over still holds something");
+    reservation?.end();
+    if (this.#client.used > 0) throw new Error("a reservation that is over still holds something");
     if (compaction !== undefined) finishCompaction(compaction);
     // Members may differ in their quotas: one without room carries the request out, too.
     return { error: error === "no_space" ? undefined : error, revision };

@@ -11,7 +11,7 @@ export interface HistoryPin {
  * in the order of revisions; numbers are never used twice. Rows with a main revision of at least `compactRevision` stay
  * where they are until a later compaction.
  */
-export interface History extends ValueSource {
+export interface WatchedStore extends ValueSource {
   /** Bytes of values that all loads hold or are reading. */
   readonly loadedSize: number;
   /** Revision of the last committed transaction. */
@@ -34,4 +34,4 @@ export interface History extends ValueSource {
 }
 
 /** The history itself, or a DeferredCopy. */
-export type Copier = Pick<History, "copyRecord">;
+export type Copier = Pick<WatchedStore, "copyRecord">;

@@ -1,10 +1,10 @@
 import { assert } from "../../../base/assert.ts";
 
-/** Places are stored in pages of this many, so that growing never copies more than one page. */
+/** Locations are stored in pages of this many, so that growing never copies more than one page. */
 const PAGE_SHIFT = 14;
-const PAGE_PLACES = 1 << PAGE_SHIFT;
-const FIRST_PAGE_PLACES = 16;
-const PLACE_SIZE = 8 + 8 + 4;
+const PAGE_LOCATIONS = 1 << PAGE_SHIFT;
+const FIRST_PAGE_LOCATIONS = 16;
+const LOCATION_SIZE = 8 + 8 + 4;
 
 interface Page {
   readonly rows: Float64Array;
@@ -13,7 +13,7 @@ interface Page {
 }
 
 /** For each evictable row in a database file: where its KeyValue begins, and that KeyValue's CRC-32C. Rows and positions ascend. */
-export class Places {
+export class ValueLocations {
   readonly #pages: Page[] = [];
   #count = 0;
   #capacity = 0;
@@ -29,29 +29,29 @@ export class Places {
 
   /** Bytes of memory. */
   get size(): number {
-    return this.#capacity * PLACE_SIZE;
+    return this.#capacity * LOCATION_SIZE;
   }
 
   add(row: number, position: number, checksum: number): void {
-    assert(row > this.lastRow, "rows are placed in order");
+    assert(row > this.lastRow, "rows are written in order");
     if (this.#count === this.#capacity) this.#grow();
     const page = this.#pages[this.#count >>> PAGE_SHIFT];
-    const at = this.#count++ & (PAGE_PLACES - 1);
+    const at = this.#count++ & (PAGE_LOCATIONS - 1);
     page.rows[at] = row;
     page.positions[at] = position;
     page.checksums[at] = checksum;
   }
 
   rowAt(index: number): number {
-    return this.#pages[index >>> PAGE_SHIFT].rows[index & (PAGE_PLACES - 1)];
+    return this.#pages[index >>> PAGE_SHIFT].rows[index & (PAGE_LOCATIONS - 1)];
   }
 
   positionAt(index: number): number {
-    return this.#pages[index >>> PAGE_SHIFT].positions[index & (PAGE_PLACES - 1)];
+    return this.#pages[index >>> PAGE_SHIFT].positions[index & (PAGE_LOCATIONS - 1)];
   }
 
   checksumAt(index: number): number {
-    return this.#pages[index >>> PAGE_SHIFT].checksums[index & (PAGE_PLACES - 1)];
+    return this.#pages[index >>> PAGE_SHIFT].checksums[index & (PAGE_LOCATIONS - 1)];
   }
 
   /** The index of the first row that is at least `row`; `count` if there is none. */
@@ -75,13 +75,13 @@ export class Places {
   }
 
   #grow(): void {
-    if (this.#capacity >= PAGE_PLACES) {
-      this.#pages.push(newPage(PAGE_PLACES));
-      this.#capacity += PAGE_PLACES;
+    if (this.#capacity >= PAGE_LOCATIONS) {
+      this.#pages.push(newPage(PAGE_LOCATIONS));
+      this.#capacity += PAGE_LOCATIONS;
       return;
     }
     const old = this.#pages.at(0);
-    this.#capacity = Math.max(FIRST_PAGE_PLACES, 2 * this.#capacity);
+    this.#capacity = Math.max(FIRST_PAGE_LOCATIONS, 2 * this.#capacity);
     const page = this.#pages[0] = newPage(this.#capacity);
     if (old === undefined) return;
     page.rows.set(old.rows);

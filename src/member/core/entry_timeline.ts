@@ -20,14 +20,14 @@ const MARKS_MAX = 1024;
  * When the newest entries were written, committed and applied: so that the log can tell why a response took long. One mark
  * stands for all entries of a turn, so that a request costs nothing.
  */
-export class Timeline {
+export class EntryTimeline {
   readonly #clock: Clock;
   readonly #turn: Pick<TurnClock, "startMs">;
   readonly #begun = new Marks();
   readonly #written = new Marks();
   readonly #committed = new Marks();
   /** The entry whose request is being served; 0: none. */
-  answered = 0;
+  servedIndex = 0;
   /** When the state was new enough for the read that is being served; NaN: none is. */
   readStartMs = NaN;
 
@@ -56,10 +56,10 @@ export class Timeline {
     if (!Number.isNaN(readStartMs)) {
       return { queue: 0, disk: 0, raft: readStartMs - sinceMs, apply: this.#clock.monotonicMs() - readStartMs };
     }
-    if (this.answered === 0) return undefined;
-    const begun = this.#begun.timeOf(this.answered);
-    const written = this.#written.timeOf(this.answered);
-    const committed = this.#committed.timeOf(this.answered);
+    if (this.servedIndex === 0) return undefined;
+    const begun = this.#begun.timeOf(this.servedIndex);
+    const written = this.#written.timeOf(this.servedIndex);
+    const committed = this.#committed.timeOf(this.servedIndex);
     if (begun === undefined || committed === undefined) return undefined;
     // A follower may hear that an entry is committed before its own disk has it.
     const durable = Math.min(written ?? committed, committed);

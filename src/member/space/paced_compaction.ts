@@ -3,7 +3,7 @@ import { type CompactionJob, PIN_LOOK_INTERVAL_MS } from "../../state/mvcc/mod.t
 import type { Clock } from "../../io/clock.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 
-export interface Pace {
+export interface CompactionPacing {
   readonly clock: Clock;
   /** Revisions removed per step, at most; 0: as many as a step has time for. */
   readonly batchLimit: number;
@@ -20,13 +20,13 @@ export interface Pace {
  */
 export class PacedCompaction implements Job {
   readonly #job: CompactionJob;
-  readonly #pace: Pace;
+  readonly #pace: CompactionPacing;
   #resumeMs = 0;
   /** When to look again at the responses that it waits for. */
   #nextLookMs = 0;
   #callbacks: (() => void)[] | undefined = [];
 
-  constructor(job: CompactionJob, pace: Pace) {
+  constructor(job: CompactionJob, pace: CompactionPacing) {
     this.#job = job;
     this.#pace = pace;
   }
