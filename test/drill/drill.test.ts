@@ -2,12 +2,14 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Coverage } from "./coverage.ts";
 import { EVENTS } from "./events/mod.ts";
 import { differences } from "./events/prefixes.ts";
 import { defectOf } from "./invariants/healing.ts";
 import { KEPT, planOfKept } from "./kept.ts";
 import { MetPairs, pairsOf, possiblePairs } from "./pairs.ts";
 import { planOf, stepNumbersOf, withSteps } from "./plan.ts";
+import { setupOf } from "./setup.ts";
 import { shrink } from "./shrink.ts";
 import { type Sample, trendsOf } from "./soak.ts";
 import type { View } from "./workload.ts";
@@ -52,14 +54,29 @@ test("shrinking keeps exactly the steps that a failure needs", async () => {
 test("pairs that were met are kept across runs, and impossible ones are not missed", () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-pairs-")), path = join(directory, "pairs.txt");
   try {
-    const possible = possiblePairs(), met = pairsOf(["wipe", "kill"], ["backup"]);
-    expect(met).toEqual(["kill + wipe", "wipe with backup", "kill with backup"]);
+    const possible = possiblePairs(), setup = setupOf(new Set(["1 member", "small values"]), 1, 0.5);
+    const met = pairsOf([{ name: "wipe", size: 3 }, { name: "kill", size: undefined }], setup);
+    expect(met).toEqual(["kill + wipe", "wipe with 3 members", "wipe with small values", "kill with small values"]);
     expect(possible.has("etcd swap + secret rotation")).toBe(false);
+    expect(possible.has("partition with 1 member")).toBe(false);
     new MetPairs(path).add([...possible].filter((pair) => pair !== met[0] && pair !== met[1]));
-    expect(new MetPairs(path).report().split("\n").slice(1)).toEqual(["  kill + wipe", "  wipe with backup"]);
+    expect(new MetPairs(path).report().split("\n").slice(1)).toEqual(["  kill + wipe", "  wipe with 3 members"]);
   } finally {
     rmSync(directory, { recursive: true });
   }
+});
+
+test("the life chosen for a missing pair is one episode of its seed's plan, and a pair is not tried for ever", () => {
+  const coverage = new Coverage(1), missing = new Set(["pause + wipe"]);
+  const { plan, pairs } = coverage.choose(missing)!;
+  expect(pairs).toEqual(missing);
+  expect(plan).toEqual(withSteps(planOf(plan.seed), stepNumbersOf(plan)));
+  expect(plan.episodes.map((steps) => steps.map(({ event }) => event.name))).toEqual([
+    expect.arrayContaining(["pause", "wipe"]),
+  ]);
+  const seeds = Array.from({ length: 4 }, () => coverage.choose(missing)?.plan.seed);
+  expect(new Set([plan.seed, ...seeds]).size).toBe(5);
+  expect(seeds.at(-1)).toBeUndefined();
 });
 
 test("a cluster is whole only if every member serves, as a voter of the same cluster", () => {

@@ -35,12 +35,6 @@ export async function found(life: Life): Promise<void> {
     `${TENANTS.length} tenants have ${keyCount} keys of ${setup.valueSizeMin} to ${setup.valueSizeMax} bytes. ` +
       `They rewrite them, and compact after at most ${setup.historySize} bytes.`,
   );
-  if (features.has("etcd member") && size > 1) {
-    const machine = site.members.at(-1)!;
-    await machine.shutDown("SIGTERM");
-    machine.program = "etcd";
-    await machine.start();
-  }
 }
 
 /** Each user's password is its name. */

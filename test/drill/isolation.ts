@@ -1,33 +1,78 @@
 /**
- * The lives run in network, mount and PID namespaces of their own. So their traffic reaches nothing else, and their
- * processes and volumes vanish however the drill ends.
+ * Each life runs in a process with network, mount and PID namespaces of its own. So its traffic reaches nothing else, and
+ * its processes and volumes vanish however it ends.
  */
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { MemoryCgroup } from "../bench/memory_cgroup.ts";
 import { delay } from "../robustness/server.ts";
 import { cgroupNameOf } from "./site/machine.ts";
 import { CLONE_INDEX } from "./site/site.ts";
+import type { Story } from "./story.ts";
 
-const VARIABLE = "KEELSON_DRILL_ID";
 const EXIT_MS = 1000;
 
-/** Differs between the drills of one machine. Undefined outside the namespaces. */
-export const DRILL_ID: number | undefined = process.env[VARIABLE] === undefined ? undefined : +process.env[VARIABLE];
+export interface Order {
+  readonly subject: readonly string[];
+  readonly seed: number;
+  /** The steps of the seed's plan to run, or a soak. */
+  readonly task: { readonly steps: readonly number[]; readonly endsAtMs?: number } | { readonly soakMinutes: number };
+}
 
-/** Runs Bun with these arguments in the namespaces, and returns its exit status. */
-export async function isolate(args: readonly string[]): Promise<number> {
-  const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
-  const script = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
-  const child = spawn("unshare", [...namespaces, ...script, process.execPath, ...args], {
-    stdio: "inherit",
-    env: { ...process.env, [VARIABLE]: String(process.pid) },
-  });
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill("SIGKILL"));
-  const [status] = await once(child, "exit") as [number | null];
-  if (status !== null) return status;
-  // Only cgroups outlive the namespaces.
-  await delay(EXIT_MS);
-  for (let index = 0; index <= CLONE_INDEX; index++) MemoryCgroup.remove(cgroupNameOf(process.pid, index));
-  return 1;
+/** The input of isolated.ts. */
+export interface PlacedOrder extends Order {
+  /** Differs between the lives that run on one machine. */
+  readonly id: number;
+  readonly outcomePath: string;
+}
+
+export interface Outcome {
+  readonly violations: Story["violations"];
+  readonly lines: readonly string[];
+  /** Of the logs. It stays only if the life has failed. */
+  readonly directory: string;
+  readonly pairs: readonly string[];
+  readonly eventCount: number;
+  readonly operationCount: number;
+  readonly cpuSeconds: number;
+}
+
+export class Isolation {
+  isInterrupted = false;
+  readonly #children = new Set<ChildProcess>();
+
+  constructor() {
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
+      process.on(signal, () => {
+        this.isInterrupted = true;
+        for (const child of this.#children) child.kill("SIGKILL");
+      });
+    }
+  }
+
+  /** Undefined if the life was interrupted, or if the drill itself has failed and printed why. */
+  async run(order: Order): Promise<Outcome | undefined> {
+    const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
+    const script = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
+    const command = [process.execPath, join(import.meta.dirname, "isolated.ts")];
+    const directory = mkdtempSync(join(tmpdir(), "keelson-drill-")), outcomePath = join(directory, "outcome.json");
+    const child = spawn("unshare", [...namespaces, ...script, ...command], { stdio: ["pipe", "inherit", "inherit"] });
+    this.#children.add(child);
+    child.stdin.on("error", () => {});
+    child.stdin.end(JSON.stringify({ ...order, id: child.pid!, outcomePath } satisfies PlacedOrder));
+    try {
+      const [status] = await once(child, "exit") as [number | null];
+      if (status === 0) return JSON.parse(readFileSync(outcomePath, "utf8")) as Outcome;
+      // Only cgroups outlive the namespaces.
+      await delay(EXIT_MS);
+      for (let index = 0; index <= CLONE_INDEX; index++) MemoryCgroup.remove(cgroupNameOf(child.pid!, index));
+      return undefined;
+    } finally {
+      this.#children.delete(child);
+      rmSync(directory, { recursive: true });
+    }
+  }
 }

@@ -3,9 +3,11 @@ import { join } from "node:path";
 import { type Context, Random } from "../robustness/context.ts";
 import { delay } from "../robustness/server.ts";
 import { pick } from "./choices.ts";
+import { admitGuest } from "./events/guests.ts";
 import { found } from "./founding.ts";
 import { heal } from "./invariants/healing.ts";
 import { watchResources } from "./invariants/resources.ts";
+import type { Occurrence } from "./pairs.ts";
 import type { Plan, Step } from "./plan.ts";
 import { Registers } from "./registers.ts";
 import type { Setup } from "./setup.ts";
@@ -32,8 +34,8 @@ export class Life {
   readonly story: Story;
   readonly setup: Setup;
   readonly workload: Workload;
-  /** The names of the events that took place, by episode. */
-  readonly happened: string[][] = [];
+  /** The events that took place, by episode. */
+  readonly happened: Occurrence[][] = [];
   /** Snapshots of disks, and the sets of disks that an event has replaced together. */
   readonly copies: OldDisk[] = [];
   readonly replaced: OldDisk[][] = [];
@@ -85,6 +87,7 @@ export class Life {
     for (const [number, steps] of episodes.entries()) {
       this.story.endIfDataIsLost();
       if (isOver()) return;
+      await admitGuest(this);
       if (episodes.slice(number).flat().some(({ event }) => event.needsCopies)) {
         const machine = pick(new Random(seed + steps[0]!.number), this.site.members);
         this.copies.push({ machine, disk: await this.site.copyDiskOf(machine) });
@@ -112,8 +115,12 @@ export class Life {
   async #play({ number, event, delayMs, seed }: Step): Promise<void> {
     await delay(delayMs);
     this.story.comment(`step ${number}: ${event.name}`);
-    if (await event.run(this, new Random(seed)) !== "skipped") this.happened.at(-1)!.push(event.name);
-    else this.story.comment(`step ${number} is not possible at present`);
+    const { members } = this.site, size = members.length;
+    if (await event.run(this, new Random(seed)) === "skipped") {
+      return this.story.comment(`step ${number} is not possible at present`);
+    }
+    const isSizeKnown = size === members.length || event.sizeAfter !== undefined;
+    this.happened.at(-1)!.push({ name: event.name, size: isSizeKnown ? size : undefined });
   }
 }
 

@@ -4,6 +4,8 @@
  *
  *   --seed N           the seed of the first life; the next has N + 1
  *   --minutes M        begin no episode after this time (default: run one whole life)
+ *   --pairs            first run those lives and episodes, of the seeds from N on, that meet the pairs never met
+ *   --jobs N           run so many lives side by side (default 1)
  *   --seeds A,B        run exactly these lives
  *   --tier ci|nightly  run the lives of kept.ts
  *   --steps 3,4,9      run only these steps of the life
@@ -16,28 +18,30 @@
  * Time limits grow with the machine's load, by a factor of up to KEELSON_PATIENCE (default 10).
  * A seed fixes the setup, the events and their choices, but not the timing, so a failure may need several attempts.
  *
- * Files in reading order: setup, plan, life, founding, site/, workload, events/, invariants/, story, shrink, pairs, kept, soak.
+ * Files in reading order: setup, plan, isolation, isolated, life, founding, site/, workload, events/, invariants/, story,
+ * shrink, pairs, coverage, kept, soak.
  */
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { programPath } from "../interop/tools.ts";
-import { Context } from "../robustness/context.ts";
 import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER } from "../runner/mod.ts";
-import { DRILL_ID, isolate } from "./isolation.ts";
+import { Coverage } from "./coverage.ts";
+import { Isolation, type Outcome } from "./isolation.ts";
 import { KEPT, planOfKept } from "./kept.ts";
-import { type Life, live } from "./life.ts";
-import { MetPairs, pairsOf } from "./pairs.ts";
+import { MetPairs } from "./pairs.ts";
 import { type Plan, planOf, stepNumbersOf, withSteps } from "./plan.ts";
-import { describeSetup, type Setup } from "./setup.ts";
+import { describeSetup } from "./setup.ts";
 import { shrink } from "./shrink.ts";
 import { commandOf } from "./site/programs.ts";
-import { hastenedClockLibrary, soak, SOAK_SETUP } from "./soak.ts";
+import { hastenedClockLibrary } from "./soak.ts";
 import { INVARIANTS } from "./story.ts";
 
 const { values: flags } = parseArgs({
   options: {
     seed: { type: "string", default: String(Math.floor(Date.now() / 1000)) },
     minutes: { type: "string" },
+    pairs: { type: "boolean" },
+    jobs: { type: "string", default: "1" },
     seeds: { type: "string" },
     tier: { type: "string" },
     steps: { type: "string" },
@@ -49,16 +53,36 @@ const { values: flags } = parseArgs({
   },
 });
 
-const beganMs = performance.now();
+const beganMs = Date.now(), jobCount = numberOf("jobs", flags.jobs);
 const firstSeed = numberOf("seed", flags.seed), shrinkMinutes = numberOf("shrink", flags.shrink);
 const minutes = flags.minutes === undefined ? Infinity : numberOf("minutes", flags.minutes);
 const listedSeeds = flags.seeds?.split(",").map((seed) => numberOf("seeds", seed));
 const steps = flags.steps?.split(",").filter((step) => step !== "").map((step) => numberOf("steps", step));
 if (![undefined, "ci", "nightly"].includes(flags.tier)) refuse(`--tier is ci or nightly, not "${flags.tier}"`);
+if (!Number.isInteger(jobCount) || jobCount === 0) refuse(`--jobs takes a whole number from 1, not "${flags.jobs}"`);
+if (flags.pairs && (flags.tier ?? flags.seeds ?? flags.steps ?? flags.soak) !== undefined) {
+  refuse("--pairs chooses the lives, so it excludes --tier, --seeds, --steps and --soak");
+}
 
-if (flags.plan) printPlans();
-else if (DRILL_ID === undefined) process.exit(await begin());
-else process.exit(flags.soak === undefined ? await drill() : await runSoak(numberOf("soak", flags.soak)));
+/** Another executable has a file of its own. */
+const pairsName = flags.subject === undefined ? "pairs" : `pairs-${basename(flags.subject)}`;
+const pairs = new MetPairs(join(CACHE_ROOT, "drill", `${pairsName}.txt`));
+const coverage = flags.pairs ? new Coverage(firstSeed) : undefined;
+/** The pairs that the running lives should meet, by seed. */
+const expected = new Map<number, ReadonlySet<string>>();
+const usedSeeds = new Set<number>(), kinds = new Set<string>();
+const listed = listedPlans();
+
+if (flags.plan) {
+  printPlans();
+  process.exit(0);
+}
+provide();
+if (flags.prepare) process.exit(0);
+const subject = (flags.subject ?? builtExecutable()).split(/\s+/)
+  .map((word) => word.startsWith("./") ? resolve(word) : word);
+const isolation = new Isolation();
+process.exit(flags.soak === undefined ? await drill() : await runSoak(numberOf("soak", flags.soak)));
 
 function numberOf(flag: string, text: string): number {
   return /^\d+(\.\d+)?$/.test(text) ? Number(text) : refuse(`--${flag} takes numbers, not "${text}"`);
@@ -70,101 +94,119 @@ function refuse(text: string): never {
 }
 
 function minutesSince(ms: number): number {
-  return (performance.now() - ms) / 60_000;
+  return (Date.now() - ms) / 60_000;
 }
 
-function* plans(): Generator<Plan> {
-  if (flags.tier !== undefined) return yield* KEPT.filter(({ tier }) => tier === flags.tier).map(planOfKept);
-  const seeds = listedSeeds ?? (minutes === Infinity || flags.plan ? [firstSeed] : undefined);
-  for (let i = 0; i < (seeds?.length ?? Infinity) && minutesSince(beganMs) < minutes; i++) {
-    const plan = planOf(seeds?.[i] ?? firstSeed + i);
-    yield steps === undefined ? plan : withSteps(plan, steps);
+function planWithSteps(seed: number): Plan {
+  return steps === undefined ? planOf(seed) : withSteps(planOf(seed), steps);
+}
+
+/** Undefined if seeds follow each other until the time is over. */
+function listedPlans(): Plan[] | undefined {
+  if (flags.tier !== undefined) return KEPT.filter(({ tier }) => tier === flags.tier).map(planOfKept);
+  if (listedSeeds !== undefined) return listedSeeds.map(planWithSteps);
+  if (minutes !== Infinity && !flags.plan) return undefined;
+  return flags.pairs ? [] : [planWithSteps(firstSeed)];
+}
+
+function nextPlan(): Plan | undefined {
+  if (minutesSince(beganMs) >= minutes) return undefined;
+  const choice = coverage?.choose([...expected.values()].reduce((a, b) => a.difference(b), pairs.missing()));
+  if (choice !== undefined) {
+    expected.set(choice.plan.seed, choice.pairs);
+    usedSeeds.add(choice.plan.seed);
+    return choice.plan;
   }
+  if (listed !== undefined) return listed.shift();
+  let seed = firstSeed;
+  while (usedSeeds.has(seed)) seed++;
+  usedSeeds.add(seed);
+  return planWithSteps(seed);
 }
 
 function printPlans(): void {
-  for (const { seed, setup, episodes } of plans()) {
-    console.log(`seed ${seed}: ${describeSetup(setup)}`);
-    for (const steps of episodes) {
+  for (let plan; (plan = nextPlan()) !== undefined;) {
+    console.log(`seed ${plan.seed}: ${describeSetup(plan.setup)}`);
+    for (const steps of plan.episodes) {
       console.log(`  ${steps.map(({ number, event }) => `${number} ${event.name}`).join(", ")}`);
     }
   }
 }
 
-function subject(): string[] {
-  return (flags.subject ?? builtExecutable()).split(/\s+/).map((word) => word.startsWith("./") ? resolve(word) : word);
-}
-
-/** Provides what the lives need, and runs them in a process of their own. */
-async function begin(): Promise<number> {
+/** Builds block this process, so they come before the lives. */
+function provide(): void {
   for (const requirement of [ROOT_USER, ...["unshare", "ip", "mkfs.ext4", "losetup"].map(onPath)]) {
     requirement.provide();
   }
   for (const program of ["workload", "history", "server"] as const) programPath(program);
-  if (flags.soak !== undefined) hastenedClockLibrary();
-  if (flags.prepare) return 0;
-  return await isolate([...process.argv.slice(1), "--subject", subject().join(" "), "--seed", String(firstSeed)]);
-}
-
-/** The files of a life stay if it has failed. */
-async function run(name: string, seed: number, setup: Setup, action: (life: Life) => Promise<void>): Promise<Life> {
-  if (setup.features.has("last release")) commandOf("keelson-last-release", []);
-  const settings = { subject: subject(), guest: undefined, seed, port: DRILL_ID!, isLong: false, rounds: undefined };
-  const context = new Context(name, settings);
-  const life = await live(context, setup, action);
-  if (life.story.violations.length === 0) context.removeFiles();
-  return life;
+  if (flags.soak !== undefined) return void hastenedClockLibrary();
+  if (flags.pairs || (listed?.some(({ setup }) => setup.features.has("last release")) ?? true)) {
+    commandOf("keelson-last-release", []);
+  }
 }
 
 async function drill(): Promise<number> {
-  const pairs = new MetPairs(join(CACHE_ROOT, "drill", "pairs.txt")), kinds = new Set<string>();
-  for (const plan of plans()) {
-    const { seed, setup } = plan, sinceMs = performance.now();
-    const life = await run(
-      `drill-${seed}`,
-      seed,
-      setup,
-      (life) => life.run(plan, () => minutesSince(beganMs) > minutes),
-    );
-    const { happened, story, registers } = life;
-    pairs.add(happened.flatMap((events) => pairsOf(events, setup.features)));
-    console.log(
-      `${story.violations.length === 0 ? "ok  " : "FAIL"} seed ${seed} (${Math.round(minutesSince(sinceMs) * 60)} s, ` +
-        `${happened.flat().length} events, ${registers.operationCount} register operations): ${describeSetup(setup)}`,
-    );
-    for (const { invariant, kind, text, step } of story.violations) {
-      console.log(`     minute ${minutesSince(beganMs).toFixed(1)}, by step ${step}, invariant ${invariant}: ${kind}`);
-      console.log(`       ${text.trim().replaceAll("\n", "\n       ").slice(0, 1000)}`);
+  let lifeCount = 0, brokenCount = 0;
+  await Promise.all(Array.from({ length: jobCount }, async () => {
+    for (let plan; !isolation.isInterrupted && (plan = nextPlan()) !== undefined; lifeCount++) {
+      if (!await runAndReport(plan)) brokenCount++;
     }
-    const news = story.violations.filter(({ kind }) => !kinds.has(kind));
-    for (const { kind } of news) kinds.add(kind);
-    if (news.length > 0) await tell(plan, life, news[0]!.kind);
-  }
+  }));
   console.log(pairs.report());
+  console.log(`${lifeCount} lives in ${minutesSince(beganMs).toFixed(1)} minutes, ${brokenCount} without a verdict`);
   console.log(kinds.size === 0 ? "no violations" : `${kinds.size} kinds of violation: ${[...kinds].join("; ")}`);
-  return kinds.size === 0 ? 0 : 1;
+  return kinds.size === 0 && brokenCount === 0 ? 0 : 1;
 }
 
-async function runSoak(minutes: number): Promise<number> {
-  const { story, site } = await run("soak", firstSeed, SOAK_SETUP, (life) => soak(life, minutes));
-  if (story.violations.length === 0) console.log(`ok   soak of ${minutes} minutes`);
-  else console.log(`${story.lines.join("\n")}\nFAIL soak; logs: ${site.context.directory}`);
-  return story.violations.length === 0 ? 0 : 1;
+/** Returns whether the life has reached a verdict. */
+async function runAndReport(plan: Plan): Promise<boolean> {
+  const { seed, setup } = plan, sinceMs = Date.now(), steps = stepNumbersOf(plan);
+  const endsAtMs = minutes === Infinity ? undefined : beganMs + minutes * 60_000;
+  const outcome = await isolation.run({ subject, seed, task: { steps, endsAtMs } });
+  expected.delete(seed);
+  if (outcome === undefined) {
+    console.log(`NO VERDICT for --seed ${seed} --steps=${steps.join(",")}`);
+    return false;
+  }
+  const { violations, cpuSeconds, eventCount, operationCount, directory } = outcome;
+  pairs.add(outcome.pairs);
+  console.log(
+    `${violations.length === 0 ? "ok  " : "FAIL"} seed ${seed} (${Math.round(minutesSince(sinceMs) * 60)} s, ` +
+      `${Math.round(cpuSeconds)} s of CPU, ${eventCount} of ${steps.length} events, ` +
+      `${operationCount} register operations): ${describeSetup(setup)}`,
+  );
+  for (const { invariant, kind, text, step, atMs } of violations) {
+    console.log(
+      `     minute ${((atMs - beganMs) / 60_000).toFixed(1)}, by step ${step}, invariant ${invariant}: ${kind}`,
+    );
+    console.log(`       ${text.trim().replaceAll("\n", "\n       ").slice(0, 1000)}`);
+  }
+  if (violations.length > 0) console.log(`     logs: ${directory}`);
+  const news = violations.filter(({ kind }) => !kinds.has(kind));
+  for (const { kind } of news) kinds.add(kind);
+  if (news.length > 0) await tell(plan, outcome, news[0]!);
+  return true;
+}
+
+async function runSoak(soakMinutes: number): Promise<number> {
+  const outcome = await isolation.run({ subject, seed: firstSeed, task: { soakMinutes } });
+  if (outcome === undefined) console.log("NO VERDICT for the soak");
+  else if (outcome.violations.length === 0) console.log(`ok   soak of ${soakMinutes} minutes`);
+  else console.log(`${outcome.lines.join("\n")}\nFAIL soak; logs: ${outcome.directory}`);
+  return outcome?.violations.length === 0 ? 0 : 1;
 }
 
 /** Prints the story of the shortest life that has this kind of violation. */
-async function tell(plan: Plan, failed: Life, kind: string): Promise<void> {
-  const sinceMs = performance.now(), violationOf = ({ story }: Life) => story.violations.find((v) => v.kind === kind);
-  const { step, invariant } = violationOf(failed)!;
-  let shortest = failed, attemptCount = 0;
-  const kept = await shrink(stepNumbersOf(plan).filter((number) => number <= step), async (numbers) => {
-    const name = `drill-${plan.seed}-shrunk-${++attemptCount}`;
-    const life = await run(name, plan.seed, plan.setup, (life) => life.run(withSteps(plan, numbers), () => false));
-    if (violationOf(life) !== undefined) shortest = life;
-    return shortest === life;
-  }, () => minutesSince(sinceMs) >= shrinkMinutes);
+async function tell(plan: Plan, failed: Outcome, { kind, step, invariant }: Outcome["violations"][0]): Promise<void> {
+  const sinceMs = Date.now();
+  let shortest = failed;
+  const kept = await shrink(stepNumbersOf(plan).filter((number) => number <= step), async (steps) => {
+    const outcome = await isolation.run({ subject, seed: plan.seed, task: { steps } });
+    if (outcome?.violations.some((violation) => violation.kind === kind)) shortest = outcome;
+    return shortest === outcome;
+  }, () => isolation.isInterrupted || minutesSince(sinceMs) >= shrinkMinutes);
   console.log(`--- ${INVARIANTS[invariant]}: ${kind}. The story, with seconds since its start:`);
-  console.log(shortest.story.lines.join("\n"));
-  console.log(`--- logs: ${shortest.site.context.directory}`);
+  console.log(shortest.lines.join("\n"));
+  console.log(`--- logs: ${shortest.directory}`);
   console.log(`--- to repeat it: npm run test:drill -- --seed ${plan.seed} --steps=${kept.join(",")}`);
 }

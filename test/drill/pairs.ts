@@ -1,29 +1,34 @@
 /** Which pairs of (event, event) and (event, feature) the drills on this machine have met, and which never. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { isPossibleAt } from "./events/event.ts";
 import { EVENTS } from "./events/mod.ts";
-import { chooseSetup, type Feature } from "./setup.ts";
+import { chooseSetup, featuresAt, type Setup } from "./setup.ts";
 
 /** So many setups have every combination of two features that can occur. */
 const SETUP_COUNT = 500;
 
-/** Two events meet in one episode. An event meets the features of its life. */
-export function pairsOf(events: readonly string[], features: Iterable<Feature>): string[] {
-  return events.flatMap((event, i) => [
-    ...events.slice(i + 1).map((other) => [event, other].sort().join(" + ")),
-    ...[...features].map((feature) => `${event} with ${feature}`),
+/** An event that took place. */
+export interface Occurrence {
+  readonly name: string;
+  /** Of the cluster. Undefined: another event changed it meanwhile. */
+  readonly size: number | undefined;
+}
+
+/** Two events meet in one episode. An event meets the features of its life, and the size that the cluster has then. */
+export function pairsOf(episode: readonly Occurrence[], setup: Setup): string[] {
+  return episode.flatMap(({ name, size }, i) => [
+    ...episode.slice(i + 1).map((other) => [name, other.name].sort().join(" + ")),
+    ...featuresAt(setup, size).map((feature) => `${name} with ${feature}`),
   ]);
 }
 
-export function possiblePairs(): Set<string> {
-  const seen = new Set<string>(), pairs = new Set<string>();
-  for (let count = 0; count < SETUP_COUNT; count++) {
-    const setup = chooseSetup(count);
-    const events = EVENTS.filter((event) => event.isPossible?.(setup) ?? true).map(({ name }) => name);
-    for (const event of events) for (const feature of setup.features) pairs.add(`${event} with ${feature}`);
-    if (seen.has(events.join())) continue;
-    seen.add(events.join());
-    for (const pair of pairsOf(events, [])) pairs.add(pair);
+export function possiblePairs(setupCount: number = SETUP_COUNT): Set<string> {
+  const pairs = new Set<string>();
+  for (let seed = 0; seed < setupCount; seed++) {
+    const setup = chooseSetup(seed), { size } = setup;
+    const all = EVENTS.filter((event) => isPossibleAt(event, setup, size)).map(({ name }) => ({ name, size }));
+    for (const pair of pairsOf(all, setup)) pairs.add(pair);
   }
   return pairs;
 }
@@ -31,6 +36,7 @@ export function possiblePairs(): Set<string> {
 /** A file with a pair on each line. Several runs may append to it at once. */
 export class MetPairs {
   readonly #path: string;
+  readonly #possible = possiblePairs();
 
   constructor(path: string) {
     this.#path = path;
@@ -42,14 +48,18 @@ export class MetPairs {
     appendFileSync(this.#path, [...new Set(pairs).difference(known)].map((pair) => `${pair}\n`).join(""));
   }
 
+  missing(): Set<string> {
+    return this.#possible.difference(this.#read());
+  }
+
   /** The pairs never met, on a line for each event. */
   report(): string {
-    const possible = possiblePairs(), missing = [...possible.difference(this.#read())].sort();
+    const missing = [...this.missing()].sort();
     const byEvent = Map.groupBy(missing, (pair) => /^.*? (\+|with) /.exec(pair)![0]);
     const lines = [...byEvent].map(([start, pairs]) =>
       `  ${start}${pairs.map((p) => p.slice(start.length)).join(", ")}`
     );
-    return [`${missing.length} of ${possible.size} pairs were never met (${this.#path})`, ...lines].join("\n");
+    return [`${missing.length} of ${this.#possible.size} pairs were never met (${this.#path})`, ...lines].join("\n");
   }
 
   #read(): Set<string> {

@@ -95,6 +95,12 @@ export function setupOf(features: ReadonlySet<Feature>, size: number, fill: numb
   };
 }
 
+/** The features of a life while its cluster has this size. Undefined: none in particular. */
+export function featuresAt({ features }: Setup, size: number | undefined): Feature[] {
+  const sizes: readonly Feature[] = ALTERNATIVES.size;
+  return [...sizes.filter((name) => parseInt(name) === size), ...[...features].filter((name) => !sizes.includes(name))];
+}
+
 export function describeSetup({ features, liveSize, quotaSize }: Setup): string {
   return `${[...features].join(", ")}; ${Math.round(100 * liveSize / quotaSize)} % of ${quotaSize / MIB} MiB`;
 }

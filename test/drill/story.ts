@@ -23,8 +23,8 @@ const OUTPUT_LINES_MAX = 20, LINE_LENGTH_MAX = 400;
 
 export class Story {
   readonly lines: string[] = [];
-  /** The first of each kind, with the number of the last step that had begun by then. */
-  readonly violations: (Violation & { readonly step: number })[] = [];
+  /** The first of each kind, with the number of the last step that had begun by then, and its time. */
+  readonly violations: (Violation & { readonly step: number; readonly atMs: number })[] = [];
   step = 0;
   #isClosed = false;
   readonly #path: string;
@@ -47,7 +47,7 @@ export class Story {
 
   violate(invariant: Violation["invariant"], kind: string, text: string): void {
     if (this.#isClosed || this.violations.some((known) => known.kind === kind)) return;
-    this.violations.push({ invariant, kind, text, step: this.step });
+    this.violations.push({ invariant, kind, text, step: this.step, atMs: Date.now() });
     this.comment(`VIOLATION of invariant ${invariant}, ${kind}: ${text}`);
   }
 

@@ -4,6 +4,7 @@ import { pick } from "../choices.ts";
 import { GREEDY_TENANT } from "../founding.ts";
 import { TENANTS } from "../workload.ts";
 import type { Event } from "./event.ts";
+import { withoutGuests } from "./guests.ts";
 
 const CHURN_MS_MAX = 8000;
 const BURST_COUNTS = [20, 60, 100];
@@ -23,13 +24,15 @@ const churn: Event = {
 
 const burst: Event = {
   name: "burst",
-  run: (life, random) =>
-    life.using(["data"], async () => {
-      if (life.site.members.some(({ program }) => program === "keelson-last-release")) return "skipped";
+  run(life, random) {
+    const send = async () => {
       const tenant = random.below(TENANTS.length), count = pick(random, BURST_COUNTS);
       life.story.comment(`${TENANTS[tenant]} sends ${count} large reads and writes at once, on one connection`);
-      return await life.workload.order("burst", { tenant, count });
-    }),
+      await life.workload.order("burst", { tenant, count });
+    };
+    // The last release refuses bursts.
+    return life.setup.features.has("last release") ? withoutGuests(life, ["data"], send) : life.using(["data"], send);
+  },
 };
 
 const slowWatchers: Event = {
@@ -48,9 +51,8 @@ const greed: Event = {
     features.has("namespaces") && liveSize < GREED_FILL_MAX * quotaSize,
   weight: () => 2,
   run: (life) =>
-    life.using(["data"], async () => {
-      // etcd enforces no limits.
-      if (life.site.hasGuests) return "skipped";
+    // Guests do not divide the quota among tenants.
+    withoutGuests(life, ["data"], async () => {
       life.hasExceededFill = true;
       life.story.comment(`${GREEDY_TENANT} rewrites one key, within its limits, and no history is compacted`);
       const outcome = await life.workload.order("greed", { text: GREEDY_TENANT, size: life.setup.quotaSize });

@@ -9,6 +9,7 @@ import { Deadline } from "../patience.ts";
 import { urlOf, WAL_DIRECTORY } from "../site/flags.ts";
 import type { Machine } from "../site/machine.ts";
 import { type Event, maybeInterruption, type Result } from "./event.ts";
+import { withoutGuests } from "./guests.ts";
 import { emptyDisk, join } from "./membership.ts";
 
 const COMMAND_MS = 500, AGE_MS_MAX = 3000, BACKUP_MS = 60_000, POLL_MS = 1000;
@@ -16,10 +17,7 @@ const BUMP = 1_000_000;
 const SNAPSHOT = "/scratch/snapshot.db";
 
 function disaster(life: Life, action: () => Result): Result {
-  return life.using(["machines", "data"], async () => {
-    if (life.site.hasGuests) return "skipped";
-    return await action();
-  });
+  return withoutGuests(life, ["machines", "data"], action);
 }
 
 /**
@@ -70,8 +68,9 @@ function revisionIn(life: Life, text: string, pattern: RegExp): number {
   return Number(pattern.exec(text)?.[1] ?? life.story.abort(4, "a command does not say what it kept", text));
 }
 
-const recover: Event = {
+export const recover: Event = {
   name: "recover",
+  needsPeers: () => true,
   weight: () => 2,
   run: (life, random) =>
     disaster(life, async () => {
@@ -120,7 +119,6 @@ const backupRestore: Event = {
   run: (life, random) =>
     disaster(life, async () => {
       const clusterId = await heal(life), from = `--from=${BACKUP_URL}`;
-      if (life.wasDiskFull) return "skipped";
       const periods = await untilBackedUp(life, clusterId);
       const marks = life.marks.filter(({ clusterId, revision }) =>
         periods.some((period) => period.clusterId === clusterId && period.from <= revision && revision <= period.to)

@@ -13,12 +13,20 @@ export interface Event {
   readonly name: string;
   /** Default: in every setup. */
   isPossible?(setup: Setup): boolean;
+  /** Whether it is skipped while the cluster has one member. Default: false. */
+  needsPeers?(setup: Setup): boolean;
+  /** The size that it gives to a cluster, with the same choices as `run`. Default: the present one. */
+  sizeAfter?(size: number, random: Random): number;
   /** How often it is chosen. Default: 1. */
   weight?(setup: Setup): number;
   /** It uses snapshots of disks, so the life takes some before it. */
   readonly needsCopies?: boolean;
   /** When it returns, all members have been started and the network is whole. */
   run(life: Life, random: Random): Result;
+}
+
+export function isPossibleAt(event: Event, setup: Setup, size: number): boolean {
+  return (event.isPossible?.(setup) ?? true) && (size > 1 || !event.needsPeers?.(setup));
 }
 
 /** Runs `action` on a random member, unless that has left the cluster by its turn. */

@@ -3,6 +3,7 @@ import { delay } from "../../robustness/server.ts";
 import { pick, shuffled } from "../choices.ts";
 import { KIB } from "../setup.ts";
 import { type Event, onOne, onSome } from "./event.ts";
+import { replaceProgram } from "./guests.ts";
 
 const DOWN_MS_MAX = 4000, FAULT_MS_MIN = 2000, FAULT_MS_MAX = 8000;
 
@@ -49,6 +50,7 @@ const pause: Event = {
 
 const partition: Event = {
   name: "partition",
+  needsPeers: () => true,
   weight: () => 2,
   run: (life, random) =>
     life.using(["network"], async () => {
@@ -71,8 +73,8 @@ const fullDisk: Event = {
   name: "full disk",
   run: (life, random) =>
     onOne(life, random, async (machine) => {
-      // etcd does not survive every full disk.
-      if (machine.program !== "keelson") return "skipped";
+      // A guest does not survive every full disk.
+      if (machine.program !== "keelson") await replaceProgram(life, machine, "keelson");
       const volume = pick(random, machine.disk.volumes), freeSize = pick(random, [0, 64 * KIB, life.setup.liveSize]);
       life.wasDiskFull = true;
       await life.workload.order("expectRefusals", { isOn: true });

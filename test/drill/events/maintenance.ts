@@ -4,18 +4,15 @@ import { join } from "node:path";
 import { delay } from "../../robustness/server.ts";
 import { pick } from "../choices.ts";
 import { issueCertificates } from "../founding.ts";
-import { heal } from "../invariants/healing.ts";
 import { DATABASE_PATH } from "../invariants/resources.ts";
 import type { Life } from "../life.ts";
 import { patienceMs } from "../patience.ts";
 import { MIB } from "../setup.ts";
-import type { Machine } from "../site/machine.ts";
-import type { Program } from "../site/programs.ts";
 import { type Event, maybeInterruption, onOne } from "./event.ts";
 
 /** Members load a changed secret within a second. */
 const SECRET_LOAD_MS = 2000;
-const OFFLINE_COMMAND_MS = 300, GUEST_MS_MAX = 8000;
+const OFFLINE_COMMAND_MS = 300;
 const NO_SPACE = /space|ENOSPC/i;
 
 async function compact({ story, workload }: Life): Promise<number> {
@@ -80,50 +77,6 @@ const offlineDefragmentation: Event = {
     }),
 };
 
-async function replaceProgram(life: Life, machine: Machine, program: Program): Promise<void> {
-  await machine.shutDown("SIGTERM");
-  machine.program = program;
-  // etcd has no --join. With a data directory, the initial cluster is ignored.
-  if (!life.site.isSelfManaging) {
-    machine.clusterFlags = [life.site.initialClusterOf(life.site.members), "--initial-cluster-state=existing"];
-  }
-  await machine.start();
-}
-
-const swap: Event = {
-  name: "etcd swap",
-  isPossible: ({ features }) => features.has("etcd member"),
-  weight: () => 4,
-  run: (life, random) =>
-    // A greedy tenant must not meet a member that enforces no limits.
-    life.using(["machines", "data"], async () => {
-      const machine = pick(random, life.site.members);
-      if (life.emptied.has(machine)) return "skipped";
-      const before = machine.program;
-      await replaceProgram(life, machine, before === "etcd" ? "keelson" : "etcd");
-      if (random.below(2) === 0) return;
-      await delay(random.below(GUEST_MS_MAX));
-      return await replaceProgram(life, machine, before);
-    }),
-};
-
-/** Upgrades member by member. If all are upgraded, one is rolled back first. */
-const upgrade: Event = {
-  name: "upgrade",
-  isPossible: ({ features }) => features.has("last release"),
-  weight: () => 6,
-  run: (life, random) =>
-    life.using(["machines", "data"], async () => {
-      const { site } = life;
-      await heal(life);
-      if (!site.hasGuests) await replaceProgram(life, pick(random, site.members), "keelson-last-release");
-      for (const machine of site.members.filter(({ program }) => program !== "keelson")) {
-        await heal(life);
-        await replaceProgram(life, machine, "keelson");
-      }
-    }),
-};
-
 /** The three steps of docs/tls.md. */
 const rotation: Event = {
   name: "secret rotation",
@@ -148,7 +101,5 @@ export const MAINTENANCE_EVENTS: readonly Event[] = [
   compaction,
   defragmentation,
   offlineDefragmentation,
-  swap,
-  upgrade,
   rotation,
 ];

@@ -1,4 +1,5 @@
 /** Members that lose their disks, and changes of the size, by the procedures of the manual. */
+import type { Random } from "../../robustness/context.ts";
 import { pick } from "../choices.ts";
 import { heal } from "../invariants/healing.ts";
 import type { Life } from "../life.ts";
@@ -33,6 +34,7 @@ async function removeMember({ operator }: Life, { name }: Machine, others: reado
 
 const wipe: Event = {
   name: "wipe",
+  needsPeers: () => true,
   weight: () => 2,
   run(life, random) {
     const { site, emptied } = life;
@@ -50,13 +52,18 @@ const wipe: Event = {
   },
 };
 
+function sizeAfter(present: number, random: Random): number {
+  return pick(random, SIZES.filter((size) => size !== present));
+}
+
 const resize: Event = {
   name: "resize",
+  sizeAfter,
   weight: ({ size }) => size === 1 ? 4 : 2,
   run: (life, random) =>
     life.using(["machines"], async () => {
       const { site } = life, { members } = site;
-      const size = pick(random, SIZES.filter((size) => size !== members.length));
+      const size = sizeAfter(members.length, random);
       if (!site.isSelfManaging) await heal(life);
       site.setSize(size);
       while (members.length < size) {

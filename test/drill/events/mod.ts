@@ -5,6 +5,7 @@
 import { CLIENT_EVENTS } from "./clients.ts";
 import { DISASTER_EVENTS } from "./disasters.ts";
 import type { Event } from "./event.ts";
+import { GUEST_EVENTS } from "./guests.ts";
 import { MACHINE_EVENTS } from "./machines.ts";
 import { MAINTENANCE_EVENTS } from "./maintenance.ts";
 import { MEMBERSHIP_EVENTS } from "./membership.ts";
@@ -17,6 +18,7 @@ export const EVENTS: readonly Event[] = [
   ...MACHINE_EVENTS,
   ...CLIENT_EVENTS,
   ...MAINTENANCE_EVENTS,
+  ...GUEST_EVENTS,
   ...MEMBERSHIP_EVENTS,
   ...OLD_DISK_EVENTS,
   ...DISASTER_EVENTS,

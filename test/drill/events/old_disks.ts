@@ -9,7 +9,9 @@ import type { Life, OldDisk } from "../life.ts";
 import { patienceMs } from "../patience.ts";
 import type { Setup } from "../setup.ts";
 import { Disk } from "../site/disk.ts";
-import { type Event, type Result } from "./event.ts";
+import { recover } from "./disasters.ts";
+import type { Event, Result } from "./event.ts";
+import { withoutGuests } from "./guests.ts";
 import { emptyDisk } from "./membership.ts";
 
 /** How long an operator watches a cluster that may need a decision. */
@@ -20,8 +22,7 @@ const ADVICE_TO_EMPTY = /data (?:directory )?of ([\w-]+)(?:, move its data direc
 const isSelfManaging = ({ features }: Setup) => features.has("self-managing");
 
 function withWholeCluster(life: Life, action: () => Result): Result {
-  return life.using(["machines", "network"], async () => {
-    if (life.site.hasGuests) return "skipped";
+  return withoutGuests(life, ["machines", "network"], async () => {
     await heal(life);
     return await action();
   });
@@ -40,6 +41,7 @@ async function exchange(disks: readonly OldDisk[]): Promise<OldDisk[]> {
 
 const revert: Event = {
   name: "reverted disk",
+  needsPeers: () => true,
   isPossible: isSelfManaging,
   weight: () => 2,
   needsCopies: true,
@@ -52,20 +54,23 @@ const revert: Event = {
     }),
 };
 
-/** The disks that a restore or `recover` has replaced are mounted again, some or all. */
+/** The disks that a restore or `recover` has replaced are mounted again, some or all. If there are none, `recover` runs first. */
 const comeback: Event = {
   name: "returning disks",
+  needsPeers: () => true,
   isPossible: isSelfManaging,
   weight: () => 3,
-  run: (life, random) =>
-    withWholeCluster(life, async () => {
+  async run(life, random) {
+    if (!life.replaced.at(-1)?.length) await recover.run(life, random);
+    return await withWholeCluster(life, async () => {
       const { members } = life.site;
       // The first member keeps its disk, so the present history is there to be noticed.
       const old = life.replaced.pop()?.filter(({ machine }) => members.indexOf(machine) > 0) ?? [];
       if (old.length === 0) return "skipped";
       const returning = shuffled(random, old).slice(0, pick(random, [1, old.length, old.length]));
       return await attend(life, await exchange(returning));
-    }),
+    });
+  },
 };
 
 /**
@@ -92,6 +97,7 @@ async function attend(life: Life, right: readonly OldDisk[]): Promise<void> {
 /** A volume fails to mount, so the member finds an empty directory. At the next boot it is there again. */
 const missingVolume: Event = {
   name: "missing volume",
+  needsPeers: ({ features }) => !features.has("WAL volume"),
   weight: ({ features }) => features.has("WAL volume") ? 2 : 1,
   run: (life, random) =>
     withWholeCluster(life, async () => {
@@ -117,6 +123,7 @@ const missingVolume: Event = {
 /** A copy of a running machine boots at another address. Once it can have been noticed, any member may fail beside it. */
 const clone: Event = {
   name: "cloned machine",
+  needsPeers: () => true,
   isPossible: isSelfManaging,
   weight: () => 2,
   run: (life, random) =>
