@@ -35,7 +35,13 @@ function line(flag: Flag, key: string, indent: string, settings: Settings): stri
   const setting = settings.all().find((setting) => setting.flag === flag);
   const value = valueText(flag, setting?.value ?? defaultValue(flag));
   if (setting === undefined) return `# ${indent}${key}: ${value}\n`;
-  const origin = { flag: `--${flag.name}`, environment: variableName(flag.name), file: "the file" }[setting.source];
+  const origins = {
+    flag: `--${flag.name}`,
+    environment: variableName(flag.name),
+    file: "the file",
+    derived: "derived",
+  };
+  const origin = origins[setting.source];
   if (flag.isSecret) return `# ${indent}${key}: hidden; ${origin}\n`;
   return `${`${indent}${key}: ${value}`.padEnd(ORIGIN_COLUMN)} # ${origin}\n`;
 }

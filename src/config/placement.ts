@@ -59,7 +59,7 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
     "listen-client-urls": `${clientScheme}://${addressText({ host, port: clientPort })}`,
   };
   for (const [flag, text] of Object.entries(defaults)) {
-    if (!settings.isSet(flag)) settings.set(FLAGS.find(({ name }) => name === flag)!, text, "environment");
+    if (!settings.isSet(flag)) settings.set(FLAGS.find(({ name }) => name === flag)!, text, "derived");
   }
 }
 

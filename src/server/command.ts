@@ -71,13 +71,13 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       await awaitPlacement(read.settings, warn);
     }
     start = await configure(read, environment);
+    if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     if (isRequest) {
       const log = openEarlyLog("warn", start.settings);
       for (const note of start.notes) log[note.level](note.message, note.fields);
       print(1, configText(start.settings));
       return 0;
     }
-    if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     log = await openConfiguredLog(start.config, environment);
   } catch (error) {
     reportRefusal(error as Error, read.settings);

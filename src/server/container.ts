@@ -28,7 +28,7 @@ export function defaultToDataVolume(settings: Settings, environment: Environment
   const name = `${settings.string("name")}.etcd`;
   if (!volume || settings.string("data-dir") !== "" || existsSync(name)) return;
   if (!isMountPoint(volume) && !existsSync(`${volume}/${name}`)) return;
-  settings.set(FLAGS.find((flag) => flag.name === "data-dir")!, `${volume}/${name}`, "environment");
+  settings.set(FLAGS.find((flag) => flag.name === "data-dir")!, `${volume}/${name}`, "derived");
 }
 
 /** The device differs unless the volume is on the container's own file system, which only the table of mounts shows. */

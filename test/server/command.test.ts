@@ -95,6 +95,17 @@ test("the settings are printed as a file, and nothing is started", () => {
   expect([fileCode, JSON.parse(line!).msg]).toEqual([0, "unrecognized keys in the configuration file"]);
 });
 
+test("config refuses the backup files that a start refuses", () => {
+  const { code, lines } = command(["config", "--backup-to=file:///backups", `--backup-key-file=${MAIN}`]);
+  expect(code).toBe(1);
+  expect(lines.join()).toContain("--backup-key-file: it holds no key");
+});
+
+test("config names no variable as the source of a derived setting", () => {
+  const { out } = command(["config", "--cluster-peers=127.0.0.1,127.0.0.2,127.0.0.3", "--cluster-address=127.0.0.2"]);
+  expect(out).toMatch(/^name: "127.0.0.2" +# derived$/m);
+});
+
 test("a configuration file does not silently override --secret-file", () => {
   const { code, lines } = command(["config", "--config-file=/dev/null", "--secret-file=secret"]);
   expect(code).not.toBe(0);

@@ -6,7 +6,8 @@ import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import { findFlag } from "./table.ts";
 import { effectiveGates } from "./values.ts";
 
-export type Source = "flag" | "environment" | "file";
+/** "derived": the member has chosen the value from other settings and its machine. */
+export type Source = "flag" | "environment" | "file" | "derived";
 
 export interface Setting {
   readonly flag: Flag;
