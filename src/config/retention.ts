@@ -6,7 +6,7 @@ import { DURATION_FORM } from "../terminal/command_line/mod.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** Shorter periods would be looked at several times a millisecond. etcd accepts them, down to those that crash it. */
+/** A shorter period is raised to this, since it would need several timers a millisecond. */
 const PERIOD_MS_MIN = 10;
 
 /**
@@ -24,8 +24,7 @@ export function parseRetention(mode: "periodic" | "revision", text: string): Com
   if (durationMs === 0) return undefined;
   if (durationMs < 0) throw new Error(`--auto-compaction-retention must not be negative (set to ${text})`);
   if (mode === "revision") return { mode, revisions: isNumber ? number : Math.round(durationMs * 1e6) };
-  if (durationMs >= PERIOD_MS_MIN) return { mode, periodMs: durationMs };
-  throw new Error(`--auto-compaction-retention must be at least ${PERIOD_MS_MIN}ms (set to ${text})`);
+  return { mode, periodMs: Math.max(durationMs, PERIOD_MS_MIN) };
 }
 
 function readDuration(text: string): number {

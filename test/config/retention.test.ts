@@ -28,7 +28,10 @@ test("what is neither is refused in etcd's words", () => {
   for (const [text, message] of cases) expect(() => parseRetention("revision", text)).toThrow(message);
 });
 
-test("a period that etcd would spin on is refused", () => {
+test("a negative period, with which etcd drops all history, is refused", () => {
   expect(() => parseRetention("periodic", "-5m")).toThrow("must not be negative (set to -5m)");
-  expect(() => parseRetention("periodic", "5ms")).toThrow("must be at least 10ms (set to 5ms)");
+});
+
+test("a very short period is accepted as in etcd, and keeps at least that much history", () => {
+  expect(parseRetention("periodic", "5ms")).toEqual({ mode: "periodic", periodMs: 10 });
 });
