@@ -32,8 +32,8 @@ export function misspelledSecretVariables(environment: Console["environment"]): 
 }
 
 /**
- * Sets what the command line leaves open from ETCDCTL_ variables. A variable beside its flag is an error, as in etcdctl;
- * so is one with a value that cannot be read (etcdctl then takes the default in silence). Throws a CommandError.
+ * Sets what the command line leaves open from ETCDCTL_ variables. As in etcdctl, a variable beside its flag is an
+ * error, an invalid boolean is false, and an invalid number or duration is ignored. Throws a CommandError.
  */
 export async function readEnvironment(flags: FlagValues, console: Console): Promise<void> {
   for (const name in console.environment) {
@@ -64,10 +64,17 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
       flags.set(flag, readFlagValue(flag, text));
     } catch (error) {
       if (!(error instanceof FlagError)) throw error;
-      throw new CommandError(
-        ExitCode.BAD_ARGUMENTS,
-        `invalid value ${JSON.stringify(text)} for ${name}: ${error.message}`,
-      );
+      // Ignoring a name or path could connect with other credentials, or to another cluster.
+      if (flag.kind === "string" || flag.kind === "strings") {
+        throw new CommandError(ExitCode.BAD_ARGUMENTS, `invalid value for ${name}: ${error.message}`);
+      }
+      // The default would turn ETCDCTL_INSECURE_TRANSPORT=no into a connection without TLS.
+      if (flag.kind === "bool") flags.set(flag, false);
+      (await console.log()).warn("invalid environment variable", {
+        "environment-variable": `${name}=${text}`,
+        error: error.message.replaceAll("\n", ". "),
+        using: flag.kind === "bool" ? "false" : "the default",
+      });
     }
   }
 }

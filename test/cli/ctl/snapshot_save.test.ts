@@ -226,11 +226,27 @@ test("variables stand for flags; beside them, unknown or unreadable they are tol
     fields: { "environment-variable": "ETCDCTL_API=3" },
   });
   expect((await save(["--endpoints", endpoint], { environment: variables })).code).toBe(1);
-  expect(await save([], { environment: { ...variables, ETCDCTL_DIAL_TIMEOUT: "soon" } })).toMatchObject({
-    code: 128,
-    error: 'Error: invalid value "soon" for ETCDCTL_DIAL_TIMEOUT: time: invalid duration "soon"\n' +
-      "Use a duration such as 500ms, 2s, 1h30m or 7d.\n",
+  const { code, logged } = await save([], {
+    environment: { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_DIAL_TIMEOUT: "soon" },
   });
+  expect(code).toBe(0);
+  expect(logged[0]).toEqual({
+    level: "warn",
+    message: "invalid environment variable",
+    fields: {
+      "environment-variable": "ETCDCTL_DIAL_TIMEOUT=soon",
+      error: 'time: invalid duration "soon". Use a duration such as 500ms, 2s, 1h30m or 7d.',
+      using: "the default",
+    },
+  });
+});
+
+test("an invalid boolean variable is false, as in etcdctl, so it never turns TLS off", async () => {
+  const environment = { ETCDCTL_ENDPOINTS: endpoint.replace("http://", "") };
+  expect((await save([], { environment })).code).toBe(0);
+  const { code, logged } = await save([], { environment: { ...environment, ETCDCTL_INSECURE_TRANSPORT: "no" } });
+  expect(logged[0]).toMatchObject({ message: "invalid environment variable", fields: { using: "false" } });
+  expect(code).not.toBe(0);
 });
 
 test("defrag asks every endpoint, and fails if one of them does", async () => {
