@@ -10,7 +10,7 @@ export interface TlsSettings {
   readonly key?: string;
   /** The name that servers' certificates must hold, if not the host that is called. */
   readonly serverName?: string;
-  /** Applies Go's rules, as etcdctl does, to a chain that the runtime has refused. */
+  /** Applies Go's rules, as etcdctl does, to a chain that the runtime has refused or that uses SHA-1. */
   verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;
 }
 

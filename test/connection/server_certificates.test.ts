@@ -38,6 +38,6 @@ test("the command line trusts the servers that etcdctl trusts", async () => {
   for (const form of await chainForms()) {
     if (await isAccepted(form) !== form.isAcceptedAsServer) differing.push(form.name);
   }
-  // What the runtime accepts is not verified again, which would slow every command down.
-  expect(differing).toEqual(["a leaf signed with SHA-1", "a critical directory name constraint"]);
+  // The runtime enforces this constraint; Go refuses it as unknown.
+  expect(differing).toEqual(["a critical directory name constraint"]);
 });

@@ -131,7 +131,13 @@ class NodeStreamSocket implements Socket {
         key: tls.key,
         rejectUnauthorized: tls.skipsVerification !== true && verify === undefined,
       });
-      verified = verify && (async () => secure.authorized ? undefined : await verify(chainOf(secure), servername));
+      verified = verify && (async () => {
+        const chain = chainOf(secure);
+        // Verifying every chain twice would slow every command down.
+        if (!secure.authorized || chain.some(mayHaveSha1Signature)) {
+          await verify(chain.map(({ raw }) => raw), servername);
+        }
+      });
     }
     if (this.#isDestroyed) return void socket.destroy();
     this.#socket = socket;
@@ -173,12 +179,21 @@ class NodeStreamSocket implements Socket {
 }
 
 /** The certificates that the server has presented. A root names itself as its issuer. */
-function chainOf(socket: TLSSocket): Uint8Array[] {
+function chainOf(socket: TLSSocket): DetailedPeerCertificate[] {
   const chain = new Set<DetailedPeerCertificate>();
   for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate) {
     chain.add(next);
   }
-  return Array.from(chain, ({ raw }) => raw);
+  return [...chain];
+}
+
+/** The object identifiers, in DER, of RSA (two) and ECDSA with SHA-1. The runtime accepts them; Go does not. */
+const SHA1_SIGNATURES = ["06092a864886f70d010105", "06052b0e03021d", "06072a8648ce3d0401"];
+
+/** A match elsewhere in the certificate only costs a second verification. A root's own signature does not count. */
+function mayHaveSha1Signature(certificate: DetailedPeerCertificate): boolean {
+  return certificate.issuerCertificate !== certificate &&
+    SHA1_SIGNATURES.some((id) => certificate.raw.includes(id, 0, "hex"));
 }
 
 /** With a code like the runtime's own, by which callers know that a retry cannot help. */

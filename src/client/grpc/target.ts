@@ -11,8 +11,8 @@ export interface TlsOptions {
   /** Takes any certificate: for tests only. */
   readonly skipsVerification?: boolean;
   /**
-   * Verifies a chain (DER, the leaf first) that the runtime has refused for `host`, and throws to refuse it too. Used on
-   * Bun only.
+   * Verifies a chain (DER, the leaf first) that the runtime has refused for `host`, or that has a SHA-1 signature, and
+   * throws to refuse it. Used on Bun only.
    */
   verify?(certificates: readonly Uint8Array[], host: string): void | Promise<void>;
 }

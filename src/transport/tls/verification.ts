@@ -210,7 +210,7 @@ function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** Verifies a server's chain that the runtime has refused: `TlsOptions.verify` of the gRPC client. */
+/** Verifies a server's chain without the runtime's help: `TlsOptions.verify` of the gRPC client. */
 export function verifyServer(bundle: string, certificates: readonly Uint8Array[], host: string): void {
   new TrustAnchors(bundle).verify({ certificates, host, usage: "server", isTrustedByRuntime: false }, Date.now());
 }
