@@ -10,6 +10,7 @@ import {
   withClientLimits,
   withMetadataChecks,
   withSlowCallWarning,
+  withStreamSpans,
 } from "./interceptors/mod.ts";
 import {
   authService,
@@ -66,7 +67,8 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const limited = withClientLimits(serviceMethods(member, { ...options, metrics, slowCalls }), clock);
   const audited = audit === undefined ? limited : withAudit(limited, { log: audit, clock });
   const checked = withMetadataChecks(audited, member, metrics);
-  return withSlowCallWarning(checked, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })
+  const traced = tracer === undefined ? checked : withStreamSpans(checked, tracer, clock);
+  return withSlowCallWarning(traced, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })
     .map((method) => ({ ...method, metrics: new CallMetrics(measuresCalls ? clock : undefined) }));
 }
 

@@ -3,7 +3,7 @@
  *
  * They know nothing of what a particular service does.
  *
- * Read: access_checks, metadata_checks (open_streams), client_limits, audit/, read_only, slow_calls.
+ * Read: access_checks, metadata_checks (open_streams), client_limits, audit/, read_only, slow_calls, stream_spans.
  */
 
 export { withAccessChecks } from "./access_checks.ts";
@@ -12,3 +12,4 @@ export { withClientLimits } from "./client_limits.ts";
 export { withMetadataChecks } from "./metadata_checks.ts";
 export { withoutChanges } from "./read_only.ts";
 export { withSlowCallWarning } from "./slow_calls.ts";
+export { withStreamSpans } from "./stream_spans.ts";
