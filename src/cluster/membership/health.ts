@@ -321,6 +321,12 @@ function backupFindings(members: readonly MemberHealth[]): Finding[] {
   const lagMs = Math.max(...backups.map(({ lagMs }) => lagMs));
   const isLate = lagMs >= BACKUP_LAG_WARNING_MS;
   if (!backups.some(({ isRestorable }) => isRestorable)) {
+    // "Nothing to restore" would make an operator recover without the backup.
+    if (members.some(({ name, response }) => name !== "" && response === undefined)) {
+      const text = "has an unknown state, since its archiver may be on a member that is down";
+      const advice = `\`keelson backup list\` shows what can be restored; if nothing, ${remedy}`;
+      return [{ severity: isLate ? "problem" : "warning", about: "backup", text, remedy: advice }];
+    }
     // The first copy of a large database takes a while.
     return [{ severity: isLate ? "problem" : "warning", about: "backup", text: "has nothing to restore yet", remedy }];
   }

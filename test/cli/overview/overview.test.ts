@@ -190,6 +190,12 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
   expect(backupOf("")).toEqual({});
 });
 
+test("a backup is not called empty while the member that stored it may be down", () => {
+  const measured = { backup: { lagMs: 0, isRestorable: false } };
+  expect(told(cluster({ ...member("a", {}), measured }, member("b"), member("c"))))
+    .toContain("warning backup: has an unknown state, since its archiver may be on a member that is down");
+});
+
 test("status does not advise `member remove` where an autopilot replaces members", () => {
   const seen = cluster(member("a", {}), member("b", {}), member("c"));
   const overview = OverviewResponse.decode(OverviewResponse.encode({ members: [{ member_id: 97n, autopilot: {} }] }));
