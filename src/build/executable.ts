@@ -1,5 +1,6 @@
 /** Compiles Keelson into one executable, for this machine (build.ts) and for others (release/). */
 
+import { existsSync } from "node:fs";
 import { readdir, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { packFiles } from "../base/packed_files.ts";
@@ -76,8 +77,10 @@ export async function buildExecutable(
   return sizes;
 }
 
-/** The commit the sources are at, in git's short form; undefined where they are in no repository. */
+/** The commit the sources are at, in git's short form; undefined if they are not a checkout. */
 export async function readCommit(): Promise<string | undefined> {
+  // Git would otherwise report the commit of a project that contains the sources.
+  if (!existsSync(".git")) return undefined;
   try {
     const git = Bun.spawn(["git", "rev-parse", "--short=9", "HEAD"], { stdout: "pipe", stderr: "ignore" });
     const text = (await new Response(git.stdout).text()).trim();

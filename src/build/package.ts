@@ -4,6 +4,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import { ROOT, SERVER_BUNDLE } from "../package/runtime.js";
+import { readCommit } from "./executable.ts";
 import { buildTypes } from "./types.ts";
 
 const SOURCES = join(ROOT, "src");
@@ -28,6 +29,7 @@ const AS_COMMON_JS: BunPlugin = {
 };
 
 async function buildServer(): Promise<void> {
+  const commit = await readCommit();
   await Bun.build({
     entrypoints: [join(SOURCES, "main.ts")],
     outdir: dirname(BUNDLE),
@@ -37,8 +39,11 @@ async function buildServer(): Promise<void> {
     bytecode: true,
     // Identifiers stay, so that stack traces are readable without a source map.
     minify: { whitespace: true, syntax: true },
-    // Otherwise the path of this checkout is compiled in.
-    define: { __dirname: '"/"' },
+    define: {
+      // Otherwise the path of this checkout is compiled in.
+      __dirname: '"/"',
+      KEELSON_GIT_SHA: commit === undefined ? "undefined" : JSON.stringify(commit),
+    },
     plugins: [AS_COMMON_JS],
   });
 }

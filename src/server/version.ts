@@ -4,8 +4,11 @@ import { arch, platform } from "node:os";
 import process from "node:process";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
 
-/** Set by `build.ts` in the executable; not there when the sources run as they are. */
+/** Set by a build in a git checkout, for the executable and the npm package. */
 declare const KEELSON_GIT_SHA: string | undefined;
+
+/** `git archive` replaces this with the commit (.gitattributes). Package managers install such archives from git hosts. */
+const ARCHIVED_COMMIT = "$Format:%H$";
 
 /** The first line is etcd's, letter for letter: scripts read it. */
 export function versionText(): string {
@@ -17,7 +20,8 @@ export function versionText(): string {
 }
 
 export function gitSha(): string {
-  return typeof KEELSON_GIT_SHA === "string" ? KEELSON_GIT_SHA : "not recorded";
+  if (typeof KEELSON_GIT_SHA === "string") return KEELSON_GIT_SHA;
+  return /^[\da-f]{9}/.exec(ARCHIVED_COMMIT)?.[0] ?? "not recorded";
 }
 
 export function runtimeName(): string {

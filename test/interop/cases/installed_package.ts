@@ -72,6 +72,8 @@ async function outside<Result>(use: (user: User) => Promise<Result>): Promise<Re
 class User {
   readonly directory: string;
   readonly #environment: Record<string, string | undefined>;
+  /** The commits that the packages were built from. */
+  readonly #commits: string[] = [];
 
   constructor(directory: string) {
     this.directory = directory;
@@ -96,13 +98,18 @@ class User {
     return stdout.trim();
   }
 
-  /** The files of the checkout as they are now. Building in the checkout itself would disturb other cases. */
+  /** A repository with the files of the checkout as they are now. Building in the checkout would disturb other cases. */
   async #copy(name: string): Promise<string> {
     const copy = join(this.directory, name);
     const files = await this.run(PROJECT_DIRECTORY, "git", "ls-files", "-co", "--exclude-standard", "--", ":!test");
     for (const file of files.split("\n")) {
       if (existsSync(join(PROJECT_DIRECTORY, file))) cpSync(join(PROJECT_DIRECTORY, file), join(copy, file));
     }
+    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"];
+    for (const args of [["init"], ["add", "."], [...author, "commit", "-qm", "all"]]) {
+      await this.run(copy, "git", ...args);
+    }
+    this.#commits.push(await this.run(copy, "git", "rev-parse", "--short=9", "HEAD"));
     return copy;
   }
 
@@ -117,12 +124,7 @@ class User {
 
   /** Resolves to its URL. */
   async repository(): Promise<string> {
-    const copy = await this.#copy("repository");
-    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"];
-    for (const args of [["init"], ["add", "."], [...author, "commit", "-qm", "all"]]) {
-      await this.run(copy, "git", ...args);
-    }
-    return `git+file://${copy}`;
+    return `git+file://${await this.#copy("repository")}`;
   }
 
   /** A new project, into which a package manager has installed. */
@@ -147,6 +149,10 @@ class User {
     mkdirSync(directory, { recursive: true });
     writeFileSync(join(directory, "bunfig.toml"), 'preload = ["./missing.ts"]');
     writeFileSync(join(directory, ".env"), "ETCDCTL_ENDPOINTS=elsewhere:1");
+    const version = await this.run(directory, program, ...args, "version");
+    if (!this.#commits.some((commit) => version.includes(`Git SHA: ${commit}`))) {
+      throw new Error(`the command does not know its commit:\n${version}`);
+    }
     const [port] = await freePorts(1);
     const dev = spawn(program, [...args, "dev", "--port", String(port)], {
       cwd: directory,
