@@ -72,7 +72,7 @@ test("every flag exists", () => {
   ]);
   // Behind `npm run` stand flags of our tests, and behind Helm and kubectl their own. A name with a star stands for several.
   const pattern =
-    /(?<!(?:npm run|npm publish|helm|kubectl|^upgrade) [^`\n]*)(?<![\w-])--([a-z][a-z0-9-]*[a-z0-9])(?![\w-]*\*)/gm;
+    /(?<!(?:npm run|npm publish|npm version|helm|kubectl|^upgrade) [^`\n]*)(?<![\w-])--([a-z][a-z0-9-]*[a-z0-9])(?![\w-]*\*)/gm;
   expect(missing([...PAGES, ALERTS], pattern, (name) => known.has(name))).toEqual([]);
 });
 
