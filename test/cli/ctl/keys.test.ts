@@ -137,3 +137,17 @@ test("only on a terminal, history says that a key has none", async () => {
   await ctl(["compaction", String(await etcd.put("a", "b"))]);
   expect(await errorOf(true)).toMatch(/has no retained history\.\nChanges before revision \d+ have been compacted/);
 });
+
+test("progress in watch -i prints one response for each watch, as etcdctl does", async () => {
+  await etcd.put("progress/a", "first");
+  await etcd.put("progress/b", "second");
+  const revision = (await etcd.get("progress/b"))!.modRevision;
+  const output = await bash(`
+    await_lines() { for _ in $(seq 600); do [ "$(grep -cs "$2" watched)" = $1 ] && break; sleep 0.1; done; }
+    {
+      printf 'watch progress/%s --rev ${revision - 1}\\n' a b; await_lines 2 PUT
+      echo progress; await_lines 2 notify
+    } | k watch -i > watched 2> /dev/null
+    grep notify watched`);
+  expect(output).toBe(`progress notify: ${revision}\n`.repeat(2));
+});
