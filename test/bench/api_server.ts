@@ -1,8 +1,9 @@
 /** Drives test/interop/apiserver, which sends what kube-apiserver sends, and measures the servers meanwhile. */
 import { statfsSync } from "node:fs";
 import { totalmem } from "node:os";
-import { type ExecuteOptions, executeOrThrow, type Server } from "../interop/process.ts";
+import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
+import { type ExecuteOptions, executeOrThrow } from "../processes/execute.ts";
 import { cpuMicroseconds, memory, printProgress } from "./measure.ts";
 
 /** A Kubernetes cluster. Each node renews a lease object of 500 B every 10 s, and an event has 2 KB. */

@@ -1,10 +1,11 @@
 /** What a continuous backup costs the member that is backed up, and how long a restore takes. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { delay, etcdCommand, executeOrThrow, type Server } from "../interop/process.ts";
+import { delay, until } from "../harness/until.ts";
+import { etcdCommand, type Server } from "../interop/process.ts";
 import { PROJECT_DIRECTORY } from "../interop/tools.ts";
+import { executeOrThrow } from "../processes/execute.ts";
+import { Process } from "../processes/process.ts";
 import { bound, type Group, type Row } from "./definitions.ts";
 import { benchmark, median } from "./measure.ts";
 
@@ -20,7 +21,6 @@ export const BACKUP_ROWS: Row[] = [{
 
 /** Loads with and without the archiver, in turn. */
 const PAIRS = 3;
-const STORED_SECONDS_MAX = 60;
 
 export const BACKUP_GROUPS: Group[] = [{
   rows: ["backup"],
@@ -41,19 +41,17 @@ export const BACKUP_GROUPS: Group[] = [{
     const ratios: number[] = [];
     for (let pair = 0; pair < PAIRS; pair++) {
       const without = await put();
-      const archiver = start(
-        keelson,
-        ["backup", "run", "--to", `file://${store}`, "--data-dir", server.dataDirectory],
-        server,
-      );
+      const backUp = ["backup", "run", "--to", `file://${store}`, "--data-dir", server.dataDirectory];
+      const archiver = new Process(join(directory, "archiver.log"));
+      archiver.launch([...keelson, ...backUp, "--endpoints", server.endpoint]);
       // The first base is not what a member lives with.
       await delay(3000);
       const beside = await put();
       ratios.push(beside / without);
-      if (pair < PAIRS - 1) await end(archiver);
+      if (pair < PAIRS - 1) await archiver.stop();
       else {
         const lag = await untilStored(keelson, store, server);
-        await end(archiver);
+        await archiver.stop();
         const beganMs = performance.now();
         await run(keelson, [
           "backup",
@@ -77,16 +75,6 @@ function commandFor({ command }: Server): string[] {
   return (command === etcdCommand() ? join(PROJECT_DIRECTORY, "dist", "keelson") : command).split(/\s+/);
 }
 
-function start([program, ...words]: readonly string[], args: readonly string[], { endpoint }: Server): ChildProcess {
-  return spawn(program!, [...words, ...args, "--endpoints", endpoint], { stdio: "ignore" });
-}
-
-async function end(child: ChildProcess): Promise<void> {
-  const exited = once(child, "exit");
-  child.kill("SIGTERM");
-  await exited;
-}
-
 async function run([program, ...words]: readonly string[], args: readonly string[]): Promise<string> {
   return (await executeOrThrow(program!, [...words, ...args])).stdout;
 }
@@ -96,11 +84,13 @@ async function untilStored(keelson: readonly string[], store: string, server: Se
   const beganMs = performance.now();
   const status = await run(keelson, ["endpoint", "status", "--endpoints", server.endpoint, "-w", "json"]);
   const revision = (JSON.parse(status) as { Status: { header: { revision: number } } }[])[0]!.Status.header.revision;
-  for (;;) {
-    const seconds = (performance.now() - beganMs) / 1000;
-    const list = await run(keelson, ["backup", "list", "--from", `file://${store}`]);
-    if ([...list.matchAll(/revision \d+ to (\d+)/g)].some(([, to]) => Number(to) >= revision)) return seconds;
-    if (seconds > STORED_SECONDS_MAX) throw new Error(`the backup does not reach revision ${revision}:\n${list}`);
-    await delay(100);
-  }
+  return await until(
+    async () => {
+      const seconds = (performance.now() - beganMs) / 1000;
+      const list = await run(keelson, ["backup", "list", "--from", `file://${store}`]);
+      return [...list.matchAll(/revision \d+ to (\d+)/g)].some(([, to]) => Number(to) >= revision) && seconds;
+    },
+    `revision ${revision} in the backup`,
+    { pollMs: 100 },
+  );
 }

@@ -1,6 +1,8 @@
 /** Three members on this machine, and members that join them. */
-import { executeOrThrow, Server, type ServerKind } from "../interop/process.ts";
+import { Server, type ServerKind } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
+import { ProcessCluster } from "../processes/cluster.ts";
+import { executeOrThrow } from "../processes/execute.ts";
 import { clientTlsFlags, serverTlsFlags, writeCertificates } from "./certificates.ts";
 
 const MEMBER_COUNT = 3;
@@ -19,27 +21,24 @@ export interface ClusterOptions {
   readonly memberFlags?: readonly string[];
 }
 
-export class Cluster {
-  readonly members: Server[] = [];
+export class Cluster extends ProcessCluster<Server> {
   readonly #options: ClusterOptions;
   readonly #peerUrls: string[] = [];
 
   constructor(options: ClusterOptions) {
+    super();
     this.#options = options;
     for (let at = 0; at < MEMBER_COUNT; at++) this.#peerUrls.push(this.#peerUrl(at));
     for (let at = 0; at < MEMBER_COUNT; at++) this.members.push(this.#member(at, "new"));
   }
 
-  async start(): Promise<void> {
+  override async start(): Promise<void> {
     if (this.#options.isSecure) await writeCertificates(this.#options.directory);
-    await Promise.all(this.members.map((member) => member.start()));
+    await super.start();
   }
 
-  async stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {
-    await Promise.all(this.members.map((member) => member.stop(signal)));
-  }
-
-  async leader(): Promise<Server> {
+  /** Throws unless every member responds and names the same leader: a measurement needs a settled cluster. */
+  override async leader(): Promise<Server> {
     const { stdout } = await this.etcdctl(["endpoint", "status", "-w", "json"]);
     // Ids have 64 bits, more than a parsed number keeps.
     const ids = [...stdout.matchAll(/"member_id":(\d+)/g)].map((found) => found[1]!);
@@ -70,12 +69,8 @@ export class Cluster {
   }
 
   etcdctl(args: string[]) {
-    const endpoints = this.members.map((member) => member.endpoint).join(",");
+    const endpoints = this.endpoints.join(",");
     return executeOrThrow(programPath("etcdctl"), ["--endpoints", endpoints, "--command-timeout", "30s", ...args]);
-  }
-
-  logTail(): string {
-    return this.members.map((member) => member.logTail()).join("");
   }
 
   #member(at: number, state: "new" | "existing"): Server {

@@ -1,5 +1,7 @@
 /** The rows of three members on one machine: what agreeing costs, what the loss of a leader costs, and a member that joins. */
-import { delay, execute, type Server } from "../interop/process.ts";
+import { delay } from "../harness/until.ts";
+import type { Server } from "../interop/process.ts";
+import { execute } from "../processes/execute.ts";
 import type { Cluster } from "./cluster.ts";
 import {
   atLeast,

@@ -1,6 +1,7 @@
 /** etcd's own client, for both servers. */
-import { executeOrThrow, type Server } from "../interop/process.ts";
+import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
+import { executeOrThrow } from "../processes/execute.ts";
 
 export function etcdctl(server: Server, args: string[]) {
   return executeOrThrow(

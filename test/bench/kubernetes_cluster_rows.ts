@@ -1,6 +1,7 @@
 /** The rows of three members with mTLS under Kubernetes' large profile, disturbed in one way at a time. */
 import { rmSync } from "node:fs";
-import { delay, type Server } from "../interop/process.ts";
+import { delay } from "../harness/until.ts";
+import type { Server } from "../interop/process.ts";
 import {
   compareHashes,
   fill,

@@ -1,5 +1,6 @@
 /** The rows of one member under what kube-apiserver sends. Every run also checks that no watcher misses an event. */
-import { delay, type Server } from "../interop/process.ts";
+import { delay } from "../harness/until.ts";
+import type { Server } from "../interop/process.ts";
 import { age, fill, type Profile, requireSpace, run, scaled, type Store, withMemory } from "./api_server.ts";
 import {
   atLeast,

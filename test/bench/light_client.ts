@@ -9,7 +9,7 @@ import { WatchRequestSchema } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import type { ByteStream, ByteStreamListener, TlsClient } from "../../src/io/net.ts";
 import { systemNetwork } from "../../src/io/system/mod.ts";
 import { CLIENT_PREFACE, Flag, FRAME_HEADER_SIZE, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
-import { frame, headerBlock, requestFields, setting, uint32 } from "../robustness/connection.ts";
+import { frame, headerBlock, requestFields, setting, uint32 } from "../processes/connection.ts";
 
 const CONNECTIONS = 8;
 /** Calls that each connection keeps open. */

@@ -2,8 +2,10 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { delay, execute, executeOrThrow, type Server } from "../interop/process.ts";
+import { delay } from "../harness/until.ts";
+import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
+import { execute, executeOrThrow } from "../processes/execute.ts";
 
 /** A measured figure has a name within its row: "throughput", "p99", ... Units are in the row's definition. */
 export type Figures = Record<string, number>;

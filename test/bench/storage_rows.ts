@@ -1,7 +1,8 @@
 /** The rows of what is on the disk: what writing costs, what work in the background does to puts, snapshots, restarts. */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { delay, type Server } from "../interop/process.ts";
+import { delay } from "../harness/until.ts";
+import type { Server } from "../interop/process.ts";
 import { atMost, bound, type FigureDefinition, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { compact, endpointStatus, etcdctl } from "./etcdctl.ts";
 import { benchmark, diskUsage, type Figures, load, longestTurnMs, median, writtenBytes } from "./measure.ts";

@@ -16,6 +16,7 @@ import { CuttingProxy } from "../client/cutting_proxy.ts";
 import { blocksOf } from "../docs/page.ts";
 import { Authority } from "../harness/certificates.ts";
 import { freePorts } from "../harness/free_ports.ts";
+import { MemberProcess } from "../processes/member.ts";
 import { builtExecutable } from "../runner/mod.ts";
 import { findBrowser } from "./find_browser.ts";
 
@@ -78,20 +79,15 @@ async function startKeelson(directory: string, origins: readonly string[]): Prom
   const [certificate, key] = [join(directory, "server.crt"), join(directory, "server.key")];
   writeFileSync(certificate, identity.certificate);
   writeFileSync(key, identity.key);
-  const server = spawn(builtExecutable(), [
-    ...["--data-dir", join(directory, "data"), "--name", "browser", "--log-level", "warn", "--cors", origins.join()],
+  const flags = [
+    ...["--log-level", "warn", "--cors", origins.join()],
     ...["--listen-client-urls", `${url},${secureUrl}`, "--cert-file", certificate, "--key-file", key],
-    ...["--advertise-client-urls", url, "--listen-peer-urls", "http://127.0.0.1:0"],
-  ], { stdio: ["ignore", "inherit", "inherit"] });
-  cleanups.push(() => server.kill("SIGKILL"));
-  const untilMs = performance.now() + 60_000;
-  for (;;) {
-    const isReady = await fetch(`${url}/readyz`).then((answer) => answer.ok, () => false);
-    if (isReady) return { url, secureUrl };
-    if (server.exitCode !== null) fail(`keelson ended with ${server.exitCode}`);
-    if (performance.now() > untilMs) fail("keelson does not get ready");
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+  ];
+  const dataDirectory = join(directory, "data");
+  const server = new MemberProcess({ command: [builtExecutable()], name: "browser", dataDirectory, port, flags });
+  cleanups.push(() => server.signal("SIGKILL"));
+  await server.start().catch((error: Error) => fail(error.message));
+  return { url, secureUrl };
 }
 
 function openPage(browser: string, directory: string, name: string, url: string): void {

@@ -11,9 +11,10 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { freePorts } from "../harness/free_ports.ts";
 import { until } from "../harness/until.ts";
-import { BackgroundProcess } from "../interop/background.ts";
-import { execute, executeOrThrow, Server } from "../interop/process.ts";
+import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
+import { execute, executeOrThrow } from "../processes/execute.ts";
+import { Process } from "../processes/process.ts";
 import { FIXTURE_ADVERTISED_PORT, FIXTURE_DIRECTORY, revisionOf } from "./fixtures.ts";
 
 const { values: flags, positionals: [commit, executable] } = parseArgs({
@@ -85,10 +86,10 @@ async function recordArchives(server: Server, output: string): Promise<void> {
   const archivers = archives.map(([name, keyFlags]) => {
     mkdirSync(join(output, name));
     const work = join(output, "..", name);
-    return new BackgroundProcess([
+    return new Process(`${work}.log`).launch([
       ...[executable, "backup", "run", "--to", urlOf(name), "--data-dir", server.dataDirectory, "--work-dir", work],
       ...["--backup-interval", "1s", "--endpoints", server.endpoint, ...login, ...keyFlags],
-    ], `${work}.log`);
+    ]);
   });
   try {
     await stored(first);

@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BackgroundProcess } from "../interop/background.ts";
-import { executeOrThrow } from "../interop/process.ts";
+import { executeOrThrow } from "../processes/execute.ts";
+import { Process } from "../processes/process.ts";
 import {
   FIXTURE_DIRECTORY,
   MANAGED_ENDPOINT,
@@ -23,7 +23,7 @@ const call = (args: string[], input?: string) =>
 
 mkdirSync(folder);
 writeFileSync(join(folder, "secret"), await run(["secret", "new"]), { mode: 0o600 });
-const member = new BackgroundProcess([executable, ...managedFlags(folder)], join(directory, "log"));
+const member = new Process(join(directory, "log")).launch([executable, ...managedFlags(folder)]);
 try {
   await member.logs("ready to serve client requests");
   await call(["namespace", "create", "acme", "--prefix", "/acme/", "--keys", "2", "--bytes", "1MiB", "--role"]);

@@ -8,7 +8,7 @@
 import { existsSync, globSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { DescEnum, DescField, DescMessage, DescService } from "@bufbuild/protobuf";
-import { executeOrThrow } from "../interop/process.ts";
+import { executeOrThrow } from "../processes/execute.ts";
 
 export const RELEASED_PATH: string = join(import.meta.dirname, "released.txt");
 

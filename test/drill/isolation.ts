@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryCgroup } from "../bench/memory_cgroup.ts";
-import { delay } from "../robustness/server.ts";
+import { delay } from "../harness/until.ts";
 import { cgroupNameOf } from "./site/machine.ts";
 import { CLONE_INDEX } from "./site/site.ts";
 import type { Story } from "./story.ts";

@@ -1,7 +1,7 @@
 /** One life of a deployment: it is founded, gets its clients, and goes through the episodes of a plan. */
 import { join } from "node:path";
+import { delay } from "../harness/until.ts";
 import { type Context, Random } from "../robustness/context.ts";
-import { delay } from "../robustness/server.ts";
 import { pick } from "./choices.ts";
 import { admitGuest } from "./events/guests.ts";
 import { found } from "./founding.ts";

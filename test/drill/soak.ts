@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, realpathSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { delay } from "../robustness/server.ts";
+import { delay } from "../harness/until.ts";
 import { fromDebian, SetupFailure } from "../runner/mod.ts";
 import { found } from "./founding.ts";
 import { usageOf, watchResources } from "./invariants/resources.ts";

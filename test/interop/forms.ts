@@ -1,9 +1,9 @@
 /** Runs one table of input forms against etcd and the server under test. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../harness/until.ts";
-import type { Context, Running } from "./context.ts";
+import { until, type Waiting, within } from "../harness/until.ts";
+import { type End, Process } from "../processes/process.ts";
+import type { Context } from "./context.ts";
 import { etcdCommand, type ServerKind } from "./process.ts";
 
 /** The outcome of each form, by the form's name. */
@@ -23,59 +23,39 @@ export async function expectAlike(what: string, table: (kind: ServerKind) => Pro
   return expectOutcomes(`${what}: the subject differs from etcd`, etcd, subject);
 }
 
+const STOP_TIMEOUT_MS = 60_000;
+
 let programCount = 0;
 
 /** A process with exactly the given arguments, in an empty directory of its own. Unlike a `Server` it need not become ready. */
-export class Program implements Running {
+export class Program extends Process {
   readonly directory: string;
-  /** Standard output and standard error. */
-  output = "";
-  /** The exit code, or the signal that ended it; undefined while it runs. */
-  end: number | string | undefined;
-  readonly #child: ChildProcess;
 
   constructor(context: Context, command: readonly string[], environment: Record<string, string> = {}) {
-    this.directory = join(context.directory, `program-${programCount++}`);
-    mkdirSync(this.directory);
-    this.#child = spawn(command[0], command.slice(1), {
-      cwd: this.directory,
-      env: { ...process.env, ...environment },
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    for (const pipe of [this.#child.stdout!, this.#child.stderr!]) pipe.on("data", (bytes) => this.output += bytes);
-    this.#child.once("error", (error) => this.end = error.message);
-    this.#child.once("close", (code, signal) => this.end ??= code ?? signal!);
-    context.adopt(this);
-  }
-
-  get pid(): number {
-    return this.#child.pid!;
+    const directory = join(context.directory, `program-${programCount++}`);
+    mkdirSync(directory);
+    super(`${directory}.log`);
+    this.directory = directory;
+    context.adopt(this.launch(command, { directory, environment }));
   }
 
   /** Whether it serves clients; false if it exits instead. */
-  async serves(): Promise<boolean> {
-    const isServing = (): boolean => this.output.includes("serving client traffic");
-    await until(() => isServing() || this.end !== undefined, "the member serves or exits");
+  async serves(waiting?: Waiting): Promise<boolean> {
+    const isServing = (): boolean => this.log().includes("serving client traffic");
+    await until(() => !this.isRunning || isServing(), "the member serves or exits", waiting);
     return isServing();
   }
 
-  async logs(text: string): Promise<void> {
-    await until(() => this.output.includes(text), `the log holds ${text}`);
-  }
-
-  signal(name: NodeJS.Signals): void {
-    this.#child.kill(name);
-  }
-
   /** Also removes its directory: every member preallocates its WAL. */
-  async stop(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
-    if (this.end === undefined) this.signal(signal);
-    await until(() => this.end !== undefined, "the process exits");
-    rmSync(this.directory, { recursive: true, force: true });
+  override async stop(signal: NodeJS.Signals = "SIGKILL"): Promise<End> {
+    const end = await within(STOP_TIMEOUT_MS, super.stop(signal));
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    return end;
   }
 
-  logTail(): string {
-    return this.end === undefined ? `--- last lines of a log\n${this.output.split("\n").slice(-10).join("\n")}\n` : "";
+  /** Empty once it was stopped, since a table of forms starts many. */
+  override logTail(): string {
+    return existsSync(this.directory) ? super.logTail() : "";
   }
 }
 

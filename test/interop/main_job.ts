@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../harness/until.ts";
+import { execute, executeOrThrow } from "../processes/execute.ts";
 import type { Context } from "./context.ts";
 import { memberFlags, Program } from "./forms.ts";
-import { execute, executeOrThrow } from "./process.ts";
 
 const COMMAND_MS_MAX = 300_000;
 /** For an emulator. */
@@ -33,9 +33,7 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
     const durable = flags.filter((flag) => flag !== "--unsafe-no-fsync");
     const own = [secret, `--data-dir=${path(data)}`, `--listen-metrics-urls=${metrics}`, ...more];
     const member = new Program(context, [program, ...words, ...durable, ...own]);
-    // A Program shows its log only while it runs.
-    context.adopt({ stop: () => Promise.resolve(), logTail: () => member.end ? member.output.slice(-2000) : "" });
-    if (!await serves(member)) throw new Error("the member does not start");
+    if (!await member.serves(SLOW)) throw new Error("the member does not start");
     return member;
   };
   // Large enough to be read from the database file after a restart.
@@ -63,8 +61,8 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
   const ca = await tool("cert", "ca", secret);
   match(await (await fetch(`${client}/debug/vars`, { tls: { ca } })).text(), /"Sys": ?[1-9]/);
   const second = new Program(context, [program, ...words, ...memberFlags(context).flags, `--data-dir=${path("data")}`]);
-  strictEqual(await serves(second), false, "a second member has opened the data directory");
-  strictEqual(/.*"level":"(?:error|fatal|panic)".*/.exec(first.output)?.[0], undefined);
+  strictEqual(await second.serves(SLOW), false, "a second member has opened the data directory");
+  strictEqual(/.*"level":"(?:error|fatal|panic)".*/.exec(first.log())?.[0], undefined);
   await first.stop("SIGKILL");
 
   const identity = ["--name=m", `--initial-advertise-peer-urls=${peer}`];
@@ -84,14 +82,4 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
     await expectValue();
     await member.stop("SIGTERM");
   }
-}
-
-/** Waits longer than `Program.serves`, for an emulator. */
-async function serves(member: Program): Promise<boolean> {
-  await until(
-    () => member.end !== undefined || member.output.includes("serving client"),
-    "the member serves or exits",
-    SLOW,
-  );
-  return await member.serves();
 }

@@ -1,6 +1,7 @@
 /** Runs a case with a value cache of a few values, so that most large values are read from the database file. */
 import { join } from "node:path";
-import { delay, execute } from "./process.ts";
+import { delay } from "../harness/until.ts";
+import { execute } from "../processes/execute.ts";
 
 /** Only a checkpoint lets values leave memory, so there is one every few entries. */
 export const SMALL_CACHE_FLAGS: readonly string[] = ["--value-cache-bytes", "8192", "--snapshot-count", "20"];

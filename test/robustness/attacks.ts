@@ -4,11 +4,11 @@ import { concatBytes } from "../../src/base/bytes.ts";
 import { KV, RangeRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { LeaseKeepAliveRequestSchema } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { CLIENT_PREFACE, ErrorCode, Flag, FrameType, Setting } from "../../src/transport/rpc/common/mod.ts";
-import { bytes, encode, pathOf } from "./client.ts";
-import { Connection, frame, headerBlock, requestFields, setting, uint32 } from "./connection.ts";
+import { delay, within } from "../harness/until.ts";
+import { bytes, encode, pathOf } from "../processes/client.ts";
+import { Connection, frame, headerBlock, requestFields, setting, uint32 } from "../processes/connection.ts";
 import { check, type Random } from "./context.ts";
 import { HTTP_ATTACKS } from "./http_attacks.ts";
-import { delay, within } from "./server.ts";
 import { END_MS_MAX, ended, rawSocket, together } from "./sockets.ts";
 
 export interface Attack {

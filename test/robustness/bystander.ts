@@ -6,7 +6,7 @@
  */
 import process from "node:process";
 import { createInterface } from "node:readline";
-import { bytes, Client, text } from "./client.ts";
+import { bytes, Client, text } from "../processes/client.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import type { Lap } from "./bystander_process.ts";
 

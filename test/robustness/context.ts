@@ -1,8 +1,8 @@
 /** What a case is given: fresh directories, free ports, a seed, servers that are ended after it. */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { CaseDescription } from "../runner/mod.ts";
-import { PROJECT_DIRECTORY, Server } from "./server.ts";
+import { type CaseDescription, PROJECT_DIRECTORY } from "../runner/mod.ts";
+import { Server } from "./server.ts";
 
 export interface Settings {
   readonly subject: readonly string[];
@@ -85,11 +85,7 @@ export class Context {
   }
 
   logTails(): string {
-    return this.#servers.slice(-2).map((server) =>
-      `--- last lines of ${server.logPath.slice(this.directory.length + 1)}\n${
-        server.logLines().slice(-6).map((line) => line.slice(0, 600)).join("\n")
-      }\n`
-    ).join("");
+    return this.#servers.slice(-2).map((server) => server.logTail(6)).join("");
   }
 }
 

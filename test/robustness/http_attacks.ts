@@ -1,10 +1,10 @@
 /** What such clients send to the doors that are not native gRPC: HTTP/1.1, the JSON gateway, Connect, WebSockets. */
 import type { Socket } from "node:net";
 import { concatBytes } from "../../src/base/bytes.ts";
+import { delay } from "../harness/until.ts";
 import type { Attack } from "./attacks.ts";
-import { bytes } from "./client.ts";
+import { bytes } from "../processes/client.ts";
 import type { Random } from "./context.ts";
-import { delay } from "./server.ts";
 import { rawSocket, together } from "./sockets.ts";
 
 const HOST = "Host: localhost\r\n";

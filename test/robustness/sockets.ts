@@ -1,6 +1,6 @@
 /** Sockets of clients that speak no protocol properly. */
 import { createConnection, type Socket } from "node:net";
-import { within } from "./server.ts";
+import { within } from "../harness/until.ts";
 
 /** How long a server may take to end a connection that it must end. */
 export const END_MS_MAX = 10_000;

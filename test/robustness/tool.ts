@@ -1,7 +1,7 @@
 /** The subject's own commands, run to their end. */
 import { spawnSync } from "node:child_process";
+import { PROJECT_DIRECTORY } from "../runner/mod.ts";
 import { check, type Context } from "./context.ts";
-import { PROJECT_DIRECTORY } from "./server.ts";
 
 const TIMEOUT_MS = 60_000;
 

@@ -5,7 +5,7 @@ import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { until } from "../harness/until.ts";
-import { bytes, Client, encode, pathOf } from "./client.ts";
+import { bytes, Client, encode, pathOf } from "../processes/client.ts";
 import { check, type Random } from "./context.ts";
 import type { Server } from "./server.ts";
 

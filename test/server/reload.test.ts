@@ -1,27 +1,22 @@
 /** SIGHUP to a real process that is busy. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MemberProcesses } from "./cluster_processes.ts";
+import { SourceCluster } from "./cluster_processes.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "keelson-reload-"));
-const processes = new MemberProcesses();
-afterAll(async () => {
-  await processes.close();
-  rmSync(directory, { recursive: true });
-});
+const processes = new SourceCluster();
+afterAll(() => processes.close());
 
 test("a configuration that changes in the middle of requests costs none of them", async () => {
   const [member] = await processes.add("a");
-  const path = join(directory, "server.yaml");
+  const path = join(processes.directory, "server.yaml");
   const configure = (line: string) =>
     writeFileSync(
       path,
       `name: a
 data-dir: ${member.dataDirectory}
-listen-client-urls: ${member.clientUrl}
-advertise-client-urls: ${member.clientUrl}
+listen-client-urls: ${member.url}
+advertise-client-urls: ${member.url}
 listen-peer-urls: ${member.peerUrl}
 initial-advertise-peer-urls: ${member.peerUrl}
 initial-cluster: a=${member.peerUrl}
@@ -29,10 +24,10 @@ ${line}
 `,
     );
   configure("");
-  member.start("", "--config-file", path);
+  member.spawn("--initial-cluster", "", "--config-file", path);
   await member.ready();
 
-  const watch = await fetch(`${member.clientUrl}/v3/watch`, {
+  const watch = await fetch(`${member.url}/v3/watch`, {
     method: "POST",
     body: JSON.stringify({ create_request: { key: btoa("key") } }),
   });
@@ -46,11 +41,11 @@ ${line}
     ["log-level: loud", "cannot reload the configuration"],
     ["log-level: [", "cannot reload the configuration"],
   ] as const;
-  for (const [line, answer] of changes) {
+  for (const [line, message] of changes) {
     configure(line);
-    member.log = [];
-    void member.signal("SIGHUP");
-    await member.logged(answer);
+    const seenCount = member.entries().length;
+    member.signal("SIGHUP");
+    await member.reaches(() => member.entries().slice(seenCount).some(({ msg }) => msg.includes(message)), message);
   }
   isBusy = false;
   await Promise.all(writers);

@@ -35,7 +35,7 @@ export async function cluster(trial: Trial): Promise<void> {
   await trial.run("where a member stops, the same place is at another", async () => {
     await page.goto(`${home}#/keys?key=app/theme`);
     await sees(page, "dark");
-    await east.kill();
+    await east.stop("SIGKILL");
     await sees(page, "The member that served this page is not responding.");
     await trial.look(page, "stopped");
     await page.getByRole("link", { name: "west", exact: true }).click();
@@ -44,7 +44,7 @@ export async function cluster(trial: Trial): Promise<void> {
   });
 
   await trial.run("without a leader the page says so, and keys can still be read", async () => {
-    await old.kill();
+    await old.stop("SIGKILL");
     await sees(page, "The cluster has no leader, so writes are unavailable.");
     await page.reload();
     await sees(page, "dark");
@@ -58,7 +58,7 @@ export async function cluster(trial: Trial): Promise<void> {
   });
 
   await trial.run("when there is a leader again, the page knows by itself", async () => {
-    old.start();
+    old.spawn();
     await sees(page, "Degraded: 2 of 3 members up, no fault tolerance");
     check(await page.getByText("The cluster has no leader").count() === 0, "the bar stays");
   });

@@ -1,12 +1,11 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { connect } from "../../../src/client/mod.ts";
 import { Authority } from "../../harness/certificates.ts";
 import { freePorts } from "../../harness/free_ports.ts";
-import { builtExecutable, PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { withConsole } from "./members.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 const TABS = 10;
@@ -77,11 +76,7 @@ export async function everyday(trial: Trial): Promise<void> {
 
   await trial.run("`keelson console` serves a cluster with mTLS behind a one-time link", async () => {
     const flags = ["--endpoints", secureUrl, "--cacert", files.ca, "--cert", files.cert, "--key", files.key];
-    const child = spawn(builtExecutable(), ["console", ...flags], { stdio: ["ignore", "pipe", "inherit"] });
-    const closed = once(child, "close");
-    try {
-      const [printed] = await Promise.race([once(child.stdout, "data"), closed]);
-      const [link] = /http:\S+/.exec(String(printed))!;
+    await withConsole(trial.newDirectory(), flags, async (link) => {
       await page.goto(link);
       await sees(page, /^Healthy/);
       check(!page.url().includes("link="), "the code stays in the address bar");
@@ -90,10 +85,7 @@ export async function everyday(trial: Trial): Promise<void> {
       const other = await trial.newPage();
       await other.goto(link);
       await sees(other, "Each link works once.");
-    } finally {
-      child.kill("SIGTERM");
-      await closed;
-    }
+    });
   });
   await context.close();
 }

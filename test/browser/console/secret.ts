@@ -1,11 +1,11 @@
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../harness/free_ports.ts";
+import { Process } from "../../processes/process.ts";
 import { builtExecutable } from "../../runner/mod.ts";
 import { append } from "./everyday.ts";
-import { RunningMember } from "./members.ts";
+import { withConsole } from "./members.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 const HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
@@ -19,24 +19,19 @@ export async function secret(trial: Trial): Promise<void> {
   const [clientPort, peerPort] = await freePorts(2);
   const members = HOSTS.map((host, index) => {
     const url = `https://${host}:${clientPort}`;
-    return new RunningMember(`db${index}`, url, [
+    return new Process(join(directory, `db${index}.log`)).launch([
       builtExecutable(),
       ...["--cluster-peers", HOSTS.map((peer) => `${peer}:${peerPort}`).join(), "--secret-file", file],
       ...["--cluster-address", `${host}:${peerPort}`, "--listen-client-urls", url, "--advertise-client-urls", url],
       ...["--name", `db${index}`, "--data-dir", join(directory, `db${index}`), "--log-level", "error"],
     ]);
   });
-  const flags = ["--endpoints", members.map(({ url }) => url).join(), "--secret-file", file];
+  const flags = ["--endpoints", HOSTS.map((host) => `https://${host}:${clientPort}`).join(), "--secret-file", file];
   const patient = [...flags, "--dial-timeout=60s", "--command-timeout=60s"];
 
   await trial.run("`keelson console --secret-file` shows a self-managing cluster, and edits as root", async () => {
-    for (const member of members) member.start();
     keelson("put", "app/ini", "one", ...patient);
-    const child = spawn(builtExecutable(), ["console", ...flags], { stdio: ["ignore", "pipe", "inherit"] });
-    const closed = once(child, "close");
-    try {
-      const [printed] = await Promise.race([once(child.stdout, "data"), closed]);
-      const [link] = /http:\S+/.exec(String(printed))!;
+    await withConsole(directory, flags, async (link) => {
       const page = await trial.newPage();
       await page.goto(link);
       await sees(page, /^Healthy: 3 of 3/);
@@ -45,10 +40,7 @@ export async function secret(trial: Trial): Promise<void> {
       await append(page, new URL("#/keys?key=app/ini", link).href, "x");
       check(keelson("get", "app/ini", "--print-value-only", ...patient) === "onex\n", "the edit has not arrived");
       await page.context().close();
-    } finally {
-      child.kill("SIGTERM");
-      await closed;
-    }
+    });
   });
-  await Promise.all(members.map((member) => member.kill()));
+  await Promise.all(members.map((member) => member.stop("SIGKILL")));
 }

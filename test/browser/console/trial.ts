@@ -6,8 +6,9 @@ import { join } from "node:path";
 import process from "node:process";
 import type { AxeResults } from "axe-core";
 import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
+import type { MemberProcess } from "../../processes/member.ts";
 import { findBrowser } from "../find_browser.ts";
-import { type MemberPlan, type RunningMember, startMembers } from "./members.ts";
+import { type MemberPlan, startMembers } from "./members.ts";
 
 const WAIT_MS = 30_000;
 const AXE = readFileSync(new URL("../../../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
@@ -21,7 +22,7 @@ export class Trial {
   readonly failures: string[] = [];
   passedCount = 0;
   readonly #directory = mkdtempSync(join(tmpdir(), "keelson-console-"));
-  readonly #members: RunningMember[] = [];
+  readonly #members: MemberProcess[] = [];
   /** What is being tried. */
   #current = "";
 
@@ -42,7 +43,7 @@ export class Trial {
     return mkdtempSync(join(this.#directory, "more-"));
   }
 
-  async startMembers(plans: readonly MemberPlan[]): Promise<RunningMember[]> {
+  async startMembers(plans: readonly MemberPlan[]): Promise<MemberProcess[]> {
     const members = await startMembers(this.#directory, plans);
     this.#members.push(...members);
     return members;
@@ -108,7 +109,7 @@ export class Trial {
 
   async end(): Promise<void> {
     await this.browser.close();
-    await Promise.all(this.#members.map((member) => member.kill()));
+    await Promise.all(this.#members.map((member) => member.stop("SIGKILL")));
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
   }
 }

@@ -1,5 +1,5 @@
 /** What clients do now and then, all within the documented limits. The workload judges the responses. */
-import { delay } from "../../robustness/server.ts";
+import { delay } from "../../harness/until.ts";
 import { pick } from "../choices.ts";
 import { GREEDY_TENANT } from "../founding.ts";
 import { TENANTS } from "../workload.ts";

@@ -1,7 +1,7 @@
 /** The cluster is lost, and a new one continues from what a command says that it has. Invariants 1 and 4. */
+import { delay } from "../../harness/until.ts";
 import type { Random } from "../../robustness/context.ts";
 import { BACKUP_URL } from "../../robustness/pods/deployment.ts";
-import { delay } from "../../robustness/server.ts";
 import { pick } from "../choices.ts";
 import { heal } from "../invariants/healing.ts";
 import type { Life } from "../life.ts";

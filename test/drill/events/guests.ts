@@ -1,5 +1,5 @@
 /** Members that run etcd or the last release. If the setup has such a guest, each episode begins with one. */
-import { delay } from "../../robustness/server.ts";
+import { delay } from "../../harness/until.ts";
 import { pick } from "../choices.ts";
 import { heal } from "../invariants/healing.ts";
 import type { Life, Resource } from "../life.ts";

@@ -1,5 +1,5 @@
 /** Faults of processes, machines, disks and the network, from which a cluster heals by itself. */
-import { delay } from "../../robustness/server.ts";
+import { delay } from "../../harness/until.ts";
 import { pick, shuffled } from "../choices.ts";
 import { KIB } from "../setup.ts";
 import { type Event, onOne, onSome } from "./event.ts";

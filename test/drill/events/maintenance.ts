@@ -1,7 +1,7 @@
 /** Routine work of an operator, which loses nothing. */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { delay } from "../../robustness/server.ts";
+import { delay } from "../../harness/until.ts";
 import { pick } from "../choices.ts";
 import { issueCertificates } from "../founding.ts";
 import { DATABASE_PATH } from "../invariants/resources.ts";

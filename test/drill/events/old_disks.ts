@@ -2,7 +2,7 @@
  * Disks that come back from the past, or are missing for a while. A member can notice that only by asking its peers, so
  * these events begin with a whole cluster and keep the other machines and the network up until it has.
  */
-import { delay } from "../../robustness/server.ts";
+import { delay } from "../../harness/until.ts";
 import { pick, shuffled } from "../choices.ts";
 import { explain, heal, observe } from "../invariants/healing.ts";
 import type { Life, OldDisk } from "../life.ts";

@@ -1,6 +1,6 @@
 /** Rollback, export and import, judged by what the prefix holds afterwards. Invariant 4. */
+import { delay } from "../../harness/until.ts";
 import type { Random } from "../../robustness/context.ts";
-import { delay } from "../../robustness/server.ts";
 import { observe } from "../invariants/healing.ts";
 import type { Life } from "../life.ts";
 import { patienceMs } from "../patience.ts";

@@ -4,7 +4,7 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { delay } from "../../robustness/server.ts";
+import { delay } from "../../harness/until.ts";
 import type { Life } from "../life.ts";
 import { Deadline } from "../patience.ts";
 import type { View } from "../workload.ts";

@@ -23,10 +23,10 @@ export interface Usage {
 /** Undefined while the member has no process or no database. */
 export function usageOf({ pod, disk }: Machine): Usage | undefined {
   try {
-    const anonymous = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pod?.processId}/status`, "utf8"));
+    const anonymous = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pod?.runningPid}/status`, "utf8"));
     return {
       memorySize: Number(anonymous?.[1] ?? 0) * 1024,
-      descriptorCount: readdirSync(`/proc/${pod?.processId}/fd`).length,
+      descriptorCount: readdirSync(`/proc/${pod?.runningPid}/fd`).length,
       fileSize: statSync(join(disk.data.path, DATABASE_PATH)).size,
     };
   } catch {

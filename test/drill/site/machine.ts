@@ -1,8 +1,9 @@
 /** One machine of a site. Its supervisor starts the member again when that exits by itself, as a kubelet does. */
 import { MemoryCgroup } from "../../bench/memory_cgroup.ts";
+import { delay } from "../../harness/until.ts";
+import type { End } from "../../processes/process.ts";
 import type { StartOptions } from "../../robustness/pods/deployment.ts";
 import type { Pod } from "../../robustness/pods/pod.ts";
-import { delay, type End } from "../../robustness/server.ts";
 import { patienceMs } from "../patience.ts";
 import { LifeEnded } from "../story.ts";
 import type { Disk } from "./disk.ts";

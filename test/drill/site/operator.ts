@@ -1,8 +1,8 @@
 /** The person who runs the subject's commands, from a machine of their own or on a member's. */
 import type { ChildProcess } from "node:child_process";
+import { delay } from "../../harness/until.ts";
 import { DOMAIN, SECRET_FILE } from "../../robustness/pods/deployment.ts";
 import type { Pod } from "../../robustness/pods/pod.ts";
-import { delay } from "../../robustness/server.ts";
 import { Deadline, patienceMs } from "../patience.ts";
 import { LifeEnded } from "../story.ts";
 import { OUTAGE_MS } from "../workload.ts";

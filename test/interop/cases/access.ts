@@ -1,5 +1,6 @@
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
-import { etcdCommand, executeOrThrow } from "../process.ts";
+import { etcdCommand } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const TIMEOUT_MS = 20 * 60_000;

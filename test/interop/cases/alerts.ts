@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deepStrictEqual } from "node:assert/strict";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { fromDebian, onPath, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { INTEROP_DIRECTORY } from "../tools.ts";
 
 const PROMTOOL = fromDebian("prometheus", "promtool");

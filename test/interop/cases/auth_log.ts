@@ -1,6 +1,7 @@
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { execute, executeOrThrow, Server } from "../process.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Server } from "../process.ts";
 import { goProgram, type Program, programPath } from "../tools.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { type Replayed, replayLog } from "../replay.ts";

@@ -1,13 +1,14 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { delay, until } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, execute, executeOrThrow, Server } from "../process.ts";
-import { goProgram, type Program, programPath, PROJECT_DIRECTORY } from "../tools.ts";
+import { Server } from "../process.ts";
+import { goProgram, type Program, programPath } from "../tools.ts";
 
 const VERSIONS: readonly Program[] = ["etcd-3.5", "etcd-3.6", "server"];
 const OPERATIONS = 250;
-const STORED_TIMEOUT_MS = 60_000;
 
 export const backup: Case = {
   name: "backup",
@@ -47,13 +48,13 @@ async function backUp(context: Context, version: Program): Promise<string> {
   archiver.start();
   const load = populate(source, context.settings.seed, []);
   await delay(1000);
-  await archiver.end("SIGKILL");
+  await archiver.stop("SIGKILL");
   archiver.start();
   await load;
   await populate(source, context.settings.seed + 1, ["--auth"]);
   await archiver.untilStored(await revisionOf(source));
   // What follows the last revision, too.
-  await archiver.end("SIGTERM");
+  await archiver.stop("SIGTERM");
   const expected = await record(source);
   await source.stop();
 
@@ -95,72 +96,38 @@ async function keepOwnBackup(context: Context): Promise<void> {
 }
 
 /** `keelson backup run` beside a server. */
-class Archiver {
-  readonly #context: Context;
+class Archiver extends Process {
+  readonly #subject: readonly string[];
   readonly #args: readonly string[];
-  readonly #store: string;
-  readonly #logPath: string;
-  #child: ChildProcess | undefined;
+  readonly #url: string;
 
   constructor(context: Context, server: Server, store: string) {
-    this.#context = context;
-    this.#store = store;
-    this.#logPath = join(store, "..", "archiver.log");
-    writeFileSync(this.#logPath, "");
+    super(join(store, "..", "archiver.log"));
+    this.#subject = context.settings.subject.split(/\s+/);
+    this.#url = `file://${store}`;
     this.#args = [
-      ...["backup", "run", "--to", `file://${store}`, "--data-dir", server.dataDirectory],
-      ...[
-        "--endpoints",
-        server.endpoint,
-        "--user",
-        "root:root",
-        "--backup-interval",
-        "500ms",
-        "--backup-base-interval",
-        "4s",
-      ],
+      ...["backup", "run", "--to", this.#url, "--data-dir", server.dataDirectory, "--endpoints", server.endpoint],
+      ...["--user", "root:root", "--backup-interval", "500ms", "--backup-base-interval", "4s"],
     ];
-    context.adopt({ stop: (signal) => this.end(signal), logTail: () => "" });
+    context.adopt(this);
   }
 
   start(): void {
-    const [program, ...words] = this.#context.settings.subject.split(/\s+/);
-    const child = spawn(program!, [...words, ...this.#args], {
-      cwd: PROJECT_DIRECTORY,
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    child.stderr.on("data", (text) => appendFileSync(this.#logPath, text));
-    this.#child = child;
-  }
-
-  async end(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    const child = this.#child;
-    this.#child = undefined;
-    if (child === undefined || child.exitCode !== null) return;
-    const exited = new Promise((resolve) => child.once("exit", resolve));
-    child.kill(signal);
-    await exited;
+    this.launch([...this.#subject, ...this.#args]);
   }
 
   /** Waits until a restore could reach this revision. */
   async untilStored(revision: number): Promise<void> {
-    const untilMs = Date.now() + STORED_TIMEOUT_MS;
-    for (;;) {
-      const [program, ...words] = this.#context.settings.subject.split(/\s+/);
-      // It fails as long as there is nothing at all.
-      const { stdout, stderr } = await execute(program!, [
-        ...words,
-        "backup",
-        "list",
-        "--from",
-        `file://${this.#store}`,
-      ]);
-      const spans = [...stdout.matchAll(/revision \d+ to (\d+)/g)];
+    const [program, ...words] = this.#subject;
+    let printed = "";
+    const isStored = async () => {
+      // It fails as long as the store is empty.
+      const { stdout, stderr } = await execute(program!, [...words, "backup", "list", "--from", this.#url]);
+      printed = stdout + stderr;
       if (/new timeline|missing/.test(stdout)) throw new Error(`there is a gap in the backup:\n${stdout}`);
-      if (Number(spans.at(-1)?.[1]) >= revision) return;
-      if (Date.now() > untilMs) throw new Error(`the backup does not reach revision ${revision}:\n${stdout}${stderr}`);
-      await delay(200);
-    }
+      return Number([...stdout.matchAll(/revision \d+ to (\d+)/g)].at(-1)?.[1]) >= revision;
+    };
+    await until(isStored, () => `revision ${revision} in the backup\n${printed}`, { pollMs: 200 });
   }
 }
 

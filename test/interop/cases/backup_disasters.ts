@@ -1,12 +1,13 @@
 /** What the simulated lives of test/backup cannot show: real signals, connections and processes. */
-import { spawn } from "node:child_process";
-import { mkdirSync, openSync, renameSync } from "node:fs";
+import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
+import { execute, type Execution } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { gateway } from "../cluster/gateway.ts";
+import { gateway } from "../../processes/gateway.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { execute, type Execution, type Server, type ServerKind } from "../process.ts";
+import type { Server, ServerKind } from "../process.ts";
 
 export const backupStop: Case = {
   name: "backup_stop",
@@ -15,7 +16,7 @@ export const backupStop: Case = {
     const url = makeStore(context, "store");
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"], { flags: ["--backup-to", url] });
     await until(async () => (await backup(context, "list", url)).stdout.includes("1 base"));
-    const load = new Load(cluster.members.map(({ clientUrl }) => clientUrl));
+    const load = new Load(cluster.members.map(({ url }) => url));
     await until(() => load.revision > 200);
     await Promise.all(cluster.members.map((member) => member.stop("SIGTERM")));
     await expectStored(context, url, await load.ended);
@@ -96,18 +97,10 @@ async function expectStored(context: Context, url: string, revision: number): Pr
 
 /** Returns a function that sends SIGTERM, and resolves with the exit code. */
 function startArchiver(context: Context, server: Server, url: string): () => Promise<number | null> {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
   const args = ["--to", url, "--data-dir", server.dataDirectory, "--endpoints", server.endpoint];
-  const child = spawn(program, [...words, "backup", "run", ...args, "--backup-interval", "500ms"], {
-    stdio: ["ignore", "ignore", openSync(`${server.logPath}.archiver`, "w")],
-  });
-  const exited = new Promise<number | null>((resolve) => child.once("exit", resolve));
-  const stop = (signal: NodeJS.Signals) => {
-    child.kill(signal);
-    return exited;
-  };
-  context.adopt({ stop, logTail: () => "" });
-  return () => stop("SIGTERM");
+  const command = [...context.settings.subject.split(/\s+/), "backup", "run", ...args, "--backup-interval", "500ms"];
+  const archiver = context.adopt(new Process(`${server.logPath}.archiver`).launch(command));
+  return async () => (await archiver.stop()).code;
 }
 
 function makeStore(context: Context, name: string): string {

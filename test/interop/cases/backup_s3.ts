@@ -1,7 +1,9 @@
-import { spawn } from "node:child_process";
-import { connect } from "node:net";
+import { join } from "node:path";
+import { delay } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, execute, executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { pythonWithClients } from "./python.ts";
 
@@ -72,22 +74,10 @@ function keelson(context: Context, [command, ...args]: string[], environment: Re
 
 async function startStore(context: Context): Promise<string> {
   const port = context.takePort();
-  const child = spawn(await pythonWithClients(), ["-m", "moto.server", "-H", "127.0.0.1", "-p", String(port)], {
-    env: { ...process.env, INITIAL_NO_AUTH_ACTION_COUNT: String(UNCHECKED_REQUESTS) },
-    stdio: "ignore",
-  });
-  context.adopt({ stop: async (signal) => child.kill(signal), logTail: () => "" });
-  // A request would count.
-  while (!await isOpen(port)) await delay(100);
+  const command = [await pythonWithClients(), "-m", "moto.server", "-H", "127.0.0.1", "-p", String(port)];
+  const environment = { INITIAL_NO_AUTH_ACTION_COUNT: String(UNCHECKED_REQUESTS) };
+  await context.adopt(new Process(join(context.directory, "moto.log")).launch(command, { environment })).listensAt(
+    port,
+  );
   return `http://127.0.0.1:${port}`;
-}
-
-function isOpen(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, "127.0.0.1", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once("error", () => resolve(false));
-  });
 }

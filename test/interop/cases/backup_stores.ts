@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
 import { S3Objects } from "../../../src/io/stores/mod.ts";
 import { Authority } from "../../harness/certificates.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { expectContract } from "../../io/stores/contract.ts";
+import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { fromConda } from "../../runner/mod.ts";
-import { BackgroundProcess } from "../background.ts";
 import type { Case, Context } from "../context.ts";
-import { delay, execute, executeOrThrow, type Execution, Server } from "../process.ts";
+import { Server } from "../process.ts";
 
 const WEED = fromConda("seaweedfs=4.18", "weed");
 const RCLONE = fromConda("rclone=1.73.3", "rclone");
@@ -55,7 +56,7 @@ export const backupSeaweedfs: Case = {
       ...["-s3", `-s3.port=${port}`, `-s3.config=${config}`, "-s3.port.iceberg=0"],
       ...[...ports, "s3.port.grpc"].map((name) => `-${name}=${context.takePort()}`),
     ];
-    await context.adopt(new BackgroundProcess(command, join(context.directory, "weed.log"))).listensAt(port);
+    await context.adopt(new Process(join(context.directory, "weed.log")).launch(command)).listensAt(port);
     const environment = { ...WRITER, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` };
     const admin = new AwsClient({ accessKeyId: "writer", secretAccessKey: "writer-secret", service: "s3" });
     await until(
@@ -86,7 +87,7 @@ export const backupRclone: Case = {
       ...[RCLONE.path, "serve", "s3", file("rclone"), `--addr=127.0.0.1:${port}`, "--config=/dev/null"],
       ...["--auth-key=writer,writer-secret", `--cert=${file("s3.crt")}`, `--key=${file("s3.key")}`],
     ];
-    const start = () => context.adopt(new BackgroundProcess(command, file("rclone.log")));
+    const start = () => context.adopt(new Process(file("rclone.log")).launch(command));
     const first = start();
     await first.listensAt(port);
     const environment = { ...WRITER, AWS_ENDPOINT_URL: `https://127.0.0.1:${port}`, AWS_CA_BUNDLE: file("ca.crt") };

@@ -5,6 +5,7 @@ import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { systemDisk } from "../../../src/io/system/mod.ts";
 import { type BoltBucket, BoltDatabase, type BoltRow, BoltWriter } from "../../../src/storage/bolt/mod.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import {
   appended,
   type Contents,
@@ -17,7 +18,6 @@ import {
   write,
 } from "../../storage/bolt/support.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { goProgram, type Program, programPath } from "../tools.ts";
 
 const VERSIONS = ["bolt-1.3", "bolt-1.4", "bolt-1.5"] as const;

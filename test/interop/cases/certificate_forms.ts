@@ -3,11 +3,12 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createServer } from "node:tls";
 import { Authority } from "../../harness/certificates.ts";
+import { execute } from "../../processes/execute.ts";
 import { type ChainForm, chainForms } from "../../transport/tls/chain_forms.ts";
 import { until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectOutcomes, memberFlags, type Outcomes, Program } from "../forms.ts";
-import { execute, type ServerKind } from "../process.ts";
+import type { ServerKind } from "../process.ts";
 
 type Files = (name: string) => string;
 

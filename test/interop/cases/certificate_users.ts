@@ -1,8 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { execute, executeOrThrow, type ServerKind } from "../process.ts";
+import type { ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** The common names of certificates that clients show; "ghost" is no user, and the last one names nobody. */

@@ -3,8 +3,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { CuttingProxy } from "../../client/cutting_proxy.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { execute, executeOrThrow, type ServerKind } from "../process.ts";
+import type { ServerKind } from "../process.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 /** How often connections are cut in each check that does so; with --long a thousand times. */

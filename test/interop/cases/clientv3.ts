@@ -1,4 +1,4 @@
-import { execute } from "../process.ts";
+import { execute } from "../../processes/execute.ts";
 import { programPath } from "../tools.ts";
 import type { Case } from "../context.ts";
 

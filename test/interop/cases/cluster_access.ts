@@ -1,7 +1,7 @@
 import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
-import { gateway } from "../cluster/gateway.ts";
+import { gateway } from "../../processes/gateway.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 
 const LAYOUTS: readonly (readonly Kind[])[] = [["etcd", "subject", "etcd"], ["subject", "etcd", "subject"]];
@@ -39,23 +39,23 @@ async function administer(context: Context, kinds: readonly Kind[]): Promise<str
 /** Each step through another member. */
 async function enable(cluster: Cluster): Promise<void> {
   const [a, b, c] = cluster.members as [Member, Member, Member];
-  await gateway(a.clientUrl, "auth/user/add", ROOT);
-  await gateway(b.clientUrl, "auth/user/grant", { user: "root", role: "root" });
-  await gateway(c.clientUrl, "auth/enable", {});
+  await gateway(a.url, "auth/user/add", ROOT);
+  await gateway(b.url, "auth/user/grant", { user: "root", role: "root" });
+  await gateway(c.url, "auth/enable", {});
   cluster.token = await logIn(cluster, a, ROOT);
 }
 
 async function logIn(
   cluster: Cluster,
-  { clientUrl }: Member,
+  { url }: Member,
   user: { name: string; password: string },
 ): Promise<string> {
-  const { token } = await gateway<{ token: string }>(clientUrl, "auth/authenticate", user);
+  const { token } = await gateway<{ token: string }>(url, "auth/authenticate", user);
   // A token names the entry before its own, and etcd waits only for that one.
   for (const member of cluster.members.filter(({ kind }) => kind === "etcd")) {
     await until(
       async () => {
-        await gateway(member.clientUrl, "kv/range", { key: btoa(`${user.name}/`) }, token);
+        await gateway(member.url, "kv/range", { key: btoa(`${user.name}/`) }, token);
         return true;
       },
       `${member} knows the token`,
@@ -67,8 +67,7 @@ async function logIn(
 
 /** A user comes, works with all members, gets another password and goes: each member knows of it at once. */
 async function useUser(cluster: Cluster, through: Member, name: string): Promise<void> {
-  const administer = (path: string, request: unknown) =>
-    gateway(through.clientUrl, `auth/${path}`, request, cluster.token);
+  const administer = (path: string, request: unknown) => gateway(through.url, `auth/${path}`, request, cluster.token);
   await administer("role/add", { name });
   await administer("role/grant", {
     name,
@@ -78,7 +77,7 @@ async function useUser(cluster: Cluster, through: Member, name: string): Promise
   await administer("user/grant", { user: name, role: name });
   const token = await logIn(cluster, through, { name, password: name });
   for (const member of cluster.members) {
-    await gateway(member.clientUrl, "kv/put", { key: btoa(`${name}/${member.name}`) }, token);
+    await gateway(member.url, "kv/put", { key: btoa(`${name}/${member.name}`) }, token);
     await expectRefusal(member, "kv/put", { key: btoa("other") }, token, "permission denied");
     await expectRefusal(member, "kv/put", { key: btoa(`${name}/`) }, undefined, "user name is empty");
     await expectRefusal(member, "auth/user/list", {}, token, "permission denied");
@@ -97,7 +96,7 @@ async function expectRefusal(
   token: string | undefined,
   text: string,
 ): Promise<void> {
-  const answer = await gateway(member.clientUrl, path, request, token).then(() => "allowed", String);
+  const answer = await gateway(member.url, path, request, token).then(() => "allowed", String);
   if (!answer.includes(text)) throw new Error(`${member}, ${path} ${JSON.stringify(request)}: ${answer}`);
 }
 
@@ -110,7 +109,7 @@ async function promoteThroughFollower(cluster: Cluster, leader: Member): Promise
   const through = followers.find(({ kind }) => kind !== leader.kind)!;
   await until(
     async () => {
-      await gateway(through.clientUrl, "cluster/member/promote", { ID }, cluster.token);
+      await gateway(through.url, "cluster/member/promote", { ID }, cluster.token);
       return true;
     },
     `${through} has ${learner} promoted by ${leader}`,
@@ -121,8 +120,8 @@ async function promoteThroughFollower(cluster: Cluster, leader: Member): Promise
 
 /** The hash of everything stored, users and roles included. */
 async function compareStates(cluster: Cluster): Promise<void> {
-  const hashOf = ({ clientUrl }: Member) =>
-    gateway<{ hash: number }>(clientUrl, "maintenance/hash", {}, cluster.token).then(({ hash }) => String(hash));
+  const hashOf = ({ url }: Member) =>
+    gateway<{ hash: number }>(url, "maintenance/hash", {}, cluster.token).then(({ hash }) => String(hash));
   const [one, ...others] = cluster.members as [Member, ...Member[]];
   const expected = await hashOf(one);
   for (const other of others) expectEqual(`the hashes of ${one} and ${other}`, expected, await hashOf(other));

@@ -1,6 +1,6 @@
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";

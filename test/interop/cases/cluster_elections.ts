@@ -1,5 +1,5 @@
+import { delay } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
-import { delay } from "../process.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Kind } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";

@@ -4,9 +4,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { startDnsServer } from "../../harness/dns_server.ts";
-import { BackgroundProcess } from "../background.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { execute, executeOrThrow } from "../process.ts";
 import { MissingRequirement, programPath } from "../tools.ts";
 
 type Kind = "etcd" | "subject";
@@ -71,7 +71,7 @@ class Founder {
   readonly peerPort: number;
   readonly #context: Context;
   readonly #kind: Kind;
-  #process: BackgroundProcess | undefined;
+  #process: Process | undefined;
 
   constructor(context: Context, kind: Kind) {
     this.#context = context;
@@ -95,7 +95,7 @@ class Founder {
       ...[...command, ...own, ...urls, `--initial-advertise-peer-urls=${peer}`],
       ...flags,
     ]);
-    this.#process = this.#context.adopt(new BackgroundProcess(line, join(directory, `${name}.log`)));
+    this.#process = this.#context.adopt(new Process(join(directory, `${name}.log`)).launch(line));
   }
 
   async ready(): Promise<void> {

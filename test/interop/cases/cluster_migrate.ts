@@ -1,6 +1,6 @@
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
@@ -71,7 +71,7 @@ async function byNewMembers(context: Context, origin: Kind): Promise<string> {
       await traffic.unwatch(old);
       await cluster.remove(old);
       const fresh = await cluster.add(kind);
-      await cluster.ready(fresh);
+      await fresh.ready();
       await traffic.watch(fresh);
       await traffic.follow(cluster);
       await cluster.compare();
@@ -93,7 +93,7 @@ async function expectClusterVersion(cluster: Cluster, version: string): Promise<
   for (const member of cluster.members) {
     await until(
       async () => {
-        const answer = await fetch(`${member.clientUrl}/version`);
+        const answer = await fetch(`${member.url}/version`);
         return (await answer.json() as { etcdcluster: string }).etcdcluster === version;
       },
       `${member} is in a cluster of version ${version}`,

@@ -1,5 +1,6 @@
+import { delay } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";

@@ -55,7 +55,7 @@ async function answersOfLastMember(context: Context, kind: "etcd" | "subject"): 
     SETTLING,
   );
   return await Promise.all(REQUESTS.map(async ([path, request]) => {
-    const answer = await fetch(`${last.clientUrl}/v3/${path}`, {
+    const answer = await fetch(`${last.url}/v3/${path}`, {
       method: "POST",
       body: JSON.stringify(request),
       signal: AbortSignal.timeout(TIMEOUT_MS),

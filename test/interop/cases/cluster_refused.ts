@@ -1,5 +1,5 @@
+import { delay } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
-import { delay } from "../process.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 
@@ -85,7 +85,7 @@ async function wrongToken(context: Context, kind: Kind, says: RegExp): Promise<O
   cluster.launch(a, "new");
   cluster.launch(b, "new");
   cluster.launch(stranger, "new", ["--initial-cluster-token", "another"]);
-  await cluster.ready(a);
+  await a.ready();
   return await outcome(cluster, stranger, [a, b], says);
 }
 
@@ -125,7 +125,7 @@ async function outcome(
   others: readonly Member[],
   says: RegExp,
 ): Promise<Outcome> {
-  const serves = cluster.ready(refused).then(() => "serves", () => new Promise<string>(() => {}));
+  const serves = refused.ready().then(() => "serves", () => new Promise<string>(() => {}));
   const end = await Promise.race([
     refused.end.then(({ code, signal }) => `exit ${code ?? signal}`),
     serves,

@@ -1,5 +1,5 @@
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
@@ -55,7 +55,7 @@ async function catchUp(context: Context, leaderKind: Kind, followerKind: Kind): 
     return added;
   });
   await cluster.promote(learner);
-  await cluster.ready(learner);
+  await learner.ready();
   await traffic.watch(learner);
   await traffic.follow(cluster);
   await cluster.compare();

@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
-import { gateway } from "../cluster/gateway.ts";
+import { gateway } from "../../processes/gateway.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
@@ -49,7 +49,7 @@ async function mend(context: Context): Promise<string> {
   await executeOrThrow(programPath("spoil"), [join(victim.dataDirectory, "member", "snap", "db")]);
   await cluster.restart(victim);
   const traffic = await Traffic.start(context, cluster);
-  const figures = async () => await (await fetch(`${victim.clientUrl}/metrics`)).text();
+  const figures = async () => await (await fetch(`${victim.url}/metrics`)).text();
   await until(
     async () => {
       const text = await figures();
@@ -95,7 +95,7 @@ async function findOut(context: Context, leaderKind: Kind, victimKind: Kind): Pr
 
   // The sound follower must have its hash first. Else the leader finds no majority, and raises the alarm for everybody.
   const { header } = await cluster.ask<{ header: { revision: string } }>("kv/put", { key: btoa("last") });
-  await gateway(sound.clientUrl, "kv/compaction", { revision: header.revision, physical: true });
+  await gateway(sound.url, "kv/compaction", { revision: header.revision, physical: true });
 
   // Without the check at its start the victim takes part, until the leader compares what compactions have hashed.
   await cluster.restart(victim);

@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { delay } from "../../harness/until.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Kind } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import type { Case, Context } from "../context.ts";
-import { delay } from "../process.ts";
 
 const LOOPBACK = { names: ["127.0.0.1", "localhost"] };
 const CALM_MS = 700;
@@ -111,7 +111,7 @@ async function rotate(context: Context): Promise<string> {
   for (const [i, member] of cluster.members.entries()) {
     cluster.launch(member, "new", files.flags(names[i]!, ...revocations));
   }
-  for (const member of cluster.members) await cluster.ready(member);
+  for (const member of cluster.members) await member.ready();
 
   const traffic = await Traffic.start(context, cluster, ["--newcomers", "2"]);
   await delay(STEP_MS);
@@ -128,7 +128,7 @@ async function rotate(context: Context): Promise<string> {
   // Members, too, have to find one another again.
   await cluster.members[0]!.stop("SIGTERM");
   cluster.launch(cluster.members[0]!, "new", files.flags(names[0]!, ...revocations));
-  await cluster.ready(cluster.members[0]!);
+  await cluster.members[0]!.ready();
   const verdict = await traffic.judge();
   await cluster.compare();
   await cluster.stop();

@@ -14,7 +14,7 @@ export const clusterUnix: Case = {
     await cluster.ask("kv/put", { key: btoa("key"), value: btoa("value") });
     // The socket of the process before it is still there.
     await cluster.restart(killed);
-    await cluster.ready(await cluster.add("subject"));
+    await (await cluster.add("subject")).ready();
     return await cluster.compare();
   },
 };

@@ -1,8 +1,8 @@
 import { runTool } from "../../cli/tool.ts";
+import { execute } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
 import { type CommandLine, TABLE } from "../ctl/table.ts";
 import { missingFrom } from "../ctl/help.ts";
-import { execute } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** Longest a command of the table may take: one of them writes 10,000 keys. */

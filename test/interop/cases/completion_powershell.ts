@@ -1,6 +1,6 @@
+import { executeOrThrow } from "../../processes/execute.ts";
 import { fromConda } from "../../runner/mod.ts";
 import { type Case, expectEqual } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const POWERSHELL = fromConda("powershell", "pwsh");

@@ -1,12 +1,12 @@
 import { match, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { fromConda, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { entryPoint, IMAGE_USER, makeVolume, placeFile, startNetwork } from "../helm/pods.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
-import { executeOrThrow } from "../process.ts";
 
 const COMPOSE = fromConda("docker-compose=5.5.1", "docker-compose");
 

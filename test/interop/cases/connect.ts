@@ -1,5 +1,5 @@
-import { execute } from "../process.ts";
 import { join } from "node:path";
+import { execute } from "../../processes/execute.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 import type { Case } from "../context.ts";
 

@@ -1,10 +1,11 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { delay } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { gateway } from "../cluster/gateway.ts";
+import { gateway } from "../../processes/gateway.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import type { Case } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { goProgram, INTEROP_DIRECTORY, programPath, PROJECT_DIRECTORY } from "../tools.ts";
 
 /** Members measure their round trips every few seconds, and a rate needs two of them. */
@@ -26,10 +27,10 @@ export const dashboards: Case = {
     const urls = cluster.members.map(() => `https://127.0.0.1:${context.takePort()}`);
     const launch = (i: number) => cluster.launch(cluster.members[i]!, "new", [`--listen-metrics-urls=${urls[i]}`]);
     for (const i of urls.keys()) launch(i);
-    for (const member of cluster.members) await cluster.ready(member);
+    for (const member of cluster.members) await member.ready();
     // The metrics of namespaces have no series without one.
     const definition = { key: btoa("__keelson/namespaces/idle"), value: btoa('{"prefix":"/idle/","keys":10}') };
-    await gateway(cluster.members[0]!.clientUrl, "kv/put", definition);
+    await gateway(cluster.members[0]!.url, "kv/put", definition);
     const traffic = await Traffic.start(context, cluster);
     const { stdout: module } = await executeOrThrow("go", ["list", "-m", "-f", "{{.Dir}}", "go.etcd.io/etcd/v3"], {
       directory: INTEROP_DIRECTORY,
@@ -46,7 +47,7 @@ export const dashboards: Case = {
     await delay(1500);
     await last!.stop("SIGKILL");
     // The database is written at checkpoints only, which are rare under so little load.
-    for (const member of [first!, second!]) await gateway(member.clientUrl, "maintenance/defragment", {});
+    for (const member of [first!, second!]) await gateway(member.url, "maintenance/defragment", {});
     launch(2);
     const { stdout } = await asked;
     await traffic.judge();

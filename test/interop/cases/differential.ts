@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import { etcdCommand, executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { etcdCommand } from "../process.ts";
 import { SMALL_CACHE_FLAGS, withColdReads } from "../small_cache.ts";
 import { programPath } from "../tools.ts";
 import type { Case, Context } from "../context.ts";

@@ -6,10 +6,10 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { until } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { onPath, ROOT_USER } from "../../runner/mod.ts";
-import { BackgroundProcess } from "../background.ts";
 import type { Case, Context } from "../context.ts";
-import { execute, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 interface Form {
@@ -266,14 +266,11 @@ class Trial {
 
   async #serve(method: "put" | "range"): Promise<void> {
     const { context, clientUrl, peerUrl } = this.#trials;
-    const server = new BackgroundProcess(
-      this.#command([
-        ...[...this.#programs.server, ...this.#places, ...this.#identity, "--log-level", "error"],
-        ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--listen-peer-urls", peerUrl],
-        ...["--heartbeat-interval", "10", "--election-timeout", "100"],
-      ]),
-      join(context.directory, "server.log"),
-    );
+    const server = new Process(join(context.directory, "server.log")).launch(this.#command([
+      ...[...this.#programs.server, ...this.#places, ...this.#identity, "--log-level", "error"],
+      ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--listen-peer-urls", peerUrl],
+      ...["--heartbeat-interval", "10", "--election-timeout", "100"],
+    ]));
     const body = JSON.stringify({ key: btoa("key"), ...method === "put" && { value: btoa("value") } });
     let text = "";
     try {

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf, type PageOptions, runPage } from "../../docs/page.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { INTEROP_DIRECTORY, programPath, PROJECT_DIRECTORY } from "../tools.ts";
 import { pythonWithClients } from "./python.ts";
 

@@ -1,8 +1,9 @@
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 const OPERATIONS = "200";
@@ -40,7 +41,7 @@ async function goBackAndForth(context: Context, signal: "SIGTERM" | "SIGKILL"): 
   const newer = await start("subject", context.settings.subject);
   await populate(newer, context.settings.seed);
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", newer.endpoint, "downgrade", "enable", "3.6"]);
-  await until(() => readFileSync(newer.logPath, "utf8").includes("ready to downgrade"), "the server is ready", WAITING);
+  await until(() => newer.log().includes("ready to downgrade"), "the server is ready", WAITING);
   const left = await record(newer);
   await newer.stop(signal);
 

@@ -1,6 +1,8 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { delay, execute, type Server } from "../process.ts";
+import { delay } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
+import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { type Case, expectEqual } from "../context.ts";
 

@@ -1,11 +1,11 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { execute, type Execution } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
 import type { Case } from "../context.ts";
-import { delay, execute, type Execution } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const USERS = `
@@ -83,7 +83,7 @@ function anonymousPuts(member: Member): (() => Promise<{ isServed: boolean; text
   const byJson = (path: string) => async () => {
     const request = { method: "POST", headers: { "content-type": "application/json" }, body: '{"key":"YQ=="}' };
     try {
-      const response = await fetch(member.clientUrl + path, { ...request, signal: AbortSignal.timeout(10_000) });
+      const response = await fetch(member.url + path, { ...request, signal: AbortSignal.timeout(10_000) });
       return { isServed: response.ok, text: `${path}: ${await response.text()}` };
     } catch (error) {
       return { isServed: false, text: String(error) };

@@ -1,7 +1,7 @@
 import { gunzipSync } from "node:zlib";
 import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** A minifier shortens the names of functions and private methods to three characters or fewer. */

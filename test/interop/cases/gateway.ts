@@ -1,5 +1,7 @@
 import { spawn } from "node:child_process";
-import { delay, execute, type Server } from "../process.ts";
+import { delay } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
+import type { Server } from "../process.ts";
 import { type Case, expectEqual } from "../context.ts";
 
 /** One HTTP request to both servers; the body is sent as it is. */

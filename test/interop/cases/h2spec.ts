@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DEFAULT_WINDOW_SIZE } from "../../../src/transport/rpc/common/mod.ts";
-import { execute, type Server } from "../process.ts";
+import { execute } from "../../processes/execute.ts";
+import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 import type { Case, Context } from "../context.ts";
 

@@ -5,7 +5,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { makeChart } from "../../../src/build/release/chart.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import type { CommandResult } from "../../robustness/pods/pod.ts";
 import { PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
@@ -15,7 +15,7 @@ import { CHART, CORE, HELM, NAME, NAMESPACE, Release, STATEFUL_SET } from "../he
 import { Worker } from "../helm/worker.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER, CONTROLLER_MANAGER } from "../kubernetes/install.ts";
-import { delay, etcdCommand } from "../process.ts";
+import { etcdCommand } from "../process.ts";
 import { ETCD_TOOLS, programPath } from "../tools.ts";
 
 const NIGHTLY = "needs Helm and the API server of Kubernetes";

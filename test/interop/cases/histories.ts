@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const ALL = [0, 1, 2];

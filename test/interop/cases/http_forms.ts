@@ -2,11 +2,12 @@ import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { fromDebian } from "../../runner/mod.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectAlike, memberFlags, type Outcomes, Program } from "../forms.ts";
-import { delay, executeOrThrow, type ServerKind } from "../process.ts";
+import type { ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const HAPROXY = fromDebian("haproxy");

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
 import { IdentityProvider } from "../identity_provider.ts";
-import { execute, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** A rotated key counts a few seconds after the last look at the provider. */

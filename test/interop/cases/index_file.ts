@@ -2,8 +2,9 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, expectEqual } from "../context.ts";
-import { executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** Together above the size from which a database has an index. */
@@ -25,10 +26,9 @@ export const indexFile: Case = {
     let hash = "";
     /** Starts it, requires the state that was left, and returns what the start has logged. */
     const take = async (server: Server): Promise<string> => {
-      const logged = existsSync(server.logPath) ? statSync(server.logPath).size : 0;
       await server.start();
       expectEqual(`${server.kind} does not find the state that was left`, hash, await hashOf(server));
-      return readFileSync(server.logPath).subarray(logged).toString();
+      return server.lastLog();
     };
     const change = async (server: Server, count: number): Promise<void> => {
       for (let i = 0; i < count; i++) await put(server, `key${i % 50}`, randomBytes(VALUE_SIZE));

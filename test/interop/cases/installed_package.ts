@@ -8,8 +8,8 @@ import { delimiter, join } from "node:path";
 import process from "node:process";
 import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 const INSTALL_MS_MAX = 600_000;

@@ -41,7 +41,7 @@ async function grow(context: Context, kind: Kind): Promise<string> {
     "four members have votes",
     SETTLING,
   );
-  for (const member of cluster.members) await cluster.ready(member);
+  for (const member of cluster.members) await member.ready();
   await traffic.follow(cluster);
   const verdict = await traffic.judge();
   const agreed = await cluster.compare();

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import type { Case } from "../context.ts";
-import { execute, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 export const joinOtherCluster: Case = {
@@ -17,7 +17,7 @@ export const joinOtherCluster: Case = {
       ...["--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
     ];
     const start = (...flags: string[]) =>
-      context.adopt(new BackgroundProcess([program, ...args, ...flags], join(context.directory, "own.log")));
+      context.adopt(new Process(join(context.directory, "own.log")).launch([program, ...args, ...flags]));
     const etcdctl = (...words: string[]) =>
       executeOrThrow(programPath("etcdctl"), [
         "--endpoints",
@@ -38,6 +38,6 @@ export const joinOtherCluster: Case = {
     const unverified = start("--join", `${other.url},${client}`);
     if ((await etcdctl("get", "kept")).stdout !== "kept\nyes\n") throw new Error("the refusal has changed the data");
     await other.start();
-    await until(() => REFUSAL.test(unverified.logTail()), "the member notices the other cluster");
+    await until(() => REFUSAL.test(unverified.log()), "the member notices the other cluster");
   },
 };

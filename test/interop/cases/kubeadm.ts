@@ -1,13 +1,12 @@
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf } from "../../docs/page.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
 import { API_SERVER, ControlPlane, KUBEADM, KUBECTL, type Node } from "../deploy/control_plane.ts";
 import { CONTAINER_NEEDS, startContainerd, VERSION } from "../deploy/images.ts";
 import { IN_SANDBOX, Sandbox } from "../deploy/sandbox.ts";
-import { delay } from "../process.ts";
 import { goProgram } from "../tools.ts";
 
 export const kubeadm: Case = {

@@ -1,9 +1,8 @@
 import { deepStrictEqual, equal, match, ok } from "node:assert";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import type { Case } from "../context.ts";
 import { ApiServer, type Resource, SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
-import { delay } from "../process.ts";
 import { startDatastore } from "../tenants/datastore.ts";
 
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";

@@ -1,7 +1,8 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, expectEqual } from "../context.ts";
-import { executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 /** Above the size from which a file is sealed. */

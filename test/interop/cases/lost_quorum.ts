@@ -2,8 +2,8 @@ import { connect } from "../../../src/client/mod.ts";
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { startServer } from "../../../src/package/testing/mod.ts";
 import { until } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
-import { execute } from "../process.ts";
 
 export const lostQuorum: Case = {
   name: "lost_quorum_with_password",

@@ -3,11 +3,11 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
 import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, memberFlags, Program } from "../forms.ts";
 import { doMainJob } from "../main_job.ts";
-import { execute } from "../process.ts";
 import { SECCOMP } from "../seccomp.ts";
 
 /**
@@ -67,7 +67,7 @@ export const strictOvercommit: Case = {
   async run(context) {
     const [program, ...words] = withCommitLimit(context, 900), { flags, client } = memberFlags(context);
     const member = new Program(context, [program, ...words, ...flags, `--data-dir=${context.directory}/data`]);
-    ok(await member.serves(), member.output);
+    ok(await member.serves(), member.log());
     strictEqual((await execute(program, [...words, "put", "a", "b", `--endpoints=${client}`])).stdout, "OK\n");
     const reserved = /^VmData:\s+(\d+)/m.exec(readFileSync(`/proc/${member.pid}/status`, "utf8"))![1];
     await member.stop("SIGTERM");
@@ -78,7 +78,7 @@ export const strictOvercommit: Case = {
       BUN_JSC_jitMemoryReservationSize: String(2 ** 30),
     });
     strictEqual(await starved.serves(), false);
-    match(starved.output, /ulimit -d.*vm.overcommit_memory=2/);
+    match(starved.log(), /ulimit -d.*vm.overcommit_memory=2/);
     return `${Number(reserved) >> 10} MB reserved`;
   },
 };

@@ -1,8 +1,9 @@
 import { request } from "node:http";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
 import { SETTLING } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, etcdCommand, execute, Server, type ServerKind } from "../process.ts";
+import { etcdCommand, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** Clusters of three, etcd's and ours, one after the other at the same addresses, so that their ids are the same. */

@@ -1,5 +1,7 @@
+import { delay } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
-import { delay, executeOrThrow, type Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 /** All metrics after the same requests, beside those of a live etcd: names, types, labels, buckets and values. */

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { INTEROP_DIRECTORY } from "../tools.ts";
 import type { Case } from "../context.ts";
 import { type Requirement, runSetup } from "../../runner/mod.ts";

@@ -1,8 +1,8 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const PUTS = 50;
@@ -59,7 +59,7 @@ async function forceNewCluster(context: Context): Promise<void> {
   const [survivor] = cluster.members;
   await cluster.stop();
   cluster.launch(survivor!, "new", ["--force-new-cluster"]);
-  await cluster.ready(survivor!);
+  await survivor!.ready();
   await survivor!.stop("SIGTERM");
   const database = databaseOf(survivor!.dataDirectory);
   expectEqual("members left", "1", String((await keysOf(database, "members")).length));

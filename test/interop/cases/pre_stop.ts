@@ -1,12 +1,12 @@
 import { match, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
 import type { Case } from "../context.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
-import { executeOrThrow } from "../process.ts";
 
 export const preStop: Case = {
   name: "pre_stop",
@@ -15,12 +15,12 @@ export const preStop: Case = {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
     const [first, second, third] = cluster.members;
     const [program, ...words] = context.settings.subject.split(" ");
-    const hookOf = (member: Member): string[] => [...words, "pod", "pre-stop", `--endpoints=${member.clientUrl}`];
-    const startWaiting = async (member: Member): Promise<BackgroundProcess> => {
+    const hookOf = (member: Member): string[] => [...words, "pod", "pre-stop", `--endpoints=${member.url}`];
+    const startWaiting = async (member: Member): Promise<Process> => {
       const log = join(context.directory, `hook-${context.takePort()}.log`);
-      const hook = context.adopt(new BackgroundProcess([program, ...hookOf(member)], log));
-      await until(() => hook.logTail().includes(`Waiting for ${first.name}.`), "the hook waits", SLOW);
-      strictEqual(hook.logTail().includes("may stop"), false);
+      const hook = context.adopt(new Process(log).launch([program, ...hookOf(member)]));
+      await until(() => hook.log().includes(`Waiting for ${first.name}.`), "the hook waits", SLOW);
+      strictEqual(hook.log().includes("may stop"), false);
       return hook;
     };
     match((await executeOrThrow(program, hookOf(third))).stdout, /may stop: 2 of the 2 other voters are serving/);
@@ -28,7 +28,7 @@ export const preStop: Case = {
     await first.stop("SIGKILL");
     const waiting = await startWaiting(third);
     await cluster.restart(first);
-    await until(() => waiting.logTail().includes("may stop: 2 of the 2"), "the hook ends", SLOW);
+    await until(() => waiting.log().includes("may stop: 2 of the 2"), "the hook ends", SLOW);
 
     // The first hook has left no lease behind.
     await first.stop("SIGKILL");

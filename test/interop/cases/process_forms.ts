@@ -1,9 +1,10 @@
 import { readFileSync } from "node:fs";
 import { until } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
 import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectAlike, memberFlags, type Outcomes, Program } from "../forms.ts";
-import { execute, type ServerKind } from "../process.ts";
+import type { ServerKind } from "../process.ts";
 import { SECCOMP } from "../seccomp.ts";
 
 export const signalForms: Case = {
@@ -22,7 +23,7 @@ export const signalForms: Case = {
     const watch = asProcessOne(context, [...subject, "watch", "key", "--endpoints", client]);
     await until(async () => {
       await execute(subject[0], [...subject.slice(1), "put", "key", "value", "--endpoints", client]);
-      return watch.output.includes("PUT");
+      return watch.log().includes("PUT");
     }, "the watch sees a put");
     await terminate(watch);
   },
@@ -56,11 +57,12 @@ function asProcessOne(context: Context, command: readonly string[]): Program {
 }
 
 /** Sends SIGTERM to the child of `unshare`, and returns its exit code. */
-async function terminate(program: Program): Promise<Program["end"]> {
+async function terminate(program: Program): Promise<number | string | null> {
   const { pid } = program;
   process.kill(parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8")), "SIGTERM");
-  await until(() => program.end !== undefined, "process 1 exits on SIGTERM");
-  return program.end;
+  await until(() => !program.isRunning, "process 1 exits on SIGTERM");
+  const { code, signal } = await program.end;
+  return code ?? signal;
 }
 
 /** Applies what a systemd setting does to a process, then runs the program. System calls are those of x86-64. */
@@ -92,12 +94,12 @@ export const hardenedUnits: Case = {
       await member.serves();
       // Passwords are hashed on threads of their own.
       const { code } = await execute(subject[0], [...subject.slice(1), "user", "add", "u:p", "--endpoints", client]);
-      if (code !== 0) throw new Error(`${setting}: the member does not work (${member.end})\n${member.output}`);
+      if (code !== 0) throw new Error(`${setting}: the member does not work\n${member.log()}`);
       await member.stop();
     }
     const member = start("MemoryDenyWriteExecute=yes", memberFlags(context).flags);
-    if (!await member.serves() && !member.output.includes("MemoryDenyWriteExecute")) {
-      throw new Error(`the member does not name MemoryDenyWriteExecute\n${member.output}`);
+    if (!await member.serves() && !member.log().includes("MemoryDenyWriteExecute")) {
+      throw new Error(`the member does not name MemoryDenyWriteExecute\n${member.log()}`);
     }
     return "3 settings";
   },

@@ -2,9 +2,10 @@
 
 import { join } from "node:path";
 import { runTool } from "../../cli/tool.ts";
-import { BackgroundProcess } from "../background.ts";
+import { execute } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { execute, type Server } from "../process.ts";
+import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 type Kind = "etcd" | "ours";
@@ -112,7 +113,7 @@ async function etcdctl(endpoint: string, words: readonly string[], input = ""): 
 async function start(context: Context, kind: Kind, port: number, args: readonly string[]): Promise<string> {
   const command = kind === "etcd" ? [programPath("server")] : context.settings.subject.split(/\s+/);
   const proxy = context.adopt(
-    new BackgroundProcess([...command, ...args], join(context.directory, `${kind}-${port}.log`)),
+    new Process(join(context.directory, `${kind}-${port}.log`)).launch([...command, ...args]),
   );
   await proxy.listensAt(port);
   return `127.0.0.1:${port}`;

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { CACHE_DIRECTORY, INTEROP_DIRECTORY } from "../tools.ts";
 import type { Case, Context } from "../context.ts";
 

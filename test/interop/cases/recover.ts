@@ -1,11 +1,11 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { execute, type Execution } from "../../processes/execute.ts";
 import { type Case, type Context } from "../context.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
-import { gateway } from "../cluster/gateway.ts";
+import { gateway } from "../../processes/gateway.ts";
 import type { Member } from "../cluster/member.ts";
-import { delay, execute, type Execution } from "../process.ts";
 
 const BUSY_MS = 500;
 
@@ -74,7 +74,7 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
     `there are ${size} voters again`,
     SETTLING,
   );
-  for (const member of cluster.members) await cluster.ready(member);
+  for (const member of cluster.members) await member.ready();
   await cluster.compare();
   await cluster.stop();
   const names = positions.map((position) => position + 1).join(" and ");
@@ -101,7 +101,7 @@ async function recoverEtcd(context: Context): Promise<string> {
 async function expectAll(member: Member, promised: readonly string[], revision: number): Promise<number> {
   const request = { key: btoa("k"), range_end: btoa("l"), keys_only: true };
   const { kvs = [], header } = await gateway<{ kvs?: { key: string }[]; header: { revision: string } }>(
-    member.clientUrl,
+    member.url,
     "kv/range",
     request,
   );
@@ -183,7 +183,7 @@ class Writer {
       const member = members[i % members.length]!;
       const key = `k${i}`;
       try {
-        const { header } = await gateway<{ header: { revision: string } }>(member.clientUrl, "kv/put", {
+        const { header } = await gateway<{ header: { revision: string } }>(member.url, "kv/put", {
           key: btoa(key),
         });
         this.written.add(key);

@@ -1,8 +1,9 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { execute, executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const KEY_COUNT = 20;

@@ -1,15 +1,15 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import type { Case, Context } from "../context.ts";
-import { delay, execute, executeOrThrow, type Server, type ServerKind } from "../process.ts";
-import { programPath, PROJECT_DIRECTORY } from "../tools.ts";
+import type { Server, ServerKind } from "../process.ts";
+import { programPath } from "../tools.ts";
 
 /** Far below the defaults, so that the commands have to find them. */
 const OPERATIONS_MAX = 10;
@@ -227,11 +227,7 @@ async function fromBackupAndSnapshot(trial: Trial): Promise<void> {
   mkdirSync(store);
   const from = ["--from", `file://${store}`];
   const backUp = ["backup", "run", "--to", from[1], "--data-dir", server.dataDirectory, "--backup-interval", "200ms"];
-  const [program, ...words] = trial.words(backUp);
-  const archiver = spawn(program, words, { cwd: PROJECT_DIRECTORY, stdio: "ignore" });
-  const exited = once(archiver, "exit");
-  const stop = () => (archiver.kill("SIGKILL"), exited);
-  trial.context.adopt({ stop, logTail: () => "" });
+  const archiver = trial.context.adopt(new Process(`${store}.log`).launch(trial.words(backUp)));
   const untilStored = (revision: number) =>
     until(async () => {
       const [program, ...words] = trial.words(["backup", "list", ...from]);
@@ -248,7 +244,7 @@ async function fromBackupAndSnapshot(trial: Trial): Promise<void> {
   await etcd.deleteAll("b/");
   const newest = await etcd.put("b/3", "new");
   await untilStored(newest);
-  await stop();
+  await archiver.stop("SIGKILL");
   await trial.etcdctl("compact", `${newest}`);
 
   const select = ["rollback", "--prefix", "b/", "--yes"];

@@ -5,8 +5,8 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { type Client, prefixRange } from "../../../src/client/mod.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 
 /** Megabytes in the cluster, of which a twentieth is rolled back. */
 const CLUSTER_MB = Number(process.env["KEELSON_ROLLBACK_MB"] ?? 2000);

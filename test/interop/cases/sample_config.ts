@@ -1,7 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
-import { execute, executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { INTEROP_DIRECTORY, programPath } from "../tools.ts";
 
 export const sampleConfig: Case = {

@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { SETTLING } from "../cluster/cluster.ts";
 import { expectMatch, SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case, Context } from "../context.ts";
-import { execute, executeOrThrow } from "../process.ts";
 
 export const secret: Case = {
   name: "secret",
@@ -70,7 +70,7 @@ async function checkClients(cluster: SecretCluster): Promise<void> {
 
 async function checkConsole(context: Context, cluster: SecretCluster): Promise<void> {
   const command = cluster.command("console", "--endpoints", cluster.endpoints, "--secret-file", cluster.secretFile);
-  const served = context.adopt(new BackgroundProcess(command, cluster.path("console.log")));
+  const served = context.adopt(new Process(cluster.path("console.log")).launch(command));
   const link = () => /(http:\S+)\/console\/#link=(\S+)\n/.exec(readFileSync(cluster.path("console.log"), "utf8"));
   await until(() => link() !== null, "the console prints its link", SETTLING);
   const [, origin, code] = link()!;

@@ -1,9 +1,9 @@
 /** The two procedures of docs/tls.md by which a running cluster adopts a secret, under load. */
 import { appendFileSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { expectMatch, PATIENT, SecretCluster } from "../cluster/secret_cluster.ts";
 import type { Case } from "../context.ts";
-import { execute, executeOrThrow } from "../process.ts";
 
 export const secretFromCleartext: Case = {
   name: "secret_from_cleartext",

@@ -1,10 +1,14 @@
-import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
 import { KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
+import { until } from "../../harness/until.ts";
+import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
+import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
+import { MemberProcess } from "../../processes/member.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, execute, executeOrThrow, type Execution, Server, type ServerKind } from "../process.ts";
+import { etcdCommand, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const OPERATIONS = 1500;
@@ -289,46 +293,27 @@ async function keysOf({ endpoint }: Server): Promise<string> {
 
 /** Three members of etcd's on directories that we restored: they agree with one another. */
 async function compareClusters(context: Context, file: string): Promise<void> {
-  const members = ["a", "b", "c"].map((name) => ({ name, client: context.takePort(), peer: context.takePort() }));
-  const cluster = members.map(({ name, peer }) => `${name}=http://127.0.0.1:${peer}`).join(",");
-  const children = [];
-  for (const { name, client, peer } of members) {
-    const dataDirectory = join(context.directory, `cluster-${name}`);
-    const identity = ["--name", name, "--initial-cluster", cluster, "--initial-cluster-token", "restored"];
-    identity.push("--initial-advertise-peer-urls", `http://127.0.0.1:${peer}`);
+  const peers = ["a", "b", "c"].map((name) => ({ name, peerUrl: `http://127.0.0.1:${context.takePort()}` }));
+  const flags = ["--initial-cluster", initialCluster(peers), "--initial-cluster-token", "restored"];
+  const cluster = context.adopt(new ProcessCluster());
+  for (const { name, peerUrl } of peers) {
+    const dataDirectory = join(context.directory, `cluster-${name}`), port = context.takePort();
+    const identity = ["--name", name, "--initial-advertise-peer-urls", peerUrl, ...flags];
     await oursOrThrow(context, ["snapshot", "restore", file, "--data-dir", dataDirectory, ...identity]);
-    children.push(
-      spawn(programPath("server"), [
-        ...identity,
-        ...["--data-dir", dataDirectory, "--log-level", "fatal", "--listen-peer-urls", `http://127.0.0.1:${peer}`],
-        ...["--listen-client-urls", `http://127.0.0.1:${client}`],
-        ...["--advertise-client-urls", `http://127.0.0.1:${client}`],
-      ], { stdio: "ignore" }),
-    );
+    cluster.members.push(new MemberProcess({ command: [etcdCommand()], name, peerUrl, dataDirectory, port, flags }));
   }
-  try {
-    const endpoints = members.map(({ client }) => `127.0.0.1:${client}`);
-    for (const endpoint of endpoints) {
-      await executeOrThrow(programPath("load"), ["ready", "--endpoint", endpoint, "--timeout", "30000ms"]);
-    }
-    const etcdctl = (...args: string[]) =>
-      executeOrThrow(programPath("etcdctl"), ["--endpoints", endpoints.join(","), ...args]);
-    await etcdctl("put", "after", "restore");
-    const deadline = performance.now() + 20_000;
-    for (;;) {
-      const { stdout } = await etcdctl("endpoint", "hashkv", "-w", "json");
-      const hashes = (JSON.parse(stdout) as { HashKV: { hash: number } }[]).map(({ HashKV }) => HashKV.hash);
-      if (new Set(hashes).size === 1) return;
-      if (performance.now() > deadline) throw new Error(`three restored members disagree: HashKV ${hashes.join(", ")}`);
-      await delay(100);
-    }
-  } finally {
-    await Promise.all(children.map((child) => {
-      const exited = new Promise((resolve) => child.once("exit", resolve));
-      child.kill("SIGKILL");
-      return child.exitCode === null && child.signalCode === null ? exited : undefined;
-    }));
-  }
+  await cluster.start();
+  const etcdctl = (...args: string[]) =>
+    executeOrThrow(programPath("etcdctl"), ["--endpoints", cluster.endpoints.join(","), ...args]);
+  await etcdctl("put", "after", "restore");
+  let hashes: number[] = [];
+  const agree = async () => {
+    const { stdout } = await etcdctl("endpoint", "hashkv", "-w", "json");
+    hashes = (JSON.parse(stdout) as { HashKV: { hash: number } }[]).map(({ HashKV }) => HashKV.hash);
+    return new Set(hashes).size === 1;
+  };
+  await until(agree, () => `equal hashes on three restored members: ${hashes}`, { timeoutMs: 20_000, pollMs: 100 });
+  await cluster.stop();
 }
 
 // --- what they change in the directory of a stopped member ---
@@ -401,12 +386,11 @@ async function killTools(context: Context, file: string): Promise<string> {
 
 /** Runs ours until it ends or is killed, and returns how many milliseconds it ran. */
 async function runFor(context: Context, args: string[], killAfterMs: number): Promise<number> {
-  const [program, ...words] = context.settings.subject.split(/\s+/);
   const beganMs = performance.now();
-  const child = spawn(program!, [...words, ...args], { stdio: "ignore" });
-  const exited = new Promise((resolve) => child.once("exit", resolve));
-  const timer = killAfterMs === Infinity ? undefined : setTimeout(() => child.kill("SIGKILL"), killAfterMs);
-  await exited;
+  const tool = new Process(join(context.directory, "killed.log"));
+  tool.launch([...context.settings.subject.split(/\s+/), ...args]);
+  const timer = killAfterMs === Infinity ? undefined : setTimeout(() => tool.signal("SIGKILL"), killAfterMs);
+  await tool.end;
   clearTimeout(timer);
   return performance.now() - beganMs;
 }

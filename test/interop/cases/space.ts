@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
+import { execute } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, etcdCommand, execute, type Server } from "../process.ts";
+import { etcdCommand, type Server } from "../process.ts";
 
 /** What happens when space runs out, what makes room again, and what the maintenance calls say meanwhile. */
 export const space: Case = {
@@ -258,7 +258,7 @@ function metric(text: string, name: string): string {
 
 /** Level, message and fields of the log lines whose message has these words, without times and places. */
 function logLines(server: Server, words: string): string[] {
-  return readFileSync(server.logPath, "utf8").split("\n").filter((line) => line.startsWith("{"))
+  return server.log().split("\n").filter((line) => line.startsWith("{"))
     .map((line) => JSON.parse(line) as Record<string, unknown>).filter(({ msg }) => String(msg).includes(words))
     .map(({ ts: _ts, caller: _caller, took: _took, ...rest }) => JSON.stringify(rest));
 }

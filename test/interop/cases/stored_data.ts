@@ -11,9 +11,10 @@ import {
   revisionOf,
   unpackFixture,
 } from "../../compatibility/fixtures.ts";
-import { BackgroundProcess } from "../background.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { etcdCommand, execute, executeOrThrow, Server, type ServerKind } from "../process.ts";
+import { etcdCommand, Server, type ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const PEER_URL = `http://127.0.0.1:${FIXTURE_ADVERTISED_PORT + 1}`;
@@ -70,7 +71,7 @@ async function openArchives(context: Context, folder: string): Promise<void> {
 /** etcd's client connects with the certificate of that release, so the secret still gives the same CA. */
 async function openManaged(context: Context, folder: string): Promise<void> {
   const command = [...context.settings.subject.split(/\s+/), ...managedFlags(folder)];
-  const member = context.adopt(new BackgroundProcess(command, `${folder}.log`));
+  const member = context.adopt(new Process(`${folder}.log`).launch(command));
   await member.logs("ready to serve client requests");
   const certificate = (name: string) => join(folder, "certs", name);
   const connection = [

@@ -1,7 +1,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { delay } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { delay, execute, executeOrThrow, Server } from "../process.ts";
+import { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 /** Who works on the directory, one after the other. The first, an older etcd, is put before them. */
@@ -98,14 +100,14 @@ async function refuseSecondProcess(context: Context, dataDirectory: string): Pro
     ]);
     // Keelson says so and ends. etcd waits for the database's lock; if a rewrite replaces that file meanwhile, etcd gets
     // the lock of the old one, and ends at the WAL's.
-    const isWalLocked = /file already locked/.test(second.logTail());
+    const isWalLocked = /file already locked/.test(second.log());
     if (outcome !== (intruder === "etcd" && !isWalLocked ? "waits" : "refused")) {
       throw new Error(
         `a second process (${intruder}) on the data directory of ${holder}: ${outcome}\n${second.logTail()}`,
       );
     }
     await second.stop("SIGKILL");
-    if (intruder === "subject" && !/in use by another process/.test(second.logTail())) {
+    if (intruder === "subject" && !/in use by another process/.test(second.log())) {
       throw new Error(`the second process does not say why it ends\n${second.logTail()}`);
     }
     expectEqual(`${intruder} has changed what ${holder} holds`, before, await record(held));

@@ -1,8 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { execute } from "../../processes/execute.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
-import { execute, type ServerKind } from "../process.ts";
+import type { ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const DAY_MS = 86_400_000;

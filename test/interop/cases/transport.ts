@@ -1,4 +1,4 @@
-import { executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { programPath } from "../tools.ts";
 import type { Case } from "../context.ts";
 

@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { commandOf } from "../../drill/site/programs.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
-import { delay } from "../process.ts";
 
 const ALL = [0, 1, 2];
 const PUT_PAUSE_MS = 10;

@@ -1,9 +1,8 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { delay, until } from "../../harness/until.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import type { Case, Context } from "../context.ts";
-import { delay, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "./node_client.ts";
 
@@ -46,7 +45,7 @@ export const userAdministration: Case = {
     const port = context.takePort();
     const flags = ["grpc-proxy", "start", "--listen-addr", `127.0.0.1:${port}`, "--endpoints", server.endpoint];
     const command = [...context.settings.subject.split(/\s+/), ...flags];
-    await context.adopt(new BackgroundProcess(command, join(context.directory, "proxy.log"))).listensAt(port);
+    await context.adopt(new Process(join(context.directory, "proxy.log")).launch(command)).listensAt(port);
     let followers = [...follow(context, "direct", server.endpoint), ...follow(context, "proxy", `127.0.0.1:${port}`)];
     await until(async () => {
       await administer(["put a/ready x"]);
@@ -75,8 +74,8 @@ function follow(context: Context, way: string, endpoint: string) {
   };
   return Object.entries(commands).map(([client, command]) => {
     const name = `${client}-${way}`, path = join(context.directory, `${name}.log`);
-    context.adopt(new BackgroundProcess(command, path));
-    const lines = () => readFileSync(path, "utf8").split("\n");
+    const watcher = context.adopt(new Process(path).launch(command));
+    const lines = () => watcher.logLines();
     const keys = () => lines().filter((line) => line.startsWith("a/"));
     const sees = async (expected: readonly string[]) => {
       const hasEnded = () => lines().some((line) => /^(ended|Error):/.test(line));

@@ -1,4 +1,5 @@
-import { execute, executeOrThrow, type Server } from "../process.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
+import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { type Case, expectEqual } from "../context.ts";
 

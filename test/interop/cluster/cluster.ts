@@ -1,9 +1,10 @@
 /** A cluster of several programs on loopback, and what an operator does to one. */
 import { until, type Waiting } from "../../harness/until.ts";
+import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import type { Context } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { gateway } from "./gateway.ts";
+import { gateway } from "../../processes/gateway.ts";
 import { type Kind, Member } from "./member.ts";
 
 const WAIT_MS = 30_000;
@@ -18,19 +19,6 @@ export interface MemberInfo {
   readonly isLearner?: boolean;
 }
 
-export interface Status {
-  readonly header: { readonly member_id: string; readonly revision?: string };
-  readonly leader?: string;
-  readonly raftIndex?: string;
-  readonly raftAppliedIndex?: string;
-  readonly raftTerm?: string;
-  readonly isLearner?: boolean;
-  readonly version?: string;
-  readonly storageVersion?: string;
-  readonly dbSize?: string;
-  readonly errors?: string[];
-}
-
 export interface ClusterOptions {
   /** Of every member. */
   readonly flags?: readonly string[];
@@ -41,10 +29,7 @@ export interface ClusterOptions {
   readonly securityDirectory?: string;
 }
 
-export class Cluster {
-  readonly members: Member[] = [];
-  /** What the requests of this object show, once access control is enabled. */
-  token: string | undefined;
+export class Cluster extends ProcessCluster<Member> {
   readonly #context: Context;
   readonly #token: string;
   readonly #flags: readonly string[];
@@ -52,6 +37,7 @@ export class Cluster {
   readonly #securityDirectory: string | undefined;
 
   constructor(context: Context, options: ClusterOptions = {}) {
+    super();
     this.#context = context;
     this.#token = options.token ?? `interop-${context.settings.port}`;
     this.#flags = options.flags ?? [];
@@ -64,12 +50,8 @@ export class Cluster {
     const cluster = new Cluster(context, options);
     for (const kind of kinds) cluster.place(kind);
     for (const member of cluster.members) cluster.launch(member, "new");
-    for (const member of cluster.members) await cluster.ready(member);
+    for (const member of cluster.members) await member.ready();
     return cluster;
-  }
-
-  get endpoints(): string[] {
-    return this.members.map((member) => member.endpoint);
   }
 
   /** What the clients written in Go have to know of its TLS. */
@@ -78,7 +60,7 @@ export class Cluster {
   }
 
   get initialCluster(): string {
-    return this.members.map((member) => `${member.name}=${member.peerUrl}`).join(",");
+    return initialCluster(this.members);
   }
 
   /** Makes room for another member, which is not started. */
@@ -99,28 +81,13 @@ export class Cluster {
   }
 
   launch(member: Member, state: "new" | "existing", flags: readonly string[] = []): void {
-    member.launch({
-      initialCluster: this.initialCluster,
-      state,
-      token: this.#token,
-      flags: [...this.#flags, ...flags],
-    });
+    this.#spawn(member, this.initialCluster, state, flags);
   }
 
   /** Starts it, as whatever kind it now is, and waits until it serves. */
   async restart(member: Member, state: "new" | "existing" = "new"): Promise<void> {
     this.launch(member, state);
-    await this.ready(member);
-  }
-
-  /** Until the member answers a linearizable read. */
-  async ready(member: Member): Promise<void> {
-    const ready = executeOrThrow(programPath("load"), [
-      ...["ready", "--endpoint", member.clientUrl.slice("http://".length), "--timeout", `${WAIT_MS}ms`],
-    ]).then(() => undefined, () => `${member} serves nothing after ${WAIT_MS / 1000} s`);
-    const ended = member.end.then(({ code, signal }) => `${member} has ended: ${code ?? signal}`);
-    const failure = await Promise.race([ready, ended]);
-    if (failure !== undefined) throw new Error(`${failure}\n${member.logTail()}`);
+    await member.ready();
   }
 
   /** Until the member, a learner perhaps, has a leader and has applied all that the leader has. */
@@ -137,33 +104,6 @@ export class Cluster {
     );
   }
 
-  /** Ends all processes at once: nothing is asked of the cluster any more. */
-  async stop(): Promise<void> {
-    await Promise.all(this.members.map((member) => member.stop("SIGKILL")));
-  }
-
-  status(member: Member): Promise<Status> {
-    return gateway<Status>(member.clientUrl, "maintenance/status", {}, this.token);
-  }
-
-  /** The member that a majority takes for the leader, once there is one that says so itself. */
-  async leader(): Promise<Member> {
-    let leader: Member | undefined;
-    await until(
-      async () => {
-        for (const member of this.members) {
-          if (!member.isRunning) continue;
-          const status = await this.status(member).catch(() => undefined);
-          if (status?.leader !== undefined && status.leader === status.header.member_id) leader = member;
-        }
-        return leader !== undefined;
-      },
-      "there is a leader",
-      SETTLING,
-    );
-    return leader!;
-  }
-
   async idOf(member: Member): Promise<string> {
     return (await this.status(member)).header.member_id;
   }
@@ -175,7 +115,7 @@ export class Cluster {
         const leader = await this.leader();
         if (leader === to) return true;
         const request = { targetID: await this.idOf(to) };
-        await gateway(leader.clientUrl, "maintenance/transfer-leadership", request, this.token).catch(
+        await gateway(leader.url, "maintenance/transfer-leadership", request, this.token).catch(
           () => undefined, // Another election may be under way.
         );
         return false;
@@ -198,7 +138,7 @@ export class Cluster {
         for (const member of this.members) {
           if (!member.isRunning) continue;
           try {
-            answer = await gateway<Answer>(member.clientUrl, path, request, this.token);
+            answer = await gateway<Answer>(member.url, path, request, this.token);
             return true;
           } catch (error) {
             failure = error;
@@ -223,12 +163,7 @@ export class Cluster {
   /** Starts a member of the server under test that adds itself to the cluster, which gets to know it only then. */
   join(member: Member): void {
     const others = this.members.filter((other) => other !== member && other.isRunning);
-    member.launch({
-      initialCluster: "",
-      state: "new",
-      token: this.#token,
-      flags: [...this.#flags, "--join", others.map(({ endpoint }) => endpoint).join(",")],
-    });
+    this.#spawn(member, "", "new", ["--join", others.map(({ endpoint }) => endpoint).join(",")]);
   }
 
   /** Takes the member out of the cluster for ever, and waits until its process has ended by itself. */
@@ -236,10 +171,9 @@ export class Cluster {
     const id = (await this.list()).find(({ peerURLs }) => peerURLs.includes(member.peerUrl))!.ID;
     this.members.splice(this.members.indexOf(member), 1);
     await this.ask("cluster/member/remove", { ID: id });
-    const timer = setTimeout(() => void member.stop("SIGKILL"), WAIT_MS);
+    await until(() => !member.isRunning, `${member}, which was removed, exits`, SETTLING);
     const { signal } = await member.end;
-    clearTimeout(timer);
-    if (signal === "SIGKILL") throw new Error(`${member}, removed, has not ended by itself\n${member.logTail()}`);
+    if (signal === "SIGKILL") throw new Error(`${member}, which was removed, was killed`);
   }
 
   /** Until the learner has caught up enough that the cluster lets it vote. */
@@ -259,5 +193,10 @@ export class Cluster {
       },
     );
     return stdout.trim();
+  }
+
+  #spawn(member: Member, members: string, state: "new" | "existing", flags: readonly string[]): void {
+    const identity = ["--initial-cluster", members, "--initial-cluster-state", state];
+    member.spawn(...identity, "--initial-cluster-token", this.#token, ...this.#flags, ...flags);
   }
 }

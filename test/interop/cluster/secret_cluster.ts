@@ -1,10 +1,9 @@
 /** Three members whose URLs and TLS flags change from one start to the next, and the programs that an operator runs on them. */
-import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import type { Context } from "../context.ts";
-import { execute, executeOrThrow, type Execution } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { SETTLING } from "./cluster.ts";
 import { Traffic } from "./traffic.ts";
@@ -24,7 +23,7 @@ export class SecretCluster {
   /** A path into a folder that is replaced through a symbolic link, as Kubernetes replaces a mounted Secret. */
   readonly secretFile: string;
   readonly #context: Context;
-  readonly #processes = new Map<Seat, BackgroundProcess>();
+  readonly #processes = new Map<Seat, Process>();
   #versionCount = 0;
 
   constructor(context: Context) {
@@ -103,7 +102,7 @@ export class SecretCluster {
       ...["--listen-peer-urls", urls(seat.peer), "--initial-advertise-peer-urls", `${schemes[0]}://${seat.peer}`],
       ...flags,
     );
-    this.#processes.set(seat, this.#context.adopt(new BackgroundProcess(command, this.path(`${seat.name}.log`))));
+    this.#processes.set(seat, this.#context.adopt(new Process(this.path(`${seat.name}.log`)).launch(command)));
   }
 
   /** Founds a cluster of `seats`. */
@@ -121,13 +120,13 @@ export class SecretCluster {
     }
   }
 
-  async ready(seat: Seat): Promise<void> {
-    await until(() => this.log(seat).includes("now serving peer/client/metrics"), `${seat.name} serves`, SETTLING);
+  ready(seat: Seat): Promise<void> {
+    return this.#processes.get(seat)!.logs("now serving peer/client/metrics", { timeoutMs: SETTLING.timeoutMs });
   }
 
   /** Of its last start. */
-  log({ name }: Seat): string {
-    return readFileSync(this.path(`${name}.log`), "utf8");
+  log(seat: Seat): string {
+    return this.#processes.get(seat)!.log();
   }
 
   /** Load by Go's client: with the files of the user "client" in `folder`, or in cleartext. */

@@ -1,9 +1,9 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { delay, until } from "../../harness/until.ts";
+import { execute, type Execution } from "../../processes/execute.ts";
+import { type End, Process } from "../../processes/process.ts";
 import type { Context } from "../context.ts";
-import { delay, execute, type Execution } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const POLL_MS = 200;
@@ -11,7 +11,7 @@ const POLL_MS = 200;
 /** Three members on one machine, judged by etcdctl. */
 export class Trio {
   readonly #context: Context;
-  readonly #running: BackgroundProcess[] = [];
+  readonly #running: Process[] = [];
   /** Each client port is the one below the peer port. */
   readonly peerPorts: readonly number[];
   readonly metricsPort: number;
@@ -32,7 +32,7 @@ export class Trio {
 
   start(n: number, flags: readonly string[], command = this.#context.settings.subject.split(/\s+/)): void {
     const all = [...command, "--name", `m${n}`, "--data-dir", this.directory(n), ...flags];
-    this.#running[n] = this.#context.adopt(new BackgroundProcess(all, `${this.directory(n)}.log`));
+    this.#running[n] = this.#context.adopt(new Process(`${this.directory(n)}.log`).launch(all));
   }
 
   startPiloted(n: number, flags: readonly string[] = [], command?: string[]): void {
@@ -40,7 +40,7 @@ export class Trio {
     this.start(n, ["--cluster-peers", peers, "--cluster-address", this.address(n), ...flags], command);
   }
 
-  stop(n: number, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+  stop(n: number, signal: "SIGTERM" | "SIGKILL"): Promise<End> {
     return this.#running[n].stop(signal);
   }
 

@@ -2,7 +2,7 @@
 
 import { type Command, flagsOf } from "../../../src/terminal/command_line/mod.ts";
 import { findTool } from "../../../src/cli/tools.ts";
-import { execute } from "../process.ts";
+import { execute } from "../../processes/execute.ts";
 import { programPath } from "../tools.ts";
 
 /** Commands and flags, each as "get --prefix", that the real tool lists and ours does not have. Also counts all of them. */

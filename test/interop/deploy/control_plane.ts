@@ -4,9 +4,8 @@
  */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { fromConda } from "../../runner/mod.ts";
-import { delay } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { IN_SANDBOX, type Sandbox } from "./sandbox.ts";
 

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { until, type Waiting } from "../../harness/until.ts";
-import { BackgroundProcess } from "../background.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
+import { Process } from "../../processes/process.ts";
 import type { Context } from "../context.ts";
-import { executeOrThrow } from "../process.ts";
 
 const WAIT_MS_MAX = 180_000;
 /** For commands in a sandbox, which fail until the programs that they call have started. */
@@ -33,7 +33,7 @@ export class Sandbox {
       echo "pid $pid."; sleep infinity & wait`;
     const command = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "bash", "-ec", script];
     const log = join(context.directory, "sandbox.log");
-    context.adopt(new BackgroundProcess(command, log));
+    context.adopt(new Process(log).launch(command));
     return new Sandbox(
       context,
       await until(() => /pid (\d+)\./.exec(readFileSync(log, "utf8"))?.[1], "the sandbox", IN_SANDBOX),
@@ -50,7 +50,7 @@ export class Sandbox {
   launch(name: string, ...command: string[]): () => Promise<unknown> {
     const path = join(this.directory, `${name}-${this.#processCount++}`);
     const withPid = ["sh", "-c", 'echo $$ > "$0"; exec "$@"', `${path}.pid`, ...command];
-    this.#context.adopt(new BackgroundProcess([...this.#enter, ...withPid], `${path}.log`));
+    this.#context.adopt(new Process(`${path}.log`).launch([...this.#enter, ...withPid]));
     return () =>
       this.run("sh", "-c", 'pid=$(cat "$0"); kill $pid && tail -s 0.1 --pid $pid -f /dev/null', `${path}.pid`);
   }

@@ -150,7 +150,7 @@ export class KubeletPod {
   }
 
   logTail(): string {
-    return `--- ${this.pod.name}\n${readFileSync(this.pod.logPath, "utf8").split("\n").slice(-15).join("\n")}`;
+    return this.pod.logTail();
   }
 
   get #options(): { environment: Record<string, string>; user: number } {

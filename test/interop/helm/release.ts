@@ -3,11 +3,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { Authority } from "../../harness/certificates.ts";
+import { execute, type Execution } from "../../processes/execute.ts";
 import { fromConda, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Context } from "../context.ts";
 import { ApiServer } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
-import { execute, type Execution } from "../process.ts";
 
 export const HELM = fromConda("kubernetes-helm=4.2.0", "helm");
 export const CHART: string = join(PROJECT_DIRECTORY, "deploy/helm/keelson");

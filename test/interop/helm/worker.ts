@@ -6,10 +6,10 @@
 import { readFileSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { BackgroundProcess } from "../background.ts";
+import { delay } from "../../harness/until.ts";
+import { Process } from "../../processes/process.ts";
 import type { Context } from "../context.ts";
 import { CONTROLLER_MANAGER } from "../kubernetes/install.ts";
-import { delay } from "../process.ts";
 import { claimPath, KubeletPod, type Node, type PodObject, serviceHost } from "./kubelet.ts";
 import { startNetwork } from "./pods.ts";
 import { CORE, NAME, NAMESPACE, Release, STATEFUL_SET } from "./release.ts";
@@ -44,11 +44,11 @@ export class Worker {
     const release = await Release.prepare(context, [network.gateway]);
     await release.send("POST", "/api/v1/nodes", { metadata: { name: NODE_NAME } });
     context.adopt(
-      new BackgroundProcess([
+      new Process(join(context.directory, "controller-manager.log")).launch([
         CONTROLLER_MANAGER.path,
         `--kubeconfig=${join(context.directory, "kubeconfig")}`,
         ...["--controllers=statefulset,job,endpointslice,garbagecollector", "--leader-elect=false", "--secure-port=0"],
-      ], join(context.directory, "controller-manager.log")),
+      ]),
     );
     const worker = new Worker({ context, release, network });
     worker.#forwardApi();

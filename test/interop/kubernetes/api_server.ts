@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { until, type Waiting } from "../../harness/until.ts";
+import { type End, Process } from "../../processes/process.ts";
 import type { InstalledProgram } from "../../runner/mod.ts";
-import { BackgroundProcess } from "../background.ts";
 import type { Context, Running } from "../context.ts";
 import { API_SERVER } from "./install.ts";
 
@@ -50,9 +50,9 @@ export interface IdentityFiles {
 export class ApiServer implements Running {
   readonly url: string;
   readonly #tls: { readonly ca: string; readonly cert: string; readonly key: string };
-  readonly #process: BackgroundProcess;
+  readonly #process: Process;
 
-  private constructor(port: number, files: IdentityFiles, process: BackgroundProcess) {
+  private constructor(port: number, files: IdentityFiles, process: Process) {
     this.url = `https://127.0.0.1:${port}`;
     const [ca, cert, key] = [files.authority, files.certificate, files.key].map((path) => readFileSync(path, "utf8"));
     this.#tls = { ca: ca!, cert: cert!, key: key! };
@@ -71,7 +71,7 @@ export class ApiServer implements Running {
     program: InstalledProgram = API_SERVER,
   ): Promise<ApiServer> {
     const port = context.takePort();
-    const process = new BackgroundProcess([
+    const process = new Process(join(context.directory, `kubernetes-${port}.log`)).launch([
       program.path,
       ...["--etcd-servers", storage, "--etcd-cafile", files.authority],
       ...["--etcd-certfile", files.certificate, "--etcd-keyfile", files.key],
@@ -83,7 +83,7 @@ export class ApiServer implements Running {
       ...["--service-cluster-ip-range", "10.0.0.0/24", "--service-account-issuer", "https://127.0.0.1"],
       ...["--service-account-key-file", files.certificate, "--service-account-signing-key-file", files.key],
       ...flags,
-    ], join(context.directory, `kubernetes-${port}.log`));
+    ]);
     const server = context.adopt(new ApiServer(port, files, process));
     await process.listensAt(port);
     let report = "";
@@ -99,7 +99,7 @@ export class ApiServer implements Running {
     return server;
   }
 
-  stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+  stop(signal: "SIGTERM" | "SIGKILL"): Promise<End> {
     return this.#process.stop(signal);
   }
 

@@ -1,6 +1,6 @@
 /** Clients that work while the storage is compacted and killed, and what they must not be told. */
-import { until } from "../../harness/until.ts";
-import { delay, type Server } from "../process.ts";
+import { delay, until } from "../../harness/until.ts";
+import type { Server } from "../process.ts";
 import { type ApiServer, type Resource, SLOW } from "./api_server.ts";
 import { define, widget, widgetsPath } from "./story.ts";
 

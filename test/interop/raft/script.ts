@@ -5,7 +5,7 @@
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { executeOrThrow } from "../process.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { INTEROP_DIRECTORY } from "../tools.ts";
 
 export interface Argument {

@@ -1,9 +1,9 @@
 /** The command lines of Keelson and etcdctl against one endpoint, and usage as they report it. */
 import { deepStrictEqual, ok } from "node:assert";
 import { until } from "../../harness/until.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { SETTLING } from "../cluster/cluster.ts";
 import type { Context } from "../context.ts";
-import { execute, executeOrThrow } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 export interface Usage {

@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { bytes, CallError, Client } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, CallError, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { delay } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 
 const DISK_SIZE = 4 << 20;

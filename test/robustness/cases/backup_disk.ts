@@ -1,7 +1,7 @@
 /** With the object store unreachable, the WAL that is held for the backup must not fill the member's disk. */
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import type { Case } from "../context.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 

@@ -2,10 +2,11 @@
  * One DeleteRange of very many keys. While it is applied, step by step, puts wait their turn behind it, and reads at the
  * revision before it, or at the newest complete one, are answered as ever. Killed in the middle, it is there or not.
  */
-import { bytes, CallError, Client, encode, pathOf, prefixEnd } from "../client.ts";
-import { Connection } from "../connection.ts";
+import { delay, within } from "../../harness/until.ts";
+import { bytes, CallError, Client, encode, pathOf, prefixEnd } from "../../processes/client.ts";
+import { Connection } from "../../processes/connection.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { delay, type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { WireReader } from "../../../src/base/varint.ts";
 import { KV, type RangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";

@@ -3,11 +3,11 @@
  * end. The limit on buffered bytes holds, and every client is served completely.
  */
 import { crc32 } from "node:zlib";
+import { delay, within } from "../../harness/until.ts";
 import { Bystander } from "../bystander_process.ts";
-import { bytes, Client, encode, pathOf, prefixEnd } from "../client.ts";
-import { type ClientStream, Connection } from "../connection.ts";
+import { bytes, Client, encode, pathOf, prefixEnd } from "../../processes/client.ts";
+import { type ClientStream, Connection } from "../../processes/connection.ts";
 import { type Case, check, megabytes } from "../context.ts";
-import { delay, within } from "../server.ts";
 import { KV, RangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 
 const VALUE_SIZE = 4096;

@@ -7,9 +7,10 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { bytes, Client, prefixEnd, text } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, Client, prefixEnd, text } from "../../processes/client.ts";
 import { type Case, check, type Context, type Random } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { Tool } from "../tool.ts";
 import { Cluster } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

@@ -1,14 +1,13 @@
 /** Other programs keep the disk busy; meanwhile clients write, a snapshot is taken, and a member is made of it. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { PROJECT_DIRECTORY } from "../server.ts";
 import { Tool } from "../tool.ts";
 
+const COMMAND_MS_MAX = 600_000;
 const WRITERS = 8;
 const HOGS = 4;
 const BLOCK_SIZE = 4 << 20;
@@ -102,6 +101,5 @@ class Load {
 
 async function runSubject(context: Context, args: readonly string[]): Promise<void> {
   const [program, ...words] = context.settings.subject;
-  const [code] = await once(spawn(program!, [...words, ...args], { cwd: PROJECT_DIRECTORY, stdio: "ignore" }), "exit");
-  check(code === 0, `${args.join(" ")} ended with ${code}`);
+  await executeOrThrow(program!, [...words, ...args], { timeoutMs: COMMAND_MS_MAX });
 }

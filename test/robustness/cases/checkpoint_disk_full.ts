@@ -3,10 +3,10 @@
  * serves everything else, and continues by itself once there is space, or once enough is deleted and compacted.
  */
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
-import { bytes, CallError, Client, pathOf, prefixEnd, text } from "../client.ts";
+import { delay, until, within } from "../../harness/until.ts";
+import { bytes, CallError, Client, pathOf, prefixEnd, text } from "../../processes/client.ts";
 import { type Case, check } from "../context.ts";
-import { delay, type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";

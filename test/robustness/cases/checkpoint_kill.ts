@@ -7,12 +7,12 @@ import { createHash } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
-import { CallError, Client, pathOf } from "../client.ts";
+import { CallError, Client, pathOf } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes, type Random } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { Tool } from "../tool.ts";
 import { Maintenance, SnapshotResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { until } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { Historian, killUnderLoad, Ledger, makeWriters, verify, type Writer } from "./kill.ts";
 
 const ROUNDS = 8;

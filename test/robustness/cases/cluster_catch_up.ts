@@ -4,8 +4,8 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../harness/until.ts";
-import { bytes, Client, prefixEnd } from "../client.ts";
+import { delay, until } from "../../harness/until.ts";
+import { bytes, Client, prefixEnd } from "../../processes/client.ts";
 import { type Case, check } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, probe, statusOf, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
@@ -20,7 +20,7 @@ import {
   timed,
   VALUE_SIZE,
 } from "../cluster/steady_load.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 

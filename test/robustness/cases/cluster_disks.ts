@@ -1,12 +1,12 @@
 /** One member's disk is full, or stands still: that member says so and steps aside, the others go on. */
-import { bytes, CallError, Client } from "../client.ts";
+import { delay, within } from "../../harness/until.ts";
+import { bytes, CallError, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { learn } from "../cluster/intruder.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { FreezingDisk } from "../freezing_disk.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
-import { delay, within } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 

@@ -1,11 +1,10 @@
 /** SIGTERM to the leader, under load and with open watches: another one leads soon, and the process is gone soon. */
-import { until } from "../../harness/until.ts";
-import { bytes, CallError, Client, encode, pathOf } from "../client.ts";
-import { Connection } from "../connection.ts";
+import { delay, until, within } from "../../harness/until.ts";
+import { bytes, CallError, Client, encode, pathOf } from "../../processes/client.ts";
+import { Connection } from "../../processes/connection.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
-import { delay, within } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch, WatchRequestSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";

@@ -2,13 +2,13 @@
  * Strangers and impostors at the peer port of a leader and of a follower: garbage, lies, floods, messages from the future.
  * After each, every process is there, every member takes writes, what was written is there, and memory is within bounds.
  */
-import { bytes, text } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, text } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes, type Random } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { bytesOf, chunk, flood, Intruder, learn, snapshotHead } from "../cluster/intruder.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import process from "node:process";
-import { delay } from "../server.ts";
 import { writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
 import { EntryType, MessageType, type Snapshot } from "../../../src/cluster/raft/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

@@ -3,11 +3,12 @@
  * one: whoever must not take part is refused and told why, and the others take writes all the time.
  */
 import { rmSync } from "node:fs";
-import { bytes, Client } from "../client.ts";
+import { delay, within } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
-import { delay, type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { Cluster as ClusterService, type Member } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 

@@ -4,7 +4,8 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { bytes, Client, prefixEnd } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, Client, prefixEnd } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, probe } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
@@ -18,7 +19,7 @@ import {
   STEP_MS_MAX,
   timed,
 } from "../cluster/steady_load.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { Cluster as ClusterService } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 

@@ -1,7 +1,7 @@
 /** Members that are restored from different snapshots, or of which only some are restored: they do not mix, and lose nothing. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { bytes, Client, prefixEnd } from "../client.ts";
+import { bytes, Client, prefixEnd } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE, probe } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";

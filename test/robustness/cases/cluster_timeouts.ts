@@ -1,9 +1,9 @@
 /** Election timeouts that are too short, or too long, for what happens to a leader. */
 import { connect } from "../../../src/client/grpc/mod.ts";
+import { delay } from "../../harness/until.ts";
 import { Cluster, CLUSTER_SIZE, statusOf } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { delay } from "../server.ts";
 
 /** As long as a leader may stand still on a busy machine, or behind a slow network. */
 const PAUSE_MS = 1000;

@@ -2,10 +2,11 @@
  * More connections than the process may have files: those beyond the bound are closed, and those within it go on, through a
  * change of the log's segment, which needs files of its own.
  */
-import { bytes, Client } from "../client.ts";
-import { Connection } from "../connection.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
+import { Connection } from "../../processes/connection.ts";
 import { type Case, check } from "../context.ts";
-import { delay, withDescriptors } from "../server.ts";
+import { withDescriptors } from "../server.ts";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

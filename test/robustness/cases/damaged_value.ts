@@ -3,12 +3,12 @@ import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { until } from "../../harness/until.ts";
-import { bytes, Client, text } from "../client.ts";
+import { until, within } from "../../harness/until.ts";
+import { bytes, Client, text } from "../../processes/client.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { Tool } from "../tool.ts";
 
 const VALUE_SIZE = 512 * 1024;

@@ -4,11 +4,11 @@
  * The log's segments are preallocated, 64 MB each: the file system has room for one and a bit. So the second cannot be
  * allocated, the first grows beyond its size, and then a write finds no room.
  */
-import { readFileSync } from "node:fs";
 import { createHash } from "node:crypto";
-import { bytes, CallError, Client } from "../client.ts";
+import { bytes, CallError, Client } from "../../processes/client.ts";
+import type { End } from "../../processes/process.ts";
 import { type Case, check, type Context } from "../context.ts";
-import type { End, Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
@@ -116,6 +116,6 @@ function checkReason(server: Server, end: End, ...patterns: RegExp[]): void {
 }
 
 function reasonOf(server: Server): string {
-  const { error } = JSON.parse(readFileSync(server.logPath, "utf8").trimEnd().split("\n").at(-1)!) as { error: string };
+  const { error } = JSON.parse(server.lastLogLine()) as { error: string };
   return error.replaceAll(`${server.dataDirectory}/`, "");
 }

@@ -1,8 +1,9 @@
 /** SIGTERM under load: what was taken is answered, the end is that of the signal, the next start finds all of it. */
-import { bytes, Client, encode, pathOf, text } from "../client.ts";
-import { Connection, LOST, type Status } from "../connection.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, Client, encode, pathOf, text } from "../../processes/client.ts";
+import { Connection, LOST, type Status } from "../../processes/connection.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { KV, PutRequestSchema, RangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch, WatchRequestSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 

@@ -1,10 +1,10 @@
 /** After an election everybody writes at once, and whoever watches is sent all of it. */
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client, Watch } from "../../../src/client/mod.ts";
+import { within } from "../../harness/until.ts";
 import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check } from "../context.ts";
-import { within } from "../server.ts";
 
 const CLIENTS = 10;
 const WATCHES_PER_CLIENT = 10;

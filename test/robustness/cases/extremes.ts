@@ -17,8 +17,8 @@ import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Watch as BrowserWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { Election } from "../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../src/gen/v3lockpb/lock_pb.ts";
-import { bytes, Client, pathOf, text } from "../client.ts";
-import { Connection, LOST, type Status } from "../connection.ts";
+import { bytes, Client, pathOf, text } from "../../processes/client.ts";
+import { Connection, LOST, type Status } from "../../processes/connection.ts";
 import { type Case, check, type Context, type Random } from "../context.ts";
 import type { Server } from "../server.ts";
 

@@ -2,9 +2,11 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { bytes, Client } from "../client.ts";
+import { within } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
+import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { PROJECT_DIRECTORY, sourceCommand, within } from "../server.ts";
+import { sourceCommand } from "../server.ts";
 
 const WITH_FRONTS = ["env", "ETCD_FRONT_THREADS=2"];
 /** So many connections all land on one of two fronts once in a billion times. */

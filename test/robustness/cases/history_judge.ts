@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { execute } from "../../interop/process.ts";
 import { goProgram, INTEROP_DIRECTORY } from "../../interop/tools.ts";
+import { execute } from "../../processes/execute.ts";
 import { type Case, check } from "../context.ts";
 
 export const historyJudge: Case = {

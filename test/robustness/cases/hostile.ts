@@ -2,13 +2,14 @@
  * Hostile, broken and stalled clients, one kind after the other, while a well-behaved client measures that its puts go
  * on. After each: the process is there, its memory within bounds, and nothing is held for clients that are gone.
  */
+import { delay, within } from "../../harness/until.ts";
 import { ATTACKS } from "../attacks.ts";
 import { Bystander } from "../bystander_process.ts";
-import { bytes, Client, encode, pathOf, prefixEnd, text } from "../client.ts";
-import { Connection } from "../connection.ts";
+import { bytes, Client, encode, pathOf, prefixEnd, text } from "../../processes/client.ts";
+import { Connection } from "../../processes/connection.ts";
 import process from "node:process";
 import { type Case, check, type Context, megabytes } from "../context.ts";
-import { delay, type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { fromBinary } from "@bufbuild/protobuf";
 import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/pools.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

@@ -7,11 +7,11 @@
  * and a linearizable read, and pauses for 5 ms. It and the member run at a higher priority than the hostile client.
  */
 import process from "node:process";
+import { delay } from "../../harness/until.ts";
 import { type Case, check } from "../context.ts";
 import { type Scenario, scenarios } from "../hostile/scenarios.ts";
 import { Subjects } from "../hostile/subject.ts";
 import { faultsOf, megabytes, nameOf, type Row, summaryOf, tableOf } from "../hostile/table.ts";
-import { delay } from "../server.ts";
 
 const WARM_UP_MS = 300;
 /** The quiet calls of all rows are pooled: one row has too few for a stable 99th percentile. */

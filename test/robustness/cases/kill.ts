@@ -3,9 +3,10 @@
  * restart only two states are allowed: as last acknowledged, or as the request under way would have left it. Whichever is
  * found counts as acknowledged from then on: what was read once must not vanish either.
  */
-import { bytes, CallError, Client, prefixEnd, text } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, CallError, Client, prefixEnd, text } from "../../processes/client.ts";
 import { type Case, check, type Context, type Random } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { Compare_CompareResult, Compare_CompareTarget, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";

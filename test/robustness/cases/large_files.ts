@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until } from "../../harness/until.ts";
-import { bytes, CallError, Client, pathOf } from "../client.ts";
+import { bytes, CallError, Client, pathOf } from "../../processes/client.ts";
 import { Cluster, CLUSTER_SIZE, withClient } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";

@@ -1,13 +1,13 @@
 /** What becomes of a lease when its holder dies, pauses or is cut off, and when the leader that counts its time is lost. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
+import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { KV, Lease } from "../../../src/client/messages/mod.ts";
+import { delay, within } from "../../harness/until.ts";
+import { Process } from "../../processes/process.ts";
 import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { delay, PROJECT_DIRECTORY, within } from "../server.ts";
 
 const TTL_SECONDS = 3;
 /** Renewals come in thirds of the time, and this machine may be busy. */
@@ -33,9 +33,12 @@ export const leaseHolders: Case = {
       untilGone(client, paused, "SIGSTOP"),
     ]);
     // It learns that it has lost the lease as soon as it runs again.
-    paused.process.kill("SIGCONT");
-    const [code] = await within(ENDS_WITHIN_MS, once(paused.process, "exit"));
-    check(code === 0 && /expired or revoked/.test(paused.output()), `the paused holder says: ${paused.output()}`);
+    paused.process.signal("SIGCONT");
+    const { code } = await within(ENDS_WITHIN_MS, paused.process.end);
+    check(
+      code === 0 && /expired or revoked/.test(paused.process.log()),
+      `the paused holder says: ${paused.process.log()}`,
+    );
 
     const keptMs = await loseLeader(cluster, client);
     await loseMajority(cluster, client);
@@ -45,25 +48,18 @@ export const leaseHolders: Case = {
 
 interface Holder {
   readonly key: string;
-  readonly process: ChildProcess;
-  output(): string;
+  readonly process: Process;
 }
 
 /** A program that keeps a lease alive, on which a key hangs. */
 async function hold(context: Context, cluster: Cluster, client: Client, key: string): Promise<Holder> {
   const id = await grant(client, key);
-  const [program, ...words] = context.settings.subject;
   const args = ["lease", "keep-alive", id.toString(16), "--endpoints", cluster.endpoints.join(",")];
-  const process = spawn(program!, [...words, ...args], {
-    cwd: PROJECT_DIRECTORY,
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  context.onEnd(() => void process.kill("SIGKILL"));
-  let output = "";
-  process.stdout.setEncoding("utf8").on("data", (text: string) => output += text);
+  const process = new Process(join(context.directory, `${key}.log`)).launch([...context.settings.subject, ...args]);
+  context.onEnd(() => process.signal("SIGKILL"));
   await delay(TTL_SECONDS * 1500);
   check(await client.get(key) !== undefined, "a lease ended although it was renewed");
-  return { key, process, output: () => output };
+  return { key, process };
 }
 
 async function grant(client: Client, key: string): Promise<bigint> {
@@ -73,7 +69,7 @@ async function grant(client: Client, key: string): Promise<bigint> {
 }
 
 async function untilGone(client: Client, { key, process }: Holder, signal: NodeJS.Signals): Promise<number> {
-  process.kill(signal);
+  process.signal(signal);
   const ms = await lifeOf(client, key);
   check(ms >= AT_LEAST_MS, `the key went ${ms} ms after ${signal}, before its time was over`);
   return ms;

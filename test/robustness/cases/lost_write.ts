@@ -1,9 +1,9 @@
 /** A test of CI itself: a defect that shows in only one run of two fails that run, from the case up to the CI script. */
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { execute } from "../../interop/process.ts";
+import { execute } from "../../processes/execute.ts";
+import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { type Case, check } from "../context.ts";
-import { PROJECT_DIRECTORY } from "../server.ts";
 
 /** The port names the directory of a case. This keeps the inner `kill` from removing the evidence of the real one. */
 const INNER_PORT_OFFSET = 1;

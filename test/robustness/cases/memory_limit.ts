@@ -1,9 +1,9 @@
 /** History that is never compacted, in a small cgroup: the kernel must have no reason to kill the member. */
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { MEMORY_CGROUP, MemoryCgroup } from "../../bench/memory_cgroup.ts";
-import { bytes, Client } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, megabytes } from "../context.ts";
-import { delay } from "../server.ts";
 
 const LIMIT = 256 * 2 ** 20;
 const KEYS_PER_TXN = 100;

@@ -1,7 +1,8 @@
 /** The quota used up under load and a kill in the midst of it: nothing is lost, and room made is room had. */
-import { bytes, CallError, Client, prefixEnd, text } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, CallError, Client, prefixEnd, text } from "../../processes/client.ts";
 import { type Case, check } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 

@@ -1,7 +1,7 @@
 /** With the flags that Vitastor and LND prescribe, requests near those limits are served through a follower. */
 import { Buffer } from "node:buffer";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { type Case, check } from "../context.ts";

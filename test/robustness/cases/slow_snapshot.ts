@@ -4,11 +4,11 @@
  * the files are gone once they are.
  */
 import { readdirSync, readlinkSync } from "node:fs";
-import { until } from "../../harness/until.ts";
-import { bytes, CallError, Client, pathOf } from "../client.ts";
-import { type ClientStream, Connection } from "../connection.ts";
+import { delay, until, within } from "../../harness/until.ts";
+import { bytes, CallError, Client, pathOf } from "../../processes/client.ts";
+import { type ClientStream, Connection } from "../../processes/connection.ts";
 import { type Case, check, megabytes } from "../context.ts";
-import { delay, type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 

@@ -2,7 +2,7 @@
 import { closeSync, mkdirSync, openSync, readdirSync, readSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { type Server, withDescriptors } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import * as nodeTls from "node:tls";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { delay } from "../../harness/until.ts";
 import { Bystander } from "../bystander_process.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 
 const SILENT = 10_000;
 const SILENT_SIZE_MAX = 64 * 2 ** 20;

@@ -1,7 +1,7 @@
 /** The tools on a file system without room: each says so, and leaves what was there before, nothing more. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

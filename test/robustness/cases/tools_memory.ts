@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until } from "../../harness/until.ts";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import type { Server } from "../server.ts";
 

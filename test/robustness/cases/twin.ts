@@ -6,10 +6,11 @@ import { join } from "node:path";
 import { DISK_SIZE_FACTOR } from "../../../src/base/thresholds.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { MEMORY_CGROUP, MemoryCgroup } from "../../bench/memory_cgroup.ts";
+import { within } from "../../harness/until.ts";
 import { goProgram, programPath } from "../../interop/tools.ts";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
-import { type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { choosePlan, type Plan, Workload } from "../twin_workload.ts";
 

@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { bytes, Client } from "../client.ts";
+import { delay } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
-import { delay, type Server } from "../server.ts";
+import type { Server } from "../server.ts";
 
 const MIB = 2 ** 20;
 const VALUE_SIZE = 4096;

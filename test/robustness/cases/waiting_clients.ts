@@ -4,9 +4,10 @@ import type { Socket } from "node:net";
 import { fromBinary } from "@bufbuild/protobuf";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch, WatchRequestSchema, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
-import { bytes, Client, encode, pathOf, prefixEnd } from "../client.ts";
+import { delay, within } from "../../harness/until.ts";
+import { bytes, Client, encode, pathOf, prefixEnd } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
-import { delay, type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { rawSocket } from "../sockets.ts";
 
 const BUDGET = 16 << 20;

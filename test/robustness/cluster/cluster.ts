@@ -1,7 +1,9 @@
-/** Members of one cluster, as processes. */
-import { bytes, Client } from "../client.ts";
-import { check, type Context } from "../context.ts";
-import { delay, type End, type Server, within } from "../server.ts";
+/** Three members on a network that a case can disturb. */
+import { bytes, type Client } from "../../processes/client.ts";
+import { ProcessCluster } from "../../processes/cluster.ts";
+import type { End } from "../../processes/process.ts";
+import type { Context } from "../context.ts";
+import type { Server } from "../server.ts";
 import type { ClusterNetwork } from "./network.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance, type StatusResponse } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
@@ -29,16 +31,14 @@ export interface ClusterOptions {
   readonly placeOf?: (member: number) => { dataDirectory: string; wrapper: readonly string[] } | undefined;
 }
 
-export class Cluster {
+export class Cluster extends ProcessCluster<Server> {
   readonly network: ClusterNetwork;
-  readonly members: readonly Server[];
 
   constructor(context: Context, network: ClusterNetwork, options: ClusterOptions = {}) {
     const name = options.name ?? "member";
     const all = Array.from({ length: CLUSTER_SIZE }, (_, i) => i);
     const initialCluster = all.map((i) => `m${i}=${network.peerUrlOf(i)}`).join(",");
-    this.network = network;
-    this.members = all.map((i) =>
+    super(all.map((i) =>
       context.server({
         name: `${name}-${i}`,
         command: i === GUEST ? context.settings.guest : undefined,
@@ -54,54 +54,25 @@ export class Cluster {
           ...(options.flagsOf?.(i) ?? []),
         ],
       })
-    );
-  }
-
-  get endpoints(): string[] {
-    return this.members.map(({ host, port }) => `${host}:${port}`);
-  }
-
-  /** Starts every member, and returns once each answers a linearizable read. */
-  async start(): Promise<void> {
-    for (const member of this.members) member.spawn();
-    await Promise.all(this.members.map((member) => member.ready()));
+    ));
+    this.network = network;
   }
 
   async kill(...members: number[]): Promise<End[]> {
     return await Promise.all(members.map((member) => this.members[member]!.stop("SIGKILL")));
   }
 
-  /** The member that says it leads, of those the one with the highest term; undefined if none does. */
-  async leader(): Promise<number | undefined> {
-    const states = await Promise.all(this.members.map((member) => statusOf(member)));
-    let leader: number | undefined, term = 0n;
-    for (const [i, status] of states.entries()) {
-      if (status === undefined || status.leader === 0n || status.leader !== status.header!.memberId) continue;
-      if (status.raftTerm > term) [leader, term] = [i, status.raftTerm];
-    }
-    return leader;
-  }
-
+  /** The leader's number. */
   async untilLeader(): Promise<number> {
-    const deadlineMs = performance.now() + WORKS_WITHIN_MS;
-    while (performance.now() < deadlineMs) {
-      const leader = await this.leader();
-      if (leader !== undefined) return leader;
-      await delay(POLL_MS);
-    }
-    throw new Error(`no leader within ${WORKS_WITHIN_MS} ms`);
+    return this.members.indexOf(await this.leader(WORKS_WITHIN_MS));
   }
 
   /** Returns once each of these members has had a write acknowledged; throws if that takes too long. */
   async works(members: readonly number[] = [...this.members.keys()]): Promise<void> {
     const deadlineMs = performance.now() + WORKS_WITHIN_MS;
-    for (const member of members) {
-      while (!(await hasPut(this.members[member]!))) {
-        const { isRunning } = this.members[member]!;
-        check(isRunning, `member ${member} has ended: ${this.members[member]!.lastLogLine()}`);
-        check(performance.now() < deadlineMs, `member ${member} takes no writes after ${WORKS_WITHIN_MS} ms`);
-        await delay(POLL_MS);
-      }
+    for (const member of members.map((number) => this.members[number]!)) {
+      const waiting = { timeoutMs: deadlineMs - performance.now(), pollMs: POLL_MS };
+      await member.reaches(() => hasPut(member), "acknowledges a put", waiting);
     }
   }
 }
@@ -113,17 +84,12 @@ export async function statusOf(server: Server): Promise<StatusResponse | undefin
 }
 
 /** One call on a connection of its own. */
-export async function withClient<T>(
+export function withClient<T>(
   server: Server,
   call: (client: Client) => Promise<T>,
   timeoutMs: number = CALL_MS_MAX,
 ): Promise<T> {
-  const client = await within(timeoutMs, Client.open(server.port, { host: server.host }));
-  try {
-    return await within(timeoutMs, call(client));
-  } finally {
-    client.close();
-  }
+  return server.withClient(call, timeoutMs);
 }
 
 /** As `withClient`, for a call that is repeated until it succeeds: it gives up soon. */

@@ -1,6 +1,6 @@
 /** What happens to a cluster, one thing after the other; after each it must work again. */
+import { delay } from "../../harness/until.ts";
 import { check, type Random } from "../context.ts";
-import { delay } from "../server.ts";
 import { type Cluster, CLUSTER_SIZE } from "./cluster.ts";
 import type { History } from "./history.ts";
 import type { FaultyNetwork } from "./network.ts";

@@ -1,8 +1,8 @@
 /** The Go program that loads a cluster, records what its clients saw, and judges it: test/interop/history. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { within } from "../../harness/until.ts";
 import { programPath } from "../../interop/tools.ts";
 import { check, type Context } from "../context.ts";
-import { within } from "../server.ts";
 
 /** From the order to stop to the verdict: leases run out, watches catch up, porcupine thinks. */
 const VERDICT_TIMEOUT_MS = 300_000;

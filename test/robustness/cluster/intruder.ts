@@ -4,8 +4,8 @@ import { WireWriter } from "../../../src/base/varint.ts";
 import { ETCD_VERSION } from "../../../src/base/version.ts";
 import { writeFramedMessage, writeMessage } from "../../../src/cluster/peer/codec/mod.ts";
 import { type Draft, type MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
+import { within } from "../../harness/until.ts";
 import { check } from "../context.ts";
-import { within } from "../server.ts";
 import { type Cluster, statusOf } from "./cluster.ts";
 
 const RESPONSE_MS_MAX = 5000;

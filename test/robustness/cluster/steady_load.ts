@@ -1,9 +1,9 @@
 /** Objects of Kubernetes' size, written at a steady 4 MB/s, and the waits that a cluster of that size needs. */
 import { randomBytes } from "node:crypto";
-import { until } from "../../harness/until.ts";
-import { bytes, Client } from "../client.ts";
+import { until, within } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import { check } from "../context.ts";
-import { type Server, within } from "../server.ts";
+import type { Server } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 

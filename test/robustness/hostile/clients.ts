@@ -2,7 +2,7 @@
 import { createConnection, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { concatBytes } from "../../../src/base/bytes.ts";
-import { delay } from "../server.ts";
+import { delay } from "../../harness/until.ts";
 import { together } from "../sockets.ts";
 import type { Conversation } from "./doors.ts";
 

@@ -3,8 +3,8 @@ import { toBinary, toJson } from "@bufbuild/protobuf";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { GATEWAY_ROUTES } from "../../../src/http/gateway/routes.ts";
 import { CLIENT_PREFACE, Flag, FrameType, Setting } from "../../../src/transport/rpc/common/mod.ts";
-import { bytes, pathOf } from "../client.ts";
-import { type Fields, frame, headerBlock, requestFields, setting, uint32 } from "../connection.ts";
+import { bytes, pathOf } from "../../processes/client.ts";
+import { type Fields, frame, headerBlock, requestFields, setting, uint32 } from "../../processes/connection.ts";
 import type { CostlyRequest } from "./requests.ts";
 
 /** What one connection sends: the same request again and again. */

@@ -7,7 +7,7 @@ import { create, type DescField, type DescMessage, type DescMethod, ScalarType }
 import { reflect } from "@bufbuild/protobuf/reflect";
 import { serviceDescriptors } from "../../../src/api/descriptors.ts";
 import { RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { bytes } from "../client.ts";
+import { bytes } from "../../processes/client.ts";
 
 export interface CostlyRequest {
   readonly method: DescMethod;

@@ -2,7 +2,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Bystander } from "../bystander_process.ts";
-import { bytes, Client } from "../client.ts";
+import { bytes, Client } from "../../processes/client.ts";
 import type { Context } from "../context.ts";
 import type { Server } from "../server.ts";
 

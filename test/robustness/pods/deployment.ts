@@ -5,9 +5,9 @@ import { connect, type TlsOptions } from "../../../src/client/grpc/mod.ts";
 import { Cluster, KV, Maintenance, type Member } from "../../../src/client/messages/mod.ts";
 import { type Client, EtcdError } from "../../../src/client/mod.ts";
 import { until } from "../../harness/until.ts";
-import { bytes, prefixEnd } from "../client.ts";
+import { bytes, prefixEnd } from "../../processes/client.ts";
+import type { End } from "../../processes/process.ts";
 import { check, type Context } from "../context.ts";
-import type { End } from "../server.ts";
 import { Tool } from "../tool.ts";
 import type { CommandResult, Mount, Pod } from "./pod.ts";
 import { PodNetwork } from "./pod_network.ts";
@@ -294,10 +294,6 @@ export class Deployment {
   }
 
   #logTails(): string {
-    return [...this.#pods.values()].map((pod) =>
-      `--- ${pod.name} at ${pod.address}\n${
-        pod.log().trim().split("\n").slice(-4).map((line) => line.slice(0, 400)).join("\n")
-      }`
-    ).join("\n");
+    return [...this.#pods.values()].map((pod) => pod.logTail(4)).join("");
   }
 }

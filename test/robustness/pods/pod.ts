@@ -4,11 +4,11 @@
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { type End, Process } from "../../processes/process.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
-import type { End } from "../server.ts";
 
 /** What a container sees of this machine, read-only and at the same paths: the programs, and what they link to. */
 const SHARED = ["/bin", "/sbin", "/lib", "/lib64", "/usr", PROJECT_DIRECTORY];
@@ -64,15 +64,12 @@ interface Place {
   readonly directory: string;
 }
 
-export class Pod {
+/** The process is the pod's container. */
+export class Pod extends Process {
   readonly name: string;
   readonly address: string;
-  readonly logPath: string;
   readonly #holder: ChildProcess;
   readonly #link: string;
-  readonly #logStart: number;
-  #container: ChildProcess | undefined;
-  #end: Promise<End> = Promise.resolve({ code: null, signal: null });
   #isDeleted = false;
 
   static async create(place: Place, options: PodOptions): Promise<Pod> {
@@ -97,21 +94,11 @@ export class Pod {
   }
 
   private constructor(place: Place, name: string, holder: ChildProcess) {
+    super(join(place.directory, `${name}.log`));
     this.name = name;
     this.address = place.address;
-    this.logPath = join(place.directory, `${name}.log`);
-    this.#logStart = existsSync(this.logPath) ? readFileSync(this.logPath).length : 0;
     this.#holder = holder;
     this.#link = place.link;
-  }
-
-  get isRunning(): boolean {
-    return this.#container !== undefined;
-  }
-
-  /** Of the container, while it runs. */
-  get processId(): number | undefined {
-    return this.#container?.pid;
   }
 
   get isDeleted(): boolean {
@@ -120,27 +107,7 @@ export class Pod {
 
   /** Starts the container. Resolves when it has ended; it can then be started again, at the same address. */
   start(command: readonly string[], options: ContainerOptions = {}): Promise<End> {
-    const log = openSync(this.logPath, "a");
-    const env = environmentOf(options);
-    const child = spawn("nsenter", this.#entering(command, options), { env, stdio: ["ignore", log, log] });
-    closeSync(log);
-    this.#container = child;
-    return this.#end = new Promise((resolve, reject) => {
-      child.once("error", reject);
-      child.once("exit", (code, signal) => {
-        this.#container = undefined;
-        resolve({ code, signal });
-      });
-    });
-  }
-
-  signal(signal: "SIGSTOP" | "SIGCONT"): void {
-    this.#container?.kill(signal);
-  }
-
-  async stop(signal: "SIGTERM" | "SIGKILL"): Promise<End> {
-    this.#container?.kill(signal);
-    return await this.#end;
+    return this.launch(["nsenter", ...this.#entering(command, options)], { inherited: environmentOf(options) }).end;
   }
 
   /** Runs a command beside the container, like `kubectl exec`. */
@@ -159,11 +126,6 @@ export class Pod {
       child.stdin?.end();
       options.onStart?.(child);
     });
-  }
-
-  /** What the containers of this pod have written. */
-  log(): string {
-    return existsSync(this.logPath) ? readFileSync(this.logPath).subarray(this.#logStart).toString() : "";
   }
 
   /** Packets to the other pod are lost without notice, until `reconnect`. The other direction still works. */

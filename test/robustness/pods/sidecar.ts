@@ -1,8 +1,8 @@
 /** A fixed plaintext address on loopback for a member whose address changes. It adds any mTLS, as a service mesh does. */
 import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
 import { connect } from "node:tls";
+import { delay } from "../../harness/until.ts";
 import type { Context } from "../context.ts";
-import { delay } from "../server.ts";
 import { CLIENT_PORT, type Deployment } from "./deployment.ts";
 
 const CONNECT_MS_MAX = 1000;

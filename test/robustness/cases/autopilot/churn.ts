@@ -1,11 +1,11 @@
 /** Wipes, restarts at new addresses and resizes under load. The test never runs a membership command. */
+import { delay } from "../../../harness/until.ts";
 import { goProgram } from "../../../interop/tools.ts";
 import { ROOT_USER } from "../../../runner/mod.ts";
 import { History } from "../../cluster/history.ts";
 import type { Case, Context } from "../../context.ts";
 import { Deployment } from "../../pods/deployment.ts";
 import { Sidecar } from "../../pods/sidecar.ts";
-import { delay } from "../../server.ts";
 
 /** `--rounds` sets another number. */
 const STEPS = 200;

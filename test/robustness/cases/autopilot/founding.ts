@@ -3,10 +3,10 @@ import { readdirSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { connect } from "node:tls";
 import { Inspect } from "../../../../src/client/messages/mod.ts";
+import { delay } from "../../../harness/until.ts";
 import { fromConda, ROOT_USER } from "../../../runner/mod.ts";
 import { type Case, check } from "../../context.ts";
 import { Deployment } from "../../pods/deployment.ts";
-import { delay } from "../../server.ts";
 import { Tool } from "../../tool.ts";
 
 const FAKETIME = fromConda("libfaketime", "faketime");

@@ -2,10 +2,10 @@
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Inspect } from "../../../../src/client/messages/mod.ts";
+import { delay } from "../../../harness/until.ts";
 import { ROOT_USER } from "../../../runner/mod.ts";
 import { type Case, check } from "../../context.ts";
 import { BACKUP_URL, Deployment } from "../../pods/deployment.ts";
-import { delay } from "../../server.ts";
 import { Tool } from "../../tool.ts";
 
 const COMMON = { nightly: "starts many processes, and waits for refusals", needs: [ROOT_USER], isTimed: true };

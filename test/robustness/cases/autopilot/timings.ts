@@ -1,11 +1,11 @@
 /** How long founding and healing take, with default settings. */
 import { randomBytes } from "node:crypto";
 import { KV } from "../../../../src/client/messages/mod.ts";
+import { delay } from "../../../harness/until.ts";
 import { ROOT_USER } from "../../../runner/mod.ts";
-import { bytes } from "../../client.ts";
+import { bytes } from "../../../processes/client.ts";
 import { type Case, check, megabytes } from "../../context.ts";
 import { CLIENT_PORT, Deployment } from "../../pods/deployment.ts";
-import { delay } from "../../server.ts";
 
 const FIRST_PUT_MS_MAX = 10_000;
 const HEALING_MS_MAX = 30_000;

@@ -1,0 +1,107 @@
+/** A member as a process, Keelson's or etcd's: its address, data directory and flags outlast each launch. */
+import { rmSync } from "node:fs";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { within } from "../harness/until.ts";
+import { bytes, Client } from "./client.ts";
+import { type LaunchOptions, Process } from "./process.ts";
+
+const READY_TIMEOUT_MS = 60_000;
+const READ_TIMEOUT_MS = 10_000;
+/** Short, because benchmarks measure the time until a member is ready. */
+const READY_POLL_MS = 5;
+
+export interface MemberOptions extends LaunchOptions {
+  /** The program and its first arguments. */
+  readonly command: readonly string[];
+  readonly dataDirectory: string;
+  /** Default: beside the data directory. */
+  readonly logPath?: string;
+  /** Default: the loopback address. */
+  readonly host?: string;
+  /** Clients are served here without TLS. */
+  readonly port: number;
+  /** Default: "default", as in etcd. */
+  readonly name?: string;
+  /** It listens here and advertises this. Default: it listens on any free port, for a member without peers. */
+  readonly peerUrl?: string;
+  /** They come last, so they override the flags that follow from the other options. */
+  readonly flags?: readonly string[];
+  readonly readyTimeoutMs?: number;
+}
+
+export class MemberProcess extends Process {
+  readonly name: string;
+  readonly host: string;
+  readonly port: number;
+  readonly url: string;
+  readonly peerUrl: string;
+  readonly dataDirectory: string;
+  readonly #options: MemberOptions;
+
+  constructor(options: MemberOptions) {
+    super(options.logPath ?? `${options.dataDirectory}.log`);
+    this.name = options.name ?? "default";
+    this.host = options.host ?? "127.0.0.1";
+    this.port = options.port;
+    this.url = `http://${this.host}:${this.port}`;
+    this.peerUrl = options.peerUrl ?? "http://127.0.0.1:0";
+    this.dataDirectory = options.dataDirectory;
+    this.#options = options;
+  }
+
+  /** host:port */
+  get endpoint(): string {
+    return `${this.host}:${this.port}`;
+  }
+
+  /** Launches it without waiting. These flags come last, and apply to this launch only. */
+  spawn(...flags: string[]): void {
+    const { name, peerUrl } = this.#options;
+    this.launch([
+      ...this.program(),
+      ...name === undefined ? [] : ["--name", name],
+      ...["--data-dir", this.dataDirectory, "--listen-client-urls", this.url, "--advertise-client-urls", this.url],
+      ...["--listen-peer-urls", this.peerUrl],
+      ...peerUrl === undefined ? [] : ["--initial-advertise-peer-urls", peerUrl],
+      ...this.#options.flags ?? [],
+      ...flags,
+    ], this.#options);
+  }
+
+  /** Waits until it serves a linearizable read. Throws if it ends first. */
+  ready(): Promise<void> {
+    const timeoutMs = this.#options.readyTimeoutMs ?? READY_TIMEOUT_MS;
+    const serves = async () => this.isRunning && await this.#servesRead() && this.isRunning;
+    return this.reaches(serves, "serves a read", { timeoutMs, pollMs: READY_POLL_MS });
+  }
+
+  async start(): Promise<void> {
+    this.spawn();
+    await this.ready();
+  }
+
+  async restart(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {
+    await this.stop(signal);
+    await this.start();
+  }
+
+  wipe(): void {
+    rmSync(this.dataDirectory, { recursive: true, force: true });
+  }
+
+  /** One or more calls on a connection of their own. */
+  async withClient<T>(call: (client: Client) => Promise<T>, timeoutMs: number): Promise<T> {
+    const client = await within(timeoutMs, Client.open(this.port, { host: this.host }));
+    return await within(timeoutMs, call(client)).finally(() => client.close());
+  }
+
+  protected program(): readonly string[] {
+    return this.#options.command;
+  }
+
+  #servesRead(): Promise<boolean> {
+    return this.withClient((client) => client.call(KV.method.range, { key: bytes("ready") }), READ_TIMEOUT_MS)
+      // The caller is checked only after the read index has been confirmed.
+      .then(() => true, (error: Error) => error.message.includes("user name is empty"));
+  }
+}
