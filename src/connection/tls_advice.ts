@@ -36,6 +36,10 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
 
 /** Undefined where TLS is not to blame. `isSecure`: the call went to a URL with TLS. */
 export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings["secret"]): string | undefined {
+  // Go's text for this also says "unknown authority".
+  if (text.includes("insecure algorithm")) {
+    return "the server's certificate chain has an insecure signature, such as SHA-1: reissue it with SHA-256";
+  }
   if (secret !== undefined && UNKNOWN_CA.test(text)) {
     return `the server's certificate is not from a secret in ${secret.file}: this is another cluster's secret, or an old one`;
   }

@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
@@ -7,7 +8,9 @@ import { join } from "node:path";
 import { createServer } from "node:tls";
 import { openSocket } from "../../src/client/grpc/socket.ts";
 import { targetOf } from "../../src/client/grpc/target.ts";
+import { tlsAdvice } from "../../src/connection/tls_advice.ts";
 import { tlsOf } from "../../src/connection/tls_settings.ts";
+import { verifyServer } from "../../src/transport/tls/mod.ts";
 import { type ChainForm, chainForms } from "../transport/tls/chain_forms.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "keelson-cacert-"));
@@ -40,4 +43,10 @@ test("the command line trusts the servers that etcdctl trusts", async () => {
   }
   // The runtime enforces this constraint; Go refuses it as unknown.
   expect(differing).toEqual(["a critical directory name constraint"]);
+});
+
+test("a SHA-1 signature is not explained as an unknown CA", async () => {
+  const { bundle, certificate } = (await chainForms()).find(({ name }) => name === "a leaf signed with SHA-1")!;
+  const verify = async () => verifyServer(bundle, [new X509Certificate(certificate).raw], "127.0.0.1");
+  expect(await verify().catch(({ message }) => tlsAdvice(message, true))).toContain("SHA-1");
 });
