@@ -12,10 +12,10 @@ export interface RowCursor {
   copyKey(target: Uint8Array, offset: number): void;
   /** Copies the bytes [start, end) of the value to `target` at `offset`: a large value is asked for in pieces. */
   copyValue(target: Uint8Array, offset: number, start: number, end: number): void;
-  /** Whether `markWritten` must hear of this row. Its bucket is not written inline then. */
-  readonly needsPlace?: boolean;
+  /** Whether `onWritten` must hear of this row. Its bucket is not written inline then. */
+  readonly needsLocation?: boolean;
   /** Hears at which position of the file the value of the row begins, unless its bucket is inline. */
-  markWritten?(position: number): void;
+  onWritten?(position: number): void;
 }
 
 /** A bucket to be written. `open` is called twice, for sizes and for bytes; both must give the same rows. */
@@ -108,11 +108,11 @@ export class ContinuedCursor implements RowCursor {
     this.#present.copyValue(target, offset, start, end);
   }
 
-  get needsPlace(): boolean | undefined {
-    return this.#present.needsPlace;
+  get needsLocation(): boolean | undefined {
+    return this.#present.needsLocation;
   }
 
-  markWritten(position: number): void {
-    this.#present.markWritten?.(position);
+  onWritten(position: number): void {
+    this.#present.onWritten?.(position);
   }
 }

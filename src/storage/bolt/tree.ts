@@ -136,7 +136,7 @@ export class Tree implements BranchWriter {
       assert(PAGE_HEADER_SIZE + size <= BOLT_NODE_SIZE_MAX, "a row is not larger than what can be read");
       if (this.#count > 0 && !this.#hasRoom(size)) this.#closeLeaf();
       if (this.#count === 0) this.#firstKeySize = keySize;
-      if (cursor.needsPlace) this.#mayBeInline = false;
+      if (cursor.needsLocation) this.#mayBeInline = false;
       this.#count++;
       this.#used += size;
       this.#rowsSize += size;
@@ -236,7 +236,7 @@ export class Tree implements BranchWriter {
       assert(start + keySize + valueSize <= limit, "the rows are as long as they were in the first pass");
       cursor.copyKey(bytes, start);
       cursor.copyValue(bytes, start + keySize, 0, valueSize);
-      if (!this.isInline) cursor.markWritten?.(this.#output!.positionOf(start + keySize));
+      if (!this.isInline) cursor.onWritten?.(this.#output!.positionOf(start + keySize));
       assert(compareRanges(before, beforeStart, beforeSize, bytes, start, keySize) < 0, "the rows are in order");
       this.#writeElement(view, element, start - element, keySize, valueSize);
       before = bytes;
@@ -269,7 +269,7 @@ export class Tree implements BranchWriter {
     this.#largePage = page;
     this.#largeCopied = 0;
     output.offset = start + keySize;
-    cursor.markWritten?.(output.positionOf(output.offset));
+    cursor.onWritten?.(output.positionOf(output.offset));
     return start + keySize - offset;
   }
 
