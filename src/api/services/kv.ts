@@ -76,10 +76,10 @@ export function kvService(facade: StateFacade, options: KvOptions): ServiceMetho
     access,
     handle: (call, request, caller) => handle(facade, caller, call, request),
   });
-  const handleTxn: UnaryHandler = (facade, caller, call, request, granted) => {
+  const txnHandler = (isAdmitted: boolean): UnaryHandler => (facade, caller, call, request, granted) => {
     const isCopy = isLong(request);
     const steps = txn(
-      { facade, caller, call, options, handleTxn, granted },
+      { facade, caller, call, options, txnHandler, isAdmitted, granted },
       isCopy ? request.slice() : request,
       isCopy,
     );
@@ -89,7 +89,7 @@ export function kvService(facade: StateFacade, options: KvOptions): ServiceMetho
     unary("Range", range),
     unary("Put", put),
     unary("DeleteRange", deleteRange),
-    unary("Txn", handleTxn),
+    unary("Txn", txnHandler(false)),
     unary("Compact", compact, "admin"),
     {
       kind: "server_streaming",
@@ -167,12 +167,14 @@ interface TxnCall {
   readonly caller: Caller;
   readonly call: UnaryCall;
   readonly options: KvOptions;
-  readonly handleTxn: UnaryHandler;
+  readonly txnHandler: (isAdmitted: boolean) => UnaryHandler;
+  /** A read that starts again: its namespaces have counted it already. */
+  readonly isAdmitted: boolean;
   readonly granted: Reservation | undefined;
 }
 
 function* txn(
-  { facade, caller, call, options, handleTxn, granted }: TxnCall,
+  { facade, caller, call, options, txnHandler, isAdmitted, granted }: TxnCall,
   bytes: Uint8Array,
   isCopy: boolean,
 ): Steps<void> {
@@ -184,10 +186,13 @@ function* txn(
   const isRead = isReadOnly(request), count = operationCount(request);
   let size = 0;
   if (objection === undefined) size = isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(request);
-  const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, request, cost > 0) : undefined;
+  const mustPlan = !isAdmitted && namespaces.mustPlan(cost > 0);
+  const plan = mustPlan ? yield* namespaces.planTxn(caller, request, cost > 0) : undefined;
   // Nothing yields from here on: steps that are abandoned would never end what was admitted or reserved.
   const held = granted ?? new Reservation(call.budget, Use.RESULT);
-  if (!(isRead ? held.tryHold(size) : held.tryExpect(size))) return retry(facade, caller, call, bytes, held, handleTxn);
+  if (!(isRead ? held.tryHold(size) : held.tryExpect(size))) {
+    return retry(facade, caller, call, bytes, held, txnHandler(isAdmitted));
+  }
   const admitted = plan && namespaces.admitTxn(caller, call, plan);
   const target = cost > 0 && namespaces.permissions.isMaintenance(caller, call) ? facade.maintenance : facade;
   if (!mayProceed(facade, caller, call, admitted, cost, objection, target)) return held.end();
@@ -198,7 +203,7 @@ function* txn(
   facade.readTxn(caller, call, isCopy ? request : decodeTxnRequest(kept), held, (outcome, _, error) => {
     if (outcome === undefined) fail(call, fromMember(error!));
     // It changed nothing, so it can start again.
-    else if (outcome.error === "response_too_large") retry(facade, caller, call, kept, held, handleTxn);
+    else if (outcome.error === "response_too_large") retry(facade, caller, call, kept, held, txnHandler(true));
     else respond(facade, call, outcome, held);
   });
 }

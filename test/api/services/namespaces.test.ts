@@ -143,6 +143,16 @@ test("a rate limit says when to retry, and lets deletes and shrinking updates pa
   await member.clock.run(read());
 });
 
+test("a read-only transaction that starts again for buffer space counts once in the rate limit", async () => {
+  const { member, put, txn } = await withAcme({ requestsPerSecond: 2n }, false, { budget: 400_000 });
+  // The copies of the value exceed the client's share.
+  const reads = Array<Operation>(20).fill({ request: { case: "requestRange", value: { key: bytes("/a/1") } } });
+  expect(await put("/a/1", 10_000)).toBe(OK);
+  await member.clock.advance(2000);
+  expect([await txn(...reads), await txn(...reads)]).toEqual([OK, OK]);
+  expect(await txn(...reads)).toContain("rate limit");
+});
+
 test("a user can neither change definitions, nor observe or use up another namespace", async () => {
   const { member, put } = await withAcme({ bytes: 10n, requestsPerSecond: 1n });
   await enableAccess(member, { wide: ["rw \0-"], other: ["rw /o"] });
