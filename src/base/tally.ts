@@ -12,7 +12,7 @@ const TALLY_ROW_CELLS = 65_536;
 
 /** Cells before the rows, for the sums of the whole process. */
 const FIXED_CELLS = 16;
-const COUNTERS = 8;
+const COUNTERS = 9;
 
 /** Can be sent to another thread. */
 export interface Tally {

@@ -17,8 +17,8 @@ export function enveloped(message: Uint8Array): Uint8Array {
 export interface CallListener {
   /** Made twice, the call does what it does once: it may leave before it is known who listens. Default: false. */
   readonly isRepeatable?: boolean;
-  /** Asked before memory is taken for a message of `size` bytes. False refuses it, and ends the call. Only over gRPC. */
-  admits?(size: number): boolean;
+  /** Asked before memory is taken for a message of `size` bytes. An error ends the call. Only over gRPC. */
+  admit?(size: number): EtcdError | undefined;
   /** The message belongs to the listener. */
   onMessage(message: Uint8Array): void;
   /** Undefined: the server has ended the call with status OK. */

@@ -8,7 +8,7 @@ import { Client, type Transport } from "../../client/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { ClientServer, ListenError, type ListenUrl, OperationsMetrics, OwnCentral } from "../../http/mod.ts";
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
-import { GrpcProxy, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
+import { GrpcProxy, PROXY_WINDOW_SIZE, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
 import type { Security } from "../../transport/tls/mod.ts";
 import { ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { tellConnectionRefused } from "../../config/mod.ts";
@@ -144,7 +144,8 @@ function transportMaker(flags: FlagValues, { isAsked, options }: MemberSecurity)
   const responseSizeMax = Number(flags.integer("max-recv-bytes"));
   return (endpoint) => {
     const hasTls = isAsked || /^(?:https|unixs):/.test(endpoint);
-    return new GrpcTransport(endpoint, { tls: hasTls ? options : undefined, pings, responseSizeMax });
+    const tls = hasTls ? options : undefined;
+    return new GrpcTransport(endpoint, { tls, pings, responseSizeMax, firstWindowSize: PROXY_WINDOW_SIZE });
   };
 }
 

@@ -39,6 +39,8 @@ export interface ConnectionOptions {
   readonly pings?: { readonly intervalMs?: number; readonly timeoutMs?: number; readonly isAlways?: boolean };
   /** Milliseconds that connecting may take, as long as the server has not said its first word. */
   readonly connectTimeoutMs?: number;
+  /** Bytes that a server may send on a call that is paused at its first bytes. Default and maximum: 4 MiB. */
+  readonly firstWindowSize?: number;
 }
 
 export class Http2ClientConnection {
@@ -78,9 +80,11 @@ export class Http2ClientConnection {
   readonly #onEstablished: ((error: Error | undefined) => void)[] = [];
   /** The server wants no further streams here, or the connection is gone. */
   isEnding = false;
+  readonly firstWindowSize: number;
 
   constructor(target: Target, headers: Headers, options: ConnectionOptions, onClosed: () => void) {
     this.#constantHeaders = headers;
+    this.firstWindowSize = Math.min(options.firstWindowSize ?? Infinity, CLIENT_WINDOW_SIZE);
     this.#authority = target.authority;
     this.#scheme = target.tls === undefined ? "http" : "https";
     this.#pingMs = Math.max(CLIENT_PING_MS, options.pings?.intervalMs ?? 0);
@@ -101,7 +105,7 @@ export class Http2ClientConnection {
 
   /** The first call goes along, if it may be made again: a whole `get` then waits for the server once, not twice. */
   #greet(): void {
-    this.#write(greetingBytes());
+    this.#write(greetingBytes(this.firstWindowSize));
     const [first] = this.#queued;
     if (first?.isRepeatable !== true) return;
     this.#queued.delete(first);

@@ -23,10 +23,10 @@ export function frameBytes(type: number, flags: number, id: number, body: Uint8A
 }
 
 /** What a client says first: its settings, and how much the server may send on the whole connection. */
-export function greetingBytes(): Uint8Array {
+export function greetingBytes(streamWindowSize: number): Uint8Array {
   const settings = [
     [Setting.ENABLE_PUSH, 0],
-    [Setting.INITIAL_WINDOW_SIZE, CLIENT_WINDOW_SIZE],
+    [Setting.INITIAL_WINDOW_SIZE, streamWindowSize],
   ];
   const body = concatBytes(settings.flatMap(([setting, value]) => [new Uint8Array([0, setting]), uint32(value)]));
   return concatBytes([

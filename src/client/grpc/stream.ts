@@ -21,6 +21,7 @@ export interface StreamEnd {
 
 /** What a stream needs of its connection. */
 interface StreamOwner {
+  readonly firstWindowSize: number;
   flush(stream: Http2ClientStream): void;
   reset(stream: Http2ClientStream, code: number): void;
   sendWindowUpdate(id: number, size: number): void;
@@ -44,6 +45,8 @@ export class Http2ClientStream {
   readonly unsent: Unsent[] = [];
   /** Bytes taken from the server's window that it has not got back. */
   #owed = 0;
+  /** The first WINDOW_UPDATE widens it to CLIENT_WINDOW_SIZE. */
+  #windowSize: number;
   #isPaused = false;
 
   constructor(
@@ -58,6 +61,7 @@ export class Http2ClientStream {
     this.isRepeatable = isRepeatable;
     this.#connection = connection;
     this.sendWindow = sendWindow;
+    this.#windowSize = connection.firstWindowSize;
   }
 
   /** The bytes are held on to until they are sent. */
@@ -86,8 +90,9 @@ export class Http2ClientStream {
   }
 
   #giveBack(): void {
-    if (this.#isPaused || this.#owed < CLIENT_WINDOW_SIZE / 4) return;
-    this.#connection.sendWindowUpdate(this.id, this.#owed);
+    if (this.#isPaused || this.#owed < this.#windowSize / 4) return;
+    this.#connection.sendWindowUpdate(this.id, this.#owed + CLIENT_WINDOW_SIZE - this.#windowSize);
+    this.#windowSize = CLIENT_WINDOW_SIZE;
     this.#owed = 0;
   }
 }

@@ -69,7 +69,10 @@ export class GrpcTransport implements Transport {
     return {
       send: (message) => stream.write(enveloped(message), false),
       end: () => stream.write(new Uint8Array(0), true),
-      cancel: () => stream.cancel(),
+      cancel: () => {
+        response.isOver = true;
+        stream.cancel();
+      },
       pause: () => stream.pause(),
       resume: () => stream.resume(),
     };
@@ -108,7 +111,8 @@ class ResponseReader implements StreamListener {
   #size = 0;
   /** Size of all of it; of the prefix, until that is there. */
   #wanted = PREFIX_SIZE;
-  #isOver = false;
+  /** The listener hears no more, not even of the rest of the current frame. */
+  isOver = false;
   onRefused: () => void = () => {};
 
   constructor(listener: CallListener, sizeMax: number, describe: (error: Error) => string) {
@@ -123,14 +127,14 @@ class ResponseReader implements StreamListener {
   }
 
   onData(bytes: Uint8Array): void {
-    for (let offset = 0; offset < bytes.length && !this.#isOver;) {
+    for (let offset = 0; offset < bytes.length && !this.isOver;) {
       if (this.#size === this.#message.length) this.#grow();
       const count = Math.min(this.#message.length - this.#size, bytes.length - offset);
       this.#message.set(bytes.subarray(offset, offset + count), this.#size);
       this.#size += count;
       offset += count;
       if (this.#size === PREFIX_SIZE) this.#readPrefix();
-      if (this.#size === this.#wanted && !this.#isOver) this.#deliver();
+      if (this.#size === this.#wanted && !this.isOver) this.#deliver();
     }
   }
 
@@ -148,10 +152,10 @@ class ResponseReader implements StreamListener {
     } else if (size > this.#sizeMax) {
       const text = `grpc: received message larger than max (${size} vs. ${this.#sizeMax})`;
       this.#refuse(new EtcdError("RESOURCE_EXHAUSTED", text));
-    } else if (this.#listener.admits?.(size) === false) {
-      this.#refuse(new EtcdError("RESOURCE_EXHAUSTED", `a response of ${size} bytes exceeds the memory limit`));
     } else {
       this.#wanted = PREFIX_SIZE + size;
+      const refusal = this.#listener.admit?.(size);
+      if (refusal !== undefined) this.#refuse(refusal);
     }
   }
 
@@ -164,14 +168,14 @@ class ResponseReader implements StreamListener {
   }
 
   #refuse(error: EtcdError): void {
-    this.#isOver = true;
+    this.isOver = true;
     this.onRefused();
     this.#listener.onEnd(error);
   }
 
   onClose(cause: StreamEnd): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.isOver) return;
+    this.isOver = true;
     this.#listener.onEnd(this.#failure(cause));
   }
 

@@ -48,7 +48,7 @@ export type ClientLimit = typeof CLIENT_LIMITS[number];
 
 /** The counters of a budget: the refusals for each limit, then this one, then those of the queues. */
 const PEAK_COUNTER = CLIENT_LIMITS.length;
-const STAGE_COUNT = 3;
+const STAGE_COUNT = 4;
 
 /** A part of the budget: what one may take of it depends on what is left. */
 export class Pool extends Amount {

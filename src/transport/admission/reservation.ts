@@ -9,20 +9,22 @@ export interface Closable {
 }
 
 /**
- * What memory is for. The first three are in transit: they are the stages of a call, and can be waited for. A call may wait
+ * What memory is for. The first four are in transit: they are the stages of a call, and can be waited for. A call may wait
  * at one stage while it holds memory of an earlier one, never of a later one. The others are granted at once or refused.
  */
 export const Use = {
   /** A request, from its first byte to its response. */
   REQUEST: 0,
+  /** A result that the proxy may have to request from the cluster again, until it is sent. */
+  REPEAT: 1,
   /** What a read or a write has found, until it is sent. */
-  RESULT: 1,
+  RESULT: 2,
   /** The copies made while a response is converted for HTTP. */
-  CONVERSION: 2,
+  CONVERSION: 3,
   /** Held for as long as the client likes, as by watchers. */
-  LASTING: 3,
+  LASTING: 4,
   /** The bookkeeping of an open call. */
-  CALL: 4,
+  CALL: 5,
 } as const;
 export type Use = typeof Use[keyof typeof Use];
 
@@ -98,7 +100,8 @@ export class Reservation implements Waiter {
 
   /** The size of a request or a conversion follows from a message that exists. That of a result has no such limit. */
   get sizeMax(): number {
-    return this.#use === Use.RESULT ? this.#share?.resultSizeMax ?? Infinity : Infinity;
+    const isResult = this.#use === Use.RESULT || this.#use === Use.REPEAT;
+    return isResult ? this.#share?.resultSizeMax ?? Infinity : Infinity;
   }
 
   give(size: number): void {

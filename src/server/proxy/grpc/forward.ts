@@ -1,21 +1,21 @@
 /** Methods that are passed on as they are. */
 
-import { Reservation } from "../../../transport/admission/mod.ts";
-import { PROXY_COPIED_SIZE_MAX } from "./limits.ts";
+import { Reservation, Use } from "../../../transport/admission/mod.ts";
+import { AdmittedCall } from "./admitted_call.ts";
+import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX } from "./limits.ts";
 import { WireError } from "../../../base/varint.ts";
 import { EtcdError, type TransportCall } from "../../../client/mod.ts";
-import { Code, type Method, RpcError, type StreamCall, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
+import {
+  Code,
+  type Method,
+  NO_BUFFER_SPACE,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
-
-/** What a call counts in the share of its client while the cluster responds to it, beside its request. */
-const PROXY_CALL_COST = 2 * 1024;
-
-const NO_ROOM = new RpcError(
-  Code.RESOURCE_EXHAUSTED,
-  "keelson: the proxy's buffer limit is exceeded; retry later, or request less data",
-);
 
 /** How messages look on the other side of the proxy. The results may be the messages themselves. */
 export interface Translation {
@@ -35,7 +35,7 @@ export interface ForwardOptions {
   onOutcome?(response: Uint8Array | undefined): void;
 }
 
-/** Passes one call on, and its response back. `request` is kept until then. */
+/** Passes one call on, and its response back. `request` is kept until then; the call's transport counts it. */
 export function forwardCall(
   upstream: Upstream,
   call: UnaryCall,
@@ -45,26 +45,21 @@ export function forwardCall(
   const { translation = AS_IT_IS } = options;
   const message = translation.request(request);
   const held = new Reservation(call.budget);
-  if (!held.tryHold(PROXY_CALL_COST + request.length)) throw NO_ROOM;
+  if (!held.tryHold(PROXY_CALL_COST)) throw NO_BUFFER_SPACE;
   const fail = ({ code, message, details }: RpcError) => {
     held.end();
     call.fail(code, message, details);
   };
-  let cancel = () => {};
-  let isCancelled = false;
   call.onCancel(() => {
-    isCancelled = true;
-    cancel();
     held.end();
     // The cluster may have executed it.
     options.onOutcome?.(undefined);
   });
-  if (isCancelled) return;
-  cancel = upstream.call({
+  if (held.isOver) return;
+  const forwarded = new AdmittedCall(upstream, call.budget, {
     path: call.path,
     request: message,
     headers: passedHeaders(call),
-    admits: (size) => held.tryHold(size),
     isOld: options.isOld,
     onDone(outcome) {
       if (outcome instanceof EtcdError) {
@@ -82,10 +77,19 @@ export function forwardCall(
       reply(call, response, held);
     },
   });
+  held.keep(forwarded);
+}
+
+/** Responds with what the proxy has in memory. False: there is no space now, so the call has to be forwarded, and wait. */
+export function tryReply(call: UnaryCall, response: Uint8Array): boolean {
+  const held = new Reservation(call.budget, Use.RESULT);
+  if (!held.tryHold(response.length)) return false;
+  reply(call, response, held);
+  return true;
 }
 
 function reply(call: UnaryCall, response: Uint8Array, held: Reservation): void {
-  if (response.length > PROXY_COPIED_SIZE_MAX) {
+  if (response.length > PROXY_COPIED_SIZE_MAX || call.budget.isTight) {
     // Counted until the client has taken it.
     call.replyBody(new Parts([response], held));
   } else {
@@ -98,25 +102,27 @@ function reply(call: UnaryCall, response: Uint8Array, held: Reservation): void {
 export async function respondBy(
   upstream: Upstream,
   call: UnaryCall,
-  requestSize: number,
   respond: (ask: Ask) => Promise<Uint8Array>,
 ): Promise<void> {
   const held = new Reservation(call.budget);
-  if (!held.tryHold(PROXY_CALL_COST + requestSize)) throw NO_ROOM;
+  if (!held.tryHold(PROXY_CALL_COST)) throw NO_BUFFER_SPACE;
+  let last: AdmittedCall | undefined;
+  held.keep({ close: () => last?.close() });
   let giveUp = (_reason: RpcError) => {};
   call.onCancel((reason) => giveUp(reason));
   const ask: Ask = (path, request, { request: translate, response } = AS_IT_IS) =>
     new Promise((resolve, reject) => {
       if (call.isClosed) return reject(new RpcError(Code.CANCELED, "context canceled"));
-      const cancel = upstream.call({
+      // Space that is held while the cluster responds could be what its other responses wait for.
+      last?.close();
+      last = new AdmittedCall(upstream, call.budget, {
         path,
         request: translate(request),
         headers: passedHeaders(call),
-        admits: (size) => held.tryHold(size),
         onDone: (outcome) => outcome instanceof EtcdError ? reject(refusalOf(outcome)) : resolve(response(outcome)),
       });
       giveUp = (reason) => {
-        cancel();
+        held.end();
         reject(reason);
       };
     });

@@ -12,7 +12,7 @@ import {
   type RequestOp,
   type TxnRequest,
 } from "../../../transport/wire/mod.ts";
-import { forwardCall, type ForwardOptions, streamingMethod, type Translation } from "./forward.ts";
+import { forwardCall, type ForwardOptions, streamingMethod, type Translation, tryReply } from "./forward.ts";
 import { revisionOf } from "./header.ts";
 import type { Leasing } from "./leasing.ts";
 import { headersKey, passedHeaders } from "./passed_on.ts";
@@ -46,7 +46,7 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
     const askedMs = upstream.clock.monotonicMs();
     if (request.serializable) {
       const found = cache.get(request, asker, askedMs);
-      if (found !== undefined && isOld?.(found) !== true) return call.reply(found);
+      if (found !== undefined && isOld?.(found) !== true && tryReply(call, found)) return;
     }
     const onOutcome = (response?: Uint8Array) => {
       if (response === undefined) return;

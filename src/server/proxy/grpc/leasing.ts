@@ -39,7 +39,7 @@ import {
 } from "../../../client/messages/mod.ts";
 import { type Clock, sleep } from "../../../io/clock.ts";
 import { Code, type RpcError, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
-import { type Ask, forwardCall, type ForwardOptions, respondBy, type Translation } from "./forward.ts";
+import { type Ask, forwardCall, type ForwardOptions, respondBy, type Translation, tryReply } from "./forward.ts";
 import { passedHeaders } from "./passed_on.ts";
 import { CACHE_TTL_MS } from "./range_cache.ts";
 import type { Upstream } from "./upstream.ts";
@@ -121,7 +121,7 @@ export class Leasing {
   forward(call: UnaryCall, request: Uint8Array, options: ForwardOptions): void | Promise<void> {
     const { upstream } = this.#options;
     const respond = (by: (ask: Ask) => Promise<Uint8Array>) =>
-      respondBy(upstream, call, request.length, by).then(undefined, (error) => {
+      respondBy(upstream, call, by).then(undefined, (error) => {
         options.onOutcome?.(undefined);
         throw error;
       });
@@ -140,7 +140,7 @@ export class Leasing {
           return respond(async (ask) => told(await this.#verify(ask, owned, range, request, options)));
         }
         const found = this.#read(range);
-        if (found !== undefined) return call.reply(told(RangeResponse.encode(found)));
+        if (found !== undefined && tryReply(call, told(RangeResponse.encode(found)))) return;
         if (!this.#mayAcquire(range.key)) break;
         return respond(async (ask) => told(await this.#acquire(ask, range, request, options)));
       }

@@ -1,5 +1,9 @@
 /** Limits shared by several files of this folder. */
 
+/** What a call counts in the share of its client while the cluster responds to it. This includes a small response. */
+export const PROXY_CALL_COST = 2 * 1024;
+/** Bytes of a response that a member may send before the proxy has space for it (as in grpc-go). */
+export const PROXY_WINDOW_SIZE = 65_535;
 /** A larger response, or event, is not copied for its client but read out of the one message that has come. */
 export const PROXY_COPIED_SIZE_MAX = 16 * 1024;
 /** What a watcher counts there, beside its range, and a keep-alive that waits for its response. */

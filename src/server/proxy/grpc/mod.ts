@@ -10,14 +10,16 @@
  *    nothing is served from memory for more than seconds after the cluster last allowed it.
  * 2. A watch delivers every event once and in order, as a member does, whatever becomes of members and connections.
  * 3. What is held for a client counts in the budget of its connection: requests, responses, watchers, keep-alives.
+ *    Responses and events wait for space in it, and never pause a stream that other clients share.
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are the whole cluster's: who
  *    revokes one deletes all keys on it.
  *
- * Read in this order: upstream, passed_on, forward, header, namespace, range_cache, leasing, kv, watch_message, watch_group, watch,
- * lease, cluster, message_log, proxy.
+ * Read in this order: upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv, watch_message,
+ * watch_group, watch, lease, cluster, message_log, proxy.
  */
 
 export { GrpcProxy, type ProxyAddress } from "./proxy.ts";
+export { PROXY_WINDOW_SIZE } from "./limits.ts";
 export { refusalOf } from "./passed_on.ts";
 export { Upstream } from "./upstream.ts";
 export { PROXY_SYNC_TIMEOUT_MS } from "./leasing.ts";

@@ -31,8 +31,8 @@ export interface UpstreamCall {
   /** Kept until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
-  /** Asked before memory is taken for a response of that size. False ends the call with RESOURCE_EXHAUSTED. */
-  admits?(size: number): boolean;
+  /** Asked before memory is taken for a response of that size. An error ends the call; a promise pauses its stream. */
+  admit?(size: number): EtcdError | Promise<void> | undefined;
   /** Whether another member may have a newer response: the call is then made again. Default: never. */
   isOld?(response: Uint8Array): boolean;
   /** Called once, unless the call is cancelled before. The response belongs to the listener. */
@@ -167,8 +167,13 @@ class Attempts implements CallListener {
     current.end();
   }
 
-  admits(size: number): boolean {
-    return this.#call.admits?.(size) ?? true;
+  admit(size: number): EtcdError | undefined {
+    const verdict = this.#call.admit?.(size);
+    if (!(verdict instanceof Promise)) return verdict;
+    const current = this.#current!;
+    current.pause();
+    void verdict.then(() => current.resume());
+    return undefined;
   }
 
   onMessage(message: Uint8Array): void {

@@ -1,8 +1,8 @@
 /** etcd's Watch service through the proxy: one session for each client's stream, whose watchers belong to a group. */
 
 import { decodeStreamed } from "../../../api/mod.ts";
-import { Reservation } from "../../../transport/admission/mod.ts";
-import { PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
+import { Reservation, Use } from "../../../transport/admission/mod.ts";
+import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
 import { clampInt64 } from "../../../base/varint.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
@@ -166,6 +166,7 @@ class WatchSession implements ProgressListener {
     if (this.#watchers.get(watcher.id) !== watcher) return;
     this.#watchers.delete(watcher.id);
     this.#behind.delete(watcher);
+    watcher.room?.end();
     this.call.budget.release(watcher.cost);
     if (this.#watchers.size === 0) this.#group.forget(this);
   }
@@ -177,10 +178,43 @@ class WatchSession implements ProgressListener {
 
   fallBehind(watcher: ClientWatcher): void {
     this.#behind.add(watcher);
+    // The client may pause for as long as it likes.
+    watcher.room?.end();
+    watcher.room = undefined;
+  }
+
+  /**
+   * Sends events. False: there is no space for them. The stream to the cluster is shared and cannot be paused, so the watcher
+   * reads them from the history once there is space. That is not possible within a revision, where `isRest`.
+   */
+  sendEvents(watcher: ClientWatcher, response: SharedResponse, isRest: boolean): boolean {
+    const { budget } = this.call, { body } = response, { room: granted, idField } = watcher;
+    watcher.room = undefined;
+    if (granted === undefined && body.length <= PROXY_COPIED_SIZE_MAX && !budget.isTight) {
+      this.send(response, idField);
+      return true;
+    }
+    // One copy for all clients; each counts it, since it may be the last one to read it.
+    const size = PROXY_CALL_COST + body.length;
+    const room = granted ?? new Reservation(budget, Use.REPEAT);
+    room.isOwed = isRest;
+    const wait = room.tryExpect(size) ? undefined : room.expect(size);
+    if (room.isOver || (wait !== undefined && isRest)) {
+      room.end();
+      this.call.abort(RESPONSE_TOO_LARGE);
+    } else if (wait === undefined) {
+      this.#note(this.call.sendBody(new Parts([body, idField], room)));
+    } else {
+      watcher.room = room;
+      void wait.then(() => room.isOver || this.#group.add(watcher));
+      return false;
+    }
+    return true;
   }
 
   progressed(message: WatchMessage): boolean {
-    if (this.#behind.size > 0 || this.#watchers.values().some(({ isCreated }) => !isCreated)) return false;
+    if (this.#behind.size > 0) return false;
+    if (this.#watchers.values().some(({ isCreated, room }) => !isCreated || room !== undefined)) return false;
     this.send(new SharedResponse(message.body), idField(NO_WATCHER));
     return true;
   }
@@ -191,12 +225,7 @@ class WatchSession implements ProgressListener {
   }
 
   send(response: SharedResponse, id: Uint8Array): void {
-    const { body } = response;
-    if (body.length <= PROXY_COPIED_SIZE_MAX) return this.#note(this.call.send(response.to(id)));
-    // One copy for all clients; each counts it, since it may be the last one to read it.
-    const held = new Reservation(this.call.budget);
-    if (held.tryHold(body.length)) this.#note(this.call.sendBody(new Parts([body, id], held)));
-    else this.call.abort(RESPONSE_TOO_LARGE);
+    this.#note(this.call.send(response.to(id)));
   }
 
   #note(hasRoom: boolean): void {
@@ -221,6 +250,7 @@ class WatchSession implements ProgressListener {
     this.#group.forget(this);
     for (const watcher of this.#watchers.values()) {
       this.#group.remove(watcher);
+      watcher.room?.end();
       this.call.budget.release(watcher.cost);
     }
     this.#watchers.clear();
@@ -233,18 +263,20 @@ class ClientWatcher implements ProxyWatcher {
   readonly range: WatchedRange;
   readonly cost: number;
   readonly #session: WatchSession;
-  readonly #idField: Uint8Array;
+  readonly idField: Uint8Array;
   readonly #wantsProgress: boolean;
   next: number;
   /** Its client knows of it. */
   isCreated = false;
   /** Its client has cancelled it before. */
   isUnwanted = false;
+  /** Space for its next events, for which it waits or has waited. */
+  room: Reservation | undefined;
 
   constructor(session: WatchSession, id: bigint, request: WatchCreateRequest) {
     this.#session = session;
     this.id = id;
-    this.#idField = idField(id);
+    this.idField = idField(id);
     this.range = watchedRange(request);
     this.cost = PROXY_WATCHER_COST + 2 * this.range.id.length;
     this.#wantsProgress = request.progress_notify;
@@ -254,7 +286,7 @@ class ClientWatcher implements ProxyWatcher {
   created(message: WatchMessage): void {
     if (this.isCreated) return;
     this.isCreated = true;
-    this.#session.send(new SharedResponse(message.body), this.#idField);
+    this.#session.send(new SharedResponse(message.body), this.idField);
     if (this.isUnwanted) this.#session.cancelCreated(this);
   }
 
@@ -266,22 +298,22 @@ class ClientWatcher implements ProxyWatcher {
       if (TOKEN_REASON.test(message.cancelReason)) return this.#session.fail(REAUTHENTICATE);
       this.#session.respond({ watch_id: this.id, canceled: true, cancel_reason: message.cancelReason });
     } else {
-      this.#session.send(new SharedResponse(message.body), isRefusal ? idField(NO_WATCHER) : this.#idField);
+      this.#session.send(new SharedResponse(message.body), isRefusal ? idField(NO_WATCHER) : this.idField);
     }
   }
 
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean {
     const { firstRevision, lastRevision } = message;
     if (lastRevision === 0) {
-      if (this.#wantsProgress && !this.#session.isBlocked) this.#session.send(response, this.#idField);
+      if (this.#wantsProgress && !this.#session.isBlocked) this.#session.send(response, this.idField);
     } else if (this.#session.isBlocked && !isRest) {
       this.#session.fallBehind(this);
       return false;
     } else if (firstRevision >= this.next) {
-      this.#session.send(response, this.#idField);
+      return this.#session.sendEvents(this, response, isRest);
     } else {
       const events = eventsFrom(message, this.next);
-      if (events !== undefined) this.#session.send(new SharedResponse(events), this.#idField);
+      if (events !== undefined) return this.#session.sendEvents(this, new SharedResponse(events), isRest);
     }
     return true;
   }

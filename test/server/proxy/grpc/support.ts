@@ -7,7 +7,7 @@ import { Watch } from "../../../../src/client/messages/mod.ts";
 import type { Budget } from "../../../../src/transport/admission/budget.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { systemClock } from "../../../../src/io/system/mod.ts";
-import { GrpcProxy, type ProxyAddress, Upstream } from "../../../../src/server/proxy/grpc/mod.ts";
+import { GrpcProxy, PROXY_WINDOW_SIZE, type ProxyAddress, Upstream } from "../../../../src/server/proxy/grpc/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { startDoors, type TestServer } from "../../../http/support.ts";
 
@@ -32,7 +32,7 @@ export interface TestProxyOptions {
 }
 
 export async function startProxy(memberUrl: string, options: TestProxyOptions = {}): Promise<TestProxy> {
-  const transport = new CountingTransport(new GrpcTransport(memberUrl));
+  const transport = new CountingTransport(new GrpcTransport(memberUrl, { firstWindowSize: PROXY_WINDOW_SIZE }));
   const clock = { ...systemClock, monotonicMs: options.nowMs ?? systemClock.monotonicMs };
   const upstream = new Upstream([transport], { clock, requestSizeMax: Infinity });
   const log = new RecordingLog();

@@ -1,0 +1,77 @@
+/**
+ * A call of the cluster whose response waits for buffer space. Its size is known only when its first bytes arrive.
+ *
+ * A range is then cancelled, and made again once there is space: a member counts the proxy as one client, so responses that
+ * are left unread there delay those of the proxy's other clients. Any other call may have changed something, so its stream is
+ * paused instead. The two wait at different stages, since the member may hold a repeated range until paused responses are read.
+ */
+
+import { EtcdError } from "../../../client/mod.ts";
+import { KV } from "../../../client/messages/mod.ts";
+import { type MemoryBudget, Reservation, Use } from "../../../transport/admission/mod.ts";
+import { RESPONSE_DROPPED, RESULT_TOO_LARGE } from "../../../transport/rpc/call/mod.ts";
+import { PROXY_CALL_COST, PROXY_WINDOW_SIZE } from "./limits.ts";
+import type { Upstream, UpstreamCall } from "./upstream.ts";
+
+const TOO_LARGE = new EtcdError("RESOURCE_EXHAUSTED", RESULT_TOO_LARGE.message);
+const DROPPED = new EtcdError("RESOURCE_EXHAUSTED", RESPONSE_DROPPED.message);
+
+export class AdmittedCall {
+  readonly #upstream: Upstream;
+  readonly #budget: MemoryBudget;
+  readonly #call: UpstreamCall;
+  #cancel = (): void => {};
+  /** Space for the response. */
+  #held: Reservation | undefined;
+  #isRepeated = false;
+
+  /** The response is counted in `budget` until `close`. */
+  constructor(upstream: Upstream, budget: MemoryBudget, call: Omit<UpstreamCall, "admit">) {
+    this.#upstream = upstream;
+    this.#budget = budget;
+    const isRange = call.path === KV.range.path;
+    this.#call = { ...call, admit: (size) => isRange ? this.#admitRange(size) : this.#admitOnce(size) };
+    this.#begin();
+  }
+
+  /** Cancels the call, unless it is over. */
+  close(): void {
+    this.#cancel();
+    this.#held?.end();
+  }
+
+  #begin(): void {
+    this.#cancel = this.#upstream.call(this.#call);
+  }
+
+  #admitRange(size: number): EtcdError | undefined {
+    if (size <= PROXY_CALL_COST || this.#held?.tryExpect(size)) return undefined;
+    const held = this.#replace(Use.REPEAT);
+    // A result that has outgrown its space may continue to grow.
+    const wait = held.expect(this.#isRepeated ? Math.max(size, Math.min(2 * size, held.sizeMax)) : size);
+    if (wait === undefined) return held.isOver ? TOO_LARGE : undefined;
+    this.#isRepeated = true;
+    this.#cancel();
+    void wait.then(() => held.isOver || this.#begin());
+    return undefined;
+  }
+
+  #admitOnce(size: number): EtcdError | Promise<void> | undefined {
+    if (size <= PROXY_CALL_COST) return undefined;
+    const held = this.#replace(Use.RESULT);
+    // One window arrives even if the stream is paused.
+    held.isOwed = true;
+    if (!held.tryExpect(Math.min(size, PROXY_WINDOW_SIZE))) {
+      this.#budget.noteRefusal?.();
+      return DROPPED;
+    }
+    held.isOwed = false;
+    const wait = held.expect(size);
+    return held.isOver ? DROPPED : wait;
+  }
+
+  #replace(use: Use): Reservation {
+    this.#held?.end();
+    return this.#held = new Reservation(this.#budget, use);
+  }
+}
