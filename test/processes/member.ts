@@ -16,9 +16,7 @@ export interface MemberOptions extends LaunchOptions {
   readonly dataDirectory: string;
   /** Default: beside the data directory. */
   readonly logPath?: string;
-  /** Default: the loopback address. */
-  readonly host?: string;
-  /** Clients are served here without TLS. */
+  /** Clients are served on this loopback port, without TLS. */
   readonly port: number;
   /** Default: "default", as in etcd. */
   readonly name?: string;
@@ -31,7 +29,6 @@ export interface MemberOptions extends LaunchOptions {
 
 export class MemberProcess extends Process {
   readonly name: string;
-  readonly host: string;
   readonly port: number;
   readonly url: string;
   readonly peerUrl: string;
@@ -41,9 +38,8 @@ export class MemberProcess extends Process {
   constructor(options: MemberOptions) {
     super(options.logPath ?? `${options.dataDirectory}.log`);
     this.name = options.name ?? "default";
-    this.host = options.host ?? "127.0.0.1";
     this.port = options.port;
-    this.url = `http://${this.host}:${this.port}`;
+    this.url = `http://127.0.0.1:${this.port}`;
     this.peerUrl = options.peerUrl ?? "http://127.0.0.1:0";
     this.dataDirectory = options.dataDirectory;
     this.#options = options;
@@ -51,7 +47,7 @@ export class MemberProcess extends Process {
 
   /** host:port */
   get endpoint(): string {
-    return `${this.host}:${this.port}`;
+    return `127.0.0.1:${this.port}`;
   }
 
   /** Launches it without waiting. These flags come last, and apply to this launch only. */
@@ -91,7 +87,7 @@ export class MemberProcess extends Process {
 
   /** One or more calls on a connection of their own. */
   async withClient<T>(call: (client: Client) => Promise<T>, timeoutMs: number): Promise<T> {
-    const client = await within(timeoutMs, Client.open(this.port, { host: this.host }));
+    const client = await within(timeoutMs, Client.open(this.port));
     return await within(timeoutMs, call(client)).finally(() => client.close());
   }
 

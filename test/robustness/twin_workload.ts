@@ -141,7 +141,7 @@ export class Workload {
 
   async #pausedWatcher(): Promise<number> {
     const body = JSON.stringify({ create_request: { key: btoa("/"), range_end: btoa("0") } });
-    const response = await fetch(`http://${this.#server.host}:${this.#server.port}/v3/watch`, { method: "POST", body });
+    const response = await fetch(`${this.#server.url}/v3/watch`, { method: "POST", body });
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
     await reader.read();
     await this.#transactions(this.#count);

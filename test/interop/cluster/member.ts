@@ -52,7 +52,7 @@ export class Member extends MemberProcess {
 
   /** For the clients of a test: the port with TLS, if there is one. */
   override get endpoint(): string {
-    return `${this.host}:${this.#place.securePort ?? this.port}`;
+    return `127.0.0.1:${this.#place.securePort ?? this.port}`;
   }
 
   override toString(): string {

@@ -43,7 +43,7 @@ export const checkpointDiskFull: Case = {
     await untilFull(client, true);
     const put = await refusal(() => client.call(KV.method.put, { key: bytes("refused") }));
     check(put.includes("disk is nearly full"), `a put ended so: ${put}`);
-    check((await fetch(`http://${server.host}:${server.port}/health`)).status === 503, "/health says nothing");
+    check((await fetch(`${server.url}/health`)).status === 503, "/health says nothing");
     await deleteAndCompact(client, ledger, "key-9");
     await verify(client, ledger);
     const leftovers = await disk.run(["find", join(server.dataDirectory, "member", "snap"), "-name", "tmp*"]);

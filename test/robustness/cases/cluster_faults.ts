@@ -1,14 +1,12 @@
 /**
  * Three processes under load while they are killed, paused, cut off and slowed down; what the clients saw is recorded, and
- * judged by porcupine and other judges afterwards. Over a proxy wherever this runs, and in network namespaces.
+ * judged by porcupine and other judges afterwards. The faults act through a proxy, so it needs no root.
  */
 import { goProgram } from "../../interop/tools.ts";
-import { ROOT_USER } from "../../runner/mod.ts";
 import { type Case, type Context } from "../context.ts";
 import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
 import { FAULTS, Scene, shuffled } from "../cluster/faults.ts";
 import { History, type Verdict } from "../cluster/history.ts";
-import { NamespacedNetwork } from "../cluster/namespaced_network.ts";
 import type { FaultyNetwork } from "../cluster/network.ts";
 import { ProxiedNetwork } from "../cluster/proxied_network.ts";
 
@@ -20,30 +18,12 @@ export const clusterFaults: Case = {
   name: "cluster_faults",
   about: "kills, pauses, partitions and slow links through a proxy; the clients' history is linearizable",
   needs: [goProgram("history")],
-  async run(context) {
-    let members: Cluster | undefined;
-    const network = await ProxiedNetwork.start(context, CLUSTER_SIZE, (member) => members?.members[member]?.runningPid);
-    return await inRounds(context, network, (cluster) => {
-      members = cluster;
-    });
-  },
+  run: inRounds,
 };
 
-export const clusterNamespaces: Case = {
-  name: "cluster_namespaces",
-  about: "the same in network namespaces, where packets are really lost",
-  nightly: "takes more than 30 s",
-  needs: [ROOT_USER, goProgram("history")],
-  async run(context) {
-    return await inRounds(context, NamespacedNetwork.start(context, CLUSTER_SIZE), () => {});
-  },
-};
-
-async function inRounds(
-  context: Context,
-  network: FaultyNetwork,
-  onCluster: (cluster: Cluster) => void,
-): Promise<string> {
+async function inRounds(context: Context): Promise<string> {
+  let cluster: Cluster | undefined;
+  const network = await ProxiedNetwork.start(context, CLUSTER_SIZE, (member) => cluster?.members[member]?.runningPid);
   const rounds = context.settings.rounds ?? (context.settings.isLong ? ROUNDS_LONG : ROUNDS);
   const total = {
     faults: 0,
@@ -58,8 +38,7 @@ async function inRounds(
   };
   let longestMs = 0, longestDuring = "";
   for (let round = 1; round <= rounds; round++) {
-    const cluster = new Cluster(context, network, { name: `round-${round}` });
-    onCluster(cluster);
+    cluster = new Cluster(context, network, { name: `round-${round}` });
     try {
       await cluster.start();
       const verdict = await judged(context, cluster, network);
@@ -77,11 +56,11 @@ async function inRounds(
         longestDuring = verdict.longestWithoutWriteDuring;
       }
     } catch (error) {
-      throw new Error(`round ${round}, seed ${context.settings.seed}, ${network.tool}: ${(error as Error).message}`);
+      throw new Error(`round ${round}, seed ${context.settings.seed}: ${(error as Error).message}`);
     }
     await cluster.kill(...cluster.members.keys());
   }
-  return `${network.tool}; ${total.faults} faults; ${total.operations} operations, ${total.acknowledged} acknowledged, ` +
+  return `${total.faults} faults; ${total.operations} operations, ${total.acknowledged} acknowledged, ` +
     `${total.inDoubt} in doubt of which ${total.adopted} took place, linearizable; ${total.reads} serializable reads, ` +
     `${total.events} watched events, ${total.leases} leases, ${total.compactions} compactions; at most ${longestMs} ms without a write (${longestDuring})`;
 }

@@ -35,7 +35,7 @@ async function saveSnapshots(context: Context): Promise<{ older: string; newer: 
       await client.call(KV.method.put, { key: bytes(`${PREFIX}${i}`), value: bytes("x") });
     }
     const path = join(context.directory, `${to}.db`);
-    new Tool(context, ["snapshot", "save", path, "--endpoints", `${server.host}:${server.port}`]).succeeds();
+    new Tool(context, ["snapshot", "save", path, "--endpoints", server.endpoint]).succeeds();
     return path;
   };
   const snapshots = { older: await save(0, OLDER_KEY_COUNT), newer: await save(OLDER_KEY_COUNT, NEWER_KEY_COUNT) };

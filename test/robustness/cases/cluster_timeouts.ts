@@ -33,7 +33,7 @@ async function pauseLeader(context: Context, name: string, timeoutMs: number) {
   await cluster.works();
   const leader = await cluster.untilLeader();
   const others = cluster.members.filter((_, member) => member !== leader);
-  const client = connect(others.map(({ host, port }) => `${host}:${port}`));
+  const client = connect(others.map(({ endpoint }) => endpoint));
   const termOf = async () => (await statusOf(others[0]!))?.raftTerm ?? 0n;
   const before = await termOf();
   cluster.members[leader]!.signal("SIGSTOP");

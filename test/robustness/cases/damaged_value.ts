@@ -136,7 +136,7 @@ function databaseOf({ dataDirectory }: Server): string {
 
 /** Returns once the values have left the member's memory. */
 async function fill(server: Server, count: number): Promise<void> {
-  const client = await Client.open(server.port, { host: server.host });
+  const client = await Client.open(server.port);
   for (let i = 0; i < count; i++) await client.call(KV.method.put, { key: bytes(keyOf(i)), value: bytes(valueOf(i)) });
   await client.call(Maintenance.method.defragment, {});
   client.close();

@@ -117,7 +117,7 @@ export const snapshotSpace: Case = {
     await cluster.kill(0, 1);
     await Promise.all([0, 1].map((member) => cluster.members[member]!.start()));
     const leader = cluster.members[await cluster.untilLeader()]!;
-    const client = await Client.open(leader.port, { host: leader.host });
+    const client = await Client.open(leader.port);
     context.onEnd(() => client.close());
     await disk.fillUp(DATA_SIZE + RESERVE_SIZE / 2);
     follower.spawn();

@@ -91,8 +91,7 @@ async function loseMajority(cluster: Cluster, client: Client): Promise<void> {
   const [, last] = [...cluster.members.keys()].filter((member) => cluster.members[member]!.isRunning);
   await cluster.kill(...cluster.members.keys().filter((member) => member !== last));
   await delay(TTL_SECONDS * 2000);
-  const { host, port } = cluster.members[last!]!;
-  const lone = connect(`${host}:${port}`);
+  const lone = connect(cluster.members[last!]!.endpoint);
   check(await lone.get("frozen", { isSerializable: true }) !== undefined, "a lease ended without a majority");
   lone.close();
 }

@@ -41,7 +41,7 @@ export const toolsMemory: Case = {
       flags: ["--quota-backend-bytes=-1", "--value-cache-bytes=64MiB"],
     });
     await server.start();
-    const endpoint = ["--endpoints", `${server.host}:${server.port}`, "--command-timeout=10m"];
+    const endpoint = ["--endpoints", server.endpoint, "--command-timeout=10m"];
     const url = `file://${path("backup")}`;
     const backup = ["--from", url, "--work-dir", context.directory];
 

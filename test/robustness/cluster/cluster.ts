@@ -42,8 +42,7 @@ export class Cluster extends ProcessCluster<Server> {
       context.server({
         name: `${name}-${i}`,
         command: i === GUEST ? context.settings.guest : undefined,
-        host: network.hostOf(i),
-        wrapper: [...network.wrapperOf(i), ...(options.placeOf?.(i)?.wrapper ?? [])],
+        wrapper: options.placeOf?.(i)?.wrapper,
         dataDirectory: options.placeOf?.(i)?.dataDirectory,
         flags: [
           ...["--name", `m${i}`, "--initial-cluster", initialCluster, "--initial-cluster-token", name],

@@ -1,11 +1,5 @@
 /** How the members of a cluster reach one another. Members are known by their position. */
 export interface ClusterNetwork {
-  /** What it is made of, for people. */
-  readonly tool: string;
-  /** Where a member listens. */
-  hostOf(member: number): string;
-  /** What runs before a member's own command, in its process. */
-  wrapperOf(member: number): readonly string[];
   listenPeerUrlOf(member: number): string;
   /** What a member tells the others to dial. */
   peerUrlOf(member: number): string;

@@ -22,7 +22,6 @@ const RETRANSMISSION_MS = 200;
 export type PidOf = (member: number) => number | undefined;
 
 export class ProxiedNetwork implements FaultyNetwork {
-  readonly tool = "a proxy";
   readonly #listenPorts: number[] = [];
   readonly #proxyPorts: number[] = [];
   readonly #pidOf: PidOf;
@@ -46,14 +45,6 @@ export class ProxiedNetwork implements FaultyNetwork {
   private constructor(random: Random, pidOf: PidOf) {
     this.#random = random;
     this.#pidOf = pidOf;
-  }
-
-  hostOf(): string {
-    return LOOPBACK;
-  }
-
-  wrapperOf(): readonly string[] {
-    return [];
   }
 
   listenPeerUrlOf(member: number): string {
