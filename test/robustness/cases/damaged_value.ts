@@ -140,7 +140,11 @@ async function fill(server: Server, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await client.call(KV.method.put, { key: bytes(keyOf(i)), value: bytes(valueOf(i)) });
   await client.call(Maintenance.method.defragment, {});
   client.close();
-  await until(async () => (await server.metrics()).keelson_value_cache_bytes === 0, "the values are evicted");
+  await until(async () => {
+    const metrics = await server.metrics();
+    // Values that wait for their location in the file are in memory, but not counted as cached.
+    return metrics.keelson_value_uncheckpointed_bytes === 0 && metrics.keelson_value_cache_bytes === 0;
+  }, "the values are evicted");
 }
 
 async function get(server: Server, index: number): Promise<string | undefined> {
