@@ -12,6 +12,7 @@
 
 import * as v from "valibot";
 import { concatBytes, hex, utf8, utf8Text } from "../base/bytes.ts";
+import { parseJson } from "../base/text/json_text.ts";
 import type { Compression } from "../io/compression.ts";
 import type { Crypto } from "../io/crypto.ts";
 import { type ClusterHistory, isHistory } from "../cluster/membership/mod.ts";
@@ -274,12 +275,8 @@ export function unpack(
 
 /** Throws DamagedObjectError unless `bytes` are a JSON object. */
 export function readJson(name: string, bytes: Uint8Array): Record<string, unknown> {
-  let value: unknown;
-  try {
-    value = JSON.parse(utf8Text(bytes));
-  } catch {
-    throw new DamagedObjectError(name, "it is not valid JSON");
-  }
+  const value = parseJson(utf8Text(bytes));
+  if (value === undefined) throw new DamagedObjectError(name, "it is not valid JSON");
   if (typeof value !== "object" || value === null) throw new DamagedObjectError(name, "it is not a JSON object");
   return value as Record<string, unknown>;
 }

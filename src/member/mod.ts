@@ -59,7 +59,7 @@ export {
   type ReconfigurationSettle,
   shortVersion,
 } from "./cluster/mod.ts";
-export { CorruptionError, type KvHashSettle, parseObject, readQuarantine } from "./integrity/mod.ts";
+export { CorruptionError, type KvHashSettle, readQuarantine } from "./integrity/mod.ts";
 export type { TransferError } from "./leadership/mod.ts";
 export {
   Bucket,

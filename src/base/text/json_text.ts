@@ -1,12 +1,23 @@
-/** JSON for people to read. */
+/** JSON that may be malformed, and JSON for people to read. */
 
-/** Undefined: it is no JSON. Only space between its parts is changed: a number may have more digits than ours keep. */
-export function indentedJson(text: string): string | undefined {
+/** Returns undefined unless the text is JSON. */
+export function parseJson(text: string): unknown {
   try {
-    JSON.parse(text);
+    return JSON.parse(text);
   } catch {
     return undefined;
   }
+}
+
+/** Returns undefined unless the text is a JSON object or array. */
+export function parseObject(text: string): Record<string, unknown> | undefined {
+  const value = parseJson(text);
+  return typeof value === "object" && value !== null ? value as Record<string, unknown> : undefined;
+}
+
+/** Undefined: it is no JSON. Only space between its parts is changed: a number may have more digits than ours keep. */
+export function indentedJson(text: string): string | undefined {
+  if (parseJson(text) === undefined) return undefined;
   let shown = "", depth = 0;
   const parts = text.match(/"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g) ?? [];
   for (const [at, part] of parts.entries()) {

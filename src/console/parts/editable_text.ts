@@ -1,7 +1,7 @@
 /** A value as an editor shows it, and back, without changing a byte that the user did not change. */
 
 import { diffArrays } from "diff";
-import { indentedJson } from "../../base/text/json_text.ts";
+import { indentedJson, parseJson } from "../../base/text/json_text.ts";
 
 /** Milliseconds that may be spent on matching the lines of a value with mixed line endings. */
 const MATCH_MS_MAX = 1000;
@@ -9,11 +9,7 @@ const LINE_END = /\r\n?|\n/g;
 
 /** JSON without whitespace between its tokens. Undefined: `text` is not JSON. */
 function minified(text: string): string | undefined {
-  try {
-    JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  if (parseJson(text) === undefined) return undefined;
   return text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, "$1");
 }
 

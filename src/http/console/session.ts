@@ -1,5 +1,6 @@
 import { utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
+import { parseObject } from "../../base/text/json_text.ts";
 import { Code, retryAfterHeader, retryAfterMs, RpcError, statusOf } from "../../transport/rpc/call/mod.ts";
 import type { Central, CentralClient, Credentials } from "../central.ts";
 
@@ -78,14 +79,7 @@ export class Sessions {
 
 /** Throws an RpcError for what is none. */
 async function credentialsOf(request: Request): Promise<Credentials> {
-  const text = await textOf(request.body);
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    value = undefined;
-  }
-  const { name, password } = (value ?? {}) as Partial<Record<string, unknown>>;
+  const { name, password } = parseObject(await textOf(request.body)) ?? {};
   if (typeof name === "string" && typeof password === "string" && utf8(name).length <= LOGIN_NAME_SIZE_MAX) {
     return { name, password };
   }

@@ -4,6 +4,7 @@
  */
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
+import { parseObject } from "../../base/text/json_text.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import {
   MemberStateSchema,
@@ -16,7 +17,6 @@ import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../g
 import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
-import type { KvHash, PeerHashError, RepairResponse } from "../integrity/mod.ts";
 import { hashKvRequest, readHashKv } from "./peer_hash.ts";
 import {
   DATABASE_PATH,
@@ -34,7 +34,15 @@ import {
   SERIES_PATH,
   STATE_PATH,
 } from "./peer_texts.ts";
-import { asOriginReport, asPosition, type OriginReport, parseObject, type StatePosition } from "../integrity/mod.ts";
+import {
+  asOriginReport,
+  asPosition,
+  type KvHash,
+  type OriginReport,
+  type PeerHashError,
+  type RepairResponse,
+  type StatePosition,
+} from "../integrity/mod.ts";
 
 /** Milliseconds in which another member has to say how it is. */
 const PEER_STATE_MS_MAX = 1000;

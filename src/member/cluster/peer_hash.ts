@@ -6,10 +6,10 @@
  *     {"header":{"revision":4},"hash":535221974,"compact_revision":-1,"hash_revision":3}
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
+import { parseJson, parseObject } from "../../base/text/json_text.ts";
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHash, KvHashError, KvHashSettle, PeerHashError } from "../integrity/mod.ts";
 import { textResponse } from "./peer_texts.ts";
-import { parseObject } from "../integrity/mod.ts";
 
 export const HASH_KV_PATH = "/members/hashkv";
 
@@ -72,19 +72,11 @@ export function serveHashKv(
 
 /** Go takes names in any case, and null for nothing; undefined: it would refuse this. */
 function requestedRevision(text: string): number | undefined {
-  const value = parse(text);
+  const value = parseJson(text);
   if (value === null) return 0;
   if (typeof value !== "object" || Array.isArray(value)) return undefined;
   let revision: unknown = 0;
   for (const [name, field] of Object.entries(value)) if (name.toLowerCase() === "revision") revision = field ?? 0;
   if (typeof revision !== "number" || !Number.isInteger(revision)) return undefined;
   return Math.abs(revision) < INT64_MAX ? revision : undefined;
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

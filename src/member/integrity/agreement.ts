@@ -1,5 +1,5 @@
 import { Backoff } from "../../base/backoff.ts";
-import { MEMBER_ERROR_TEXTS } from "../core/mod.ts";
+import { MEMBER_ERROR_TEXTS, type MemberError } from "../core/mod.ts";
 import type { Majority } from "./majority.ts";
 import type { IntegrityParts } from "./parts.ts";
 import type { Quarantine } from "./quarantine.ts";
@@ -18,18 +18,17 @@ export async function agreeWithPeers(parts: IntegrityParts, majority: Majority, 
   const { tasks, log, lineage, linearizableRead, wholeState } = parts;
   const probes = new Backoff(RETRY_MS_MIN, PROBE_PAUSE_MS_MAX);
   const comparisons = new Backoff(RETRY_MS_MIN, COMPARISON_PAUSE_MS_MAX);
-  const catchUp = (): Promise<void> =>
-    new Promise((resolve, reject) =>
-      linearizableRead((error) => error ? reject(new Error(MEMBER_ERROR_TEXTS[error])) : resolve())
-    );
+  const catchUp = async () => {
+    const error = await new Promise<MemberError | undefined>((resolve) => linearizableRead(resolve));
+    if (error !== undefined) throw new Error(MEMBER_ERROR_TEXTS[error]);
+    return await wholeState();
+  };
   while (!lineage.record.hasAgreed) {
     while (quarantine.isOn || !await majority.canJudge()) await tasks.sleep(probes.next());
     try {
       const judgement = await quarantine.examine();
       if (judgement.kind === "same") {
-        if (!await majority.isComplete(() => catchUp().then(wholeState))) {
-          throw new Error("other members have more revisions");
-        }
+        if (!await majority.isComplete(catchUp)) throw new Error("other members have more revisions");
         tasks.throwIfStopped();
         await lineage.update(() => ({ hasAgreed: true }));
         return log.info("verified that this member's data matches that of the other members");

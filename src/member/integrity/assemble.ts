@@ -3,11 +3,10 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { AlarmRequest_AlarmAction, AlarmRequestSchema, AlarmType } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { DiskError } from "../../io/disk.ts";
-import type { Store } from "../../state/mvcc/mod.ts";
 import { BoltError } from "../../storage/bolt/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Core } from "../core/mod.ts";
-import type { Checkpointer, PositionedSnapshot } from "../database/mod.ts";
+import type { PositionedSnapshot } from "../database/mod.ts";
 import { agreeWithPeers } from "./agreement.ts";
 import { CorruptionChecks } from "./corruption.ts";
 import { Damage } from "./damage.ts";
@@ -15,10 +14,10 @@ import { FirstContact } from "./first_contact.ts";
 import { hashStore } from "./kv_hash.ts";
 import { Lineage } from "./lineage.ts";
 import { Majority } from "./majority.ts";
-import type { IntegrityLinks, IntegrityParts, KvHash } from "./parts.ts";
+import type { IntegrityLinks, IntegrityParts } from "./parts.ts";
 import { positioned } from "./position.ts";
 import { Quarantine } from "./quarantine.ts";
-import { Scrub } from "./scrub.ts";
+import { scrubDatabase } from "./scrub.ts";
 import { StateRebuild } from "./state_rebuild.ts";
 
 export interface IntegritySubsystem {
@@ -39,8 +38,9 @@ export interface IntegritySubsystem {
 }
 
 export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegritySubsystem {
-  const parts = sharedParts(core, links);
-  const { options, tasks, memberId, directory, settings, lineage } = parts;
+  const started = Promise.withResolvers<void>();
+  const parts = sharedParts(core, links, started.promise);
+  const { options, tasks, memberId, settings, lineage } = parts;
   const majority = new Majority(parts);
   const rebuild = new StateRebuild(parts, majority);
   const damage: Damage = new Damage({
@@ -49,46 +49,38 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
     onLost: (value) => quarantine.onLost(value),
   });
   const quarantine = new Quarantine({ ...parts, majority, rebuild, damage });
-  const checks = new CorruptionChecks({
-    ...parts,
-    report: (id) => id === memberId ? quarantine.onReport() : links.ask.repair(id),
-  });
+  const report = (id: bigint) => id === memberId ? quarantine.onReport() : links.ask.repair(id);
+  const checks = new CorruptionChecks({ ...parts, report });
   const firstContact = new FirstContact(parts);
   const start = (): void => {
     const { scrub } = options;
-    for (const part of [quarantine, damage, checks]) part.start();
-    if (scrub && scrub.intervalMs > 0) tasks.run(() => new Scrub({ ...core, damage, settings: scrub }).run());
+    started.resolve();
+    checks.start();
+    if (scrub && scrub.intervalMs > 0) tasks.run(() => scrubDatabase({ ...core, damage, settings: scrub }));
   };
   const onReady = (): void => {
     const isCompared = options.transport !== undefined && (settings.compactionIntervalMs > 0 || settings.checksAtStart);
     if (isCompared) tasks.run(() => agreeWithPeers(parts, majority, quarantine));
   };
-  const openSnapshot = async (): Promise<PositionedSnapshot> => {
-    const snapshot = await openUnlessQuarantined(links.checkpointer, quarantine);
-    const { file } = directory.database.state!;
-    return reportingDamage(snapshot, (error) => damage.onFile(file, error.message));
-  };
+  const openSnapshot = () => openGuarded(parts, quarantine, damage);
   const hasKnownDamage = (): boolean => damage.isKnown || quarantine.isOn;
   return { checks, lineage, firstContact, quarantine, rebuild, damage, hasKnownDamage, start, onReady, openSnapshot };
 }
 
-function sharedParts(core: Core, links: IntegrityLinks): IntegrityParts {
+function sharedParts(core: Core, links: IntegrityLinks, whenStarted: Promise<void>): IntegrityParts {
   const { options, keyspace, membership, memberId, replica, raft, directory, propose } = core;
-  const hash = (store: Store, method: "hashKv" | "hashRows"): Promise<KvHash | undefined> =>
-    new Promise((resolve) =>
-      hashStore(core, store, method, 0, (hash, revision) => resolve(hash && { ...hash, revision }))
-    );
   const noChecks = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 0 };
   return {
     ...core,
     ...links,
+    whenStarted,
     settings: { ...noChecks, alarmsAtCompactions: true, repairsItself: true, ...options.corruptionChecks },
     lineage: new Lineage(options.disk, directory.path),
     peerIds: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
     // Every cluster begins with entries of term 1, and its first election brings term 2.
     hasJoined: () => raft.log.lastTerm > 1,
-    ownHash: () => hash(keyspace.store, "hashKv"),
-    rowsHash: (store) => hash(store, "hashRows"),
+    hash: (store, kind) =>
+      new Promise((done) => hashStore(core, store, kind, 0, (hash, revision) => done(hash && { ...hash, revision }))),
     wholeState: () =>
       replica.whenInstalled.then(() => replica.capture(() => positioned(keyspace.store, replica.appliedIndex))),
     raiseAlarm: (memberID) => {
@@ -99,25 +91,19 @@ function sharedParts(core: Core, links: IntegrityLinks): IntegrityParts {
   };
 }
 
-async function openUnlessQuarantined(checkpointer: Checkpointer, quarantine: Quarantine): Promise<PositionedSnapshot> {
-  if (!quarantine.isOn) {
-    const snapshot = await checkpointer.openSnapshot();
-    // The quarantine may have begun while the checkpoint was written.
-    if (!quarantine.isOn) return snapshot;
-    await snapshot.close();
+async function openGuarded(parts: IntegrityParts, quarantine: Quarantine, damage: Damage): Promise<PositionedSnapshot> {
+  const snapshot = quarantine.isOn ? undefined : await parts.checkpointer.openSnapshot();
+  // The quarantine may have begun while the checkpoint was written.
+  if (snapshot === undefined || quarantine.isOn) {
+    await snapshot?.close();
+    throw new Error("this member is in quarantine");
   }
-  throw new Error("this member is in quarantine");
-}
-
-/** The snapshot fails, as it must; the report has the file healed, so that the next one succeeds. */
-function reportingDamage(snapshot: PositionedSnapshot, onDamage: (error: Error) => void): PositionedSnapshot {
-  return {
-    ...snapshot,
-    read: (target, position) =>
-      snapshot.read(target, position).catch((error) => {
-        if (error instanceof BoltError || (error instanceof DiskError && error.code === "EIO")) onDamage(error);
-        throw error;
-      }),
-    close: () => snapshot.close(),
+  const { file } = parts.directory.database.state!;
+  // The snapshot fails, as it must; the report has the file healed, so that the next one succeeds.
+  const report = (error: Error): never => {
+    const isDamage = error instanceof BoltError || (error instanceof DiskError && error.code === "EIO");
+    if (isDamage) damage.onFile(file, error.message);
+    throw error;
   };
+  return { ...snapshot, read: (target, at) => snapshot.read(target, at).catch(report), close: () => snapshot.close() };
 }

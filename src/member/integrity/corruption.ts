@@ -16,7 +16,7 @@ export const COMPACTION_COMPARISONS_MAX = 3;
 export interface CorruptionParts
   extends
     Pick<IntegrityParts, "tasks" | "log" | "keyspace" | "memberId" | "isLeader" | "linearizableRead" | "timeoutMs">,
-    Pick<IntegrityParts, "settings" | "peerIds" | "ask" | "ownHash" | "wholeState" | "raiseAlarm"> {
+    Pick<IntegrityParts, "settings" | "peerIds" | "ask" | "hash" | "wholeState" | "raiseAlarm"> {
   /** Tells a member, maybe this one, that its data differs from that of the majority. */
   readonly report: (id: bigint) => Promise<RepairResponse>;
 }
@@ -44,8 +44,7 @@ export class CorruptionChecks {
   /** The revision of the newest compaction at which all members were found equal. */
   #checkedRevision = 0;
   /** The newest compaction that was compared, and how often without a result. */
-  #comparedRevision = 0;
-  #vainCount = 0;
+  #vain = { revision: 0, count: 0 };
 
   constructor(parts: CorruptionParts) {
     this.#parts = parts;
@@ -65,11 +64,11 @@ export class CorruptionChecks {
    * holds. Then the other one is wrong, and needs this member to find that out, and to repair itself.
    */
   async checkAtStart(): Promise<void> {
-    const { log, memberId, timeoutMs, settings, ownHash } = this.#parts;
+    const { log, memberId, timeoutMs, settings, keyspace, hash } = this.#parts;
     if (!settings.checksAtStart) return;
     const local = { "local-member-id": idText(memberId) };
     log.info("starting initial corruption check", { ...local, "timeout": formatDuration(timeoutMs) });
-    const own = await ownHash();
+    const own = await hash(keyspace.store, "hashKv");
     if (own === undefined) return;
     let isDifferent = false;
     let sameCount = 1;
@@ -95,12 +94,12 @@ export class CorruptionChecks {
 
   /** The leader compares everything. Another member may be behind, but may not hold what the leader does not. */
   async checkAll(): Promise<void> {
-    const { log, memberId, ownHash, linearizableRead, raiseAlarm } = this.#parts;
-    const before = await ownHash();
+    const { log, memberId, keyspace, hash, linearizableRead, raiseAlarm } = this.#parts;
+    const before = await hash(keyspace.store, "hashKv");
     if (before === undefined) return;
     const peers = await this.#peerHashes(before.hashRevision);
     const isConfirmed = await new Promise((resolve) => linearizableRead((error) => resolve(error === undefined)));
-    const after = isConfirmed ? await ownHash() : undefined;
+    const after = isConfirmed ? await hash(keyspace.store, "hashKv") : undefined;
     if (after === undefined) return log.warn("failed to check hash KV");
     const isSame = after.hashRevision === before.hashRevision && after.compactRevision === before.compactRevision;
     let wrong: bigint | undefined;
@@ -130,7 +129,12 @@ export class CorruptionChecks {
     const { tasks, log, keyspace, memberId, timeoutMs, settings } = this.#parts;
     const hashes = keyspace.store.compactionHashes.filter(({ hashRevision }) => hashRevision > this.#checkedRevision);
     // etcd compares, and writes its lines, each time, where it is asked to compare at all.
-    if (!settings.alarmsAtCompactions && (hashes.length === 0 || this.#isInVain(hashes.at(-1)!.hashRevision))) return;
+    if (!settings.alarmsAtCompactions) {
+      const revision = hashes.at(-1)?.hashRevision;
+      if (revision === undefined) return;
+      if (revision !== this.#vain.revision) this.#vain = { revision, count: 0 };
+      if (this.#vain.count++ >= COMPACTION_COMPARISONS_MAX) return;
+    }
     log.info("starting compact hash check", {
       "local-member-id": idText(memberId),
       "timeout": formatDuration(timeoutMs),
@@ -165,12 +169,6 @@ export class CorruptionChecks {
     await Promise.all(suspects.map((id) => this.#repair(id)));
   }
 
-  #isInVain(newestRevision: number): boolean {
-    if (newestRevision !== this.#comparedRevision) this.#vainCount = 0;
-    this.#comparedRevision = newestRevision;
-    return this.#vainCount++ >= COMPACTION_COMPARISONS_MAX;
-  }
-
   /** Compares hashes at one compaction. Returns true if older compactions need not be compared. */
   async #judgeCompaction(own: KeyValueHash, peers: readonly PeerHash[]): Promise<boolean> {
     const { log, memberId } = this.#parts;
@@ -201,7 +199,7 @@ export class CorruptionChecks {
   /** Members that differ from a quorum are corrupt. Without a quorum it cannot be told which are. */
   async #onDifferent(own: KeyValueHash, groups: readonly HashGroup[], quorum: number): Promise<void> {
     const { log, memberId, settings, raiseAlarm } = this.#parts;
-    this.#vainCount = 0;
+    this.#vain.count = 0;
     const leader = { "leader-id": idText(memberId), ...hashFields("leader", own) };
     const minorities = groups.filter(({ members }) => members.length < quorum);
     const hasQuorum = minorities.length < groups.length;

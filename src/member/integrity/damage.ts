@@ -29,11 +29,9 @@ export class Damage {
   /** The file in which damage was found last, and what has been logged about it. */
   #file: File | undefined;
   readonly #findings = new Set<string>();
-  /** Counts the reads that found a value lost, and describes the last one. */
-  #lossCount = 0;
-  #lossText = "";
+  /** What the last read that found a value lost has reported. */
+  #loss: ValueDamage | undefined;
   #isHealing = false;
-  #isStarted = false;
 
   constructor(parts: DamageParts) {
     this.#parts = parts;
@@ -42,11 +40,6 @@ export class Damage {
   /** The present file is known to be damaged. */
   get isKnown(): boolean {
     return this.#file !== undefined && this.#file === this.#parts.directory.database.state?.file;
-  }
-
-  start(): void {
-    this.#isStarted = true;
-    this.#heal();
   }
 
   /** The read of a value has failed. This is called within that read, so all that touches the store is deferred. */
@@ -68,8 +61,7 @@ export class Damage {
     }
     this.#heal();
     if (hasCopy) return;
-    this.#lossCount++;
-    this.#lossText = `${database.path}: ${damagedValueText(damage)}`;
+    this.#loss = damage;
     const checksum = locations!.checksumAt(index);
     tasks.defer(() => onLost({ main, sub, checksum }));
   }
@@ -85,9 +77,7 @@ export class Damage {
   /** Reads the values that overlap these bytes of the present file. That names the damaged ones, and keeps their copies in memory. */
   async verifyBetween(start: number, end: number): Promise<void> {
     const { store } = this.#parts.keyspace;
-    const { locations } = store;
-    if (locations === undefined) return;
-    await verifyRows(store, rowsBetween(locations, start, end));
+    if (store.locations !== undefined) await verifyRows(store, rowsBetween(store.locations, start, end));
   }
 
   /**
@@ -106,9 +96,9 @@ export class Damage {
         const damage = { key: store.key(row), main, position: store.locations!.positionAt(index) };
         return `${database.path}: ${damagedValueText({ ...damage, reason: "it has changed since it was written" })}`;
       }
-      const lossCount = this.#lossCount;
+      const before = this.#loss;
       await verifyRows(store, [row]);
-      if (this.#lossCount > lossCount) return this.#lossText;
+      if (this.#loss !== before) return `${database.path}: ${damagedValueText(this.#loss!)}`;
     }
     return undefined;
   }
@@ -127,13 +117,14 @@ export class Damage {
   }
 
   #heal(): void {
-    if (this.#isHealing || !this.#isStarted || !this.isKnown) return;
+    if (this.#isHealing || !this.isKnown) return;
     this.#isHealing = true;
     this.#parts.tasks.run(() => this.#rewriteUntilHealed().finally(() => this.#isHealing = false));
   }
 
   async #rewriteUntilHealed(): Promise<void> {
-    const { tasks, log, directory, checkpointer, isInQuarantine } = this.#parts;
+    const { tasks, log, directory, checkpointer, isInQuarantine, whenStarted } = this.#parts;
+    await whenStarted;
     const backoff = new Backoff(HEAL_RETRY_MS, HEAL_RETRY_MS_MAX);
     for (let pauseMs = 0; this.isKnown;) {
       await tasks.sleep(pauseMs);
@@ -165,27 +156,20 @@ export async function verifyRows(store: Store, rows: readonly number[]): Promise
 
 /** Undefined if a compaction removes that revision. */
 function rowOf(store: Store, main: number, sub: number): number | undefined {
-  for (
-    let row = store.rowAtOrAfter(main);
-    row < store.endRow && store.rowMain(row) === main;
-    row = store.nextRow(row)
-  ) {
-    if (store.rowSub(row) === sub) return row;
-  }
-  return undefined;
+  let row = store.rowAtOrAfter(main);
+  const isOfRevision = (): boolean => row < store.endRow && store.rowMain(row) === main;
+  while (isOfRevision() && store.rowSub(row) !== sub) row = store.nextRow(row);
+  return isOfRevision() ? row : undefined;
 }
 
 /** The rows that begin in [start, end), and the last one before. In a file that etcd wrote, positions are in no order. */
 function rowsBetween(locations: ValueLocations, start: number, end: number): number[] {
   const rows: number[] = [];
   let before = -1;
-  for (let i = 0, beforePosition = -1; i < locations.count; i++) {
+  for (let i = 0; i < locations.count; i++) {
     const position = locations.positionAt(i);
     if (position >= start && position < end) rows.push(locations.rowAt(i));
-    else if (position < start && position > beforePosition) {
-      before = i;
-      beforePosition = position;
-    }
+    else if (position < start && (before < 0 || position > locations.positionAt(before))) before = i;
   }
   return before < 0 ? rows : [locations.rowAt(before), ...rows];
 }

@@ -17,6 +17,9 @@ const SILENT_RETRY_MS = 100;
 const DIFFERENT_RETRY_MS = 1000;
 /** A difference is logged again after this long. */
 const LOG_INTERVAL_MS = 30_000;
+const DIFFERENT_TEXT = "this member and a peer started from different data, so they do not replicate to each other " +
+  "and neither is overwritten; restore the same snapshot on every member, or remove the member with the unwanted data " +
+  "and add it again with an empty data directory";
 
 export class FirstContact {
   readonly #parts: IntegrityParts;
@@ -76,9 +79,9 @@ export class FirstContact {
 
   /** Leaves out what may differ between copies of one state, such as the remaining TTLs of leases. */
   async #describeState(): Promise<string> {
-    const { keyspace: { store, lessor, auth }, rowsHash } = this.#parts;
+    const { keyspace: { store, lessor, auth }, hash } = this.#parts;
     if (store.revision <= 1 && lessor.leaseCount === 0 && auth.revision <= 1) return "";
-    const rows = await rowsHash(store);
+    const rows = await hash(store, "hashRows");
     if (rows === undefined) throw new Error("the restored state changed while it was being hashed");
     return `revision ${store.revision}, hash ${rows.hash}, compact revision ${Math.max(0, store.compactRevision)}, ` +
       `auth revision ${Math.max(1, auth.revision)}, ${lessor.leaseCount} leases`;
@@ -129,31 +132,22 @@ export class FirstContact {
     }
   }
 
-  async #onDifferent(id: bigint, report: OriginReport): Promise<void> {
-    const { membership, hasJoined, raiseAlarm } = this.#parts;
-    this.#logDifference(id, report);
-    // The cluster runs without data that was restored for it. A peer that has served in this cluster before was restored
-    // over its own directory by mistake, which is no reason to stop the others.
-    const hasServed = report.hasJoined || (membership.get(id)?.clientUrls.length ?? 0) > 0;
-    if (!hasJoined() || report.origin === "" || hasServed || this.#alarmed.has(id)) return;
-    this.#alarmed.add(id);
-    if (!await raiseAlarm(id)) this.#alarmed.delete(id);
-  }
-
-  #logDifference(id: bigint, { origin }: OriginReport): void {
-    const { nowMs, log, lineage } = this.#parts;
-    if (!this.#repeats.isDue(idText(id), nowMs())) return;
-    log.error(
-      "this member and a peer started from different data, so they do not replicate to each other and neither is " +
-        "overwritten; restore the same snapshot on every member, or remove the member with the unwanted data and add it " +
-        "again with an empty data directory",
-      {
+  async #onDifferent(id: bigint, { origin, hasJoined: hasPeerJoined }: OriginReport): Promise<void> {
+    const { nowMs, log, lineage, membership, hasJoined, raiseAlarm } = this.#parts;
+    if (this.#repeats.isDue(idText(id), nowMs())) {
+      log.error(DIFFERENT_TEXT, {
         "remote-peer-id": idText(id),
         "local-initial-state": lineage.record.origin || "empty",
         "remote-initial-state": origin || "empty",
         ...origin === lineage.record.origin && { "reason": "one of them is from an earlier restore or founding" },
-      },
-    );
+      });
+    }
+    // The cluster runs without data that was restored for it. A peer that has served in this cluster before was restored
+    // over its own directory by mistake, which is no reason to stop the others.
+    const hasServed = hasPeerJoined || (membership.get(id)?.clientUrls.length ?? 0) > 0;
+    if (!hasJoined() || origin === "" || hasServed || this.#alarmed.has(id)) return;
+    this.#alarmed.add(id);
+    if (!await raiseAlarm(id)) this.#alarmed.delete(id);
   }
 }
 

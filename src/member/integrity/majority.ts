@@ -18,7 +18,7 @@ export type Judgement =
   /** Too few have responded, or they were at other revisions. `members` have responded, if they are a quorum; else empty. */
   | { readonly kind: "unknown"; readonly reason: string; readonly members: readonly bigint[] };
 
-type MajorityParts = Pick<IntegrityParts, "tasks" | "peerIds" | "rowsHash" | "ask">;
+type MajorityParts = Pick<IntegrityParts, "tasks" | "peerIds" | "hash" | "ask">;
 
 /** The positions seen during the attempts of one comparison. Under load only those of different attempts may contradict. */
 interface Sightings {
@@ -77,10 +77,10 @@ export class Majority {
   }
 
   async #judgeOnce(seen: Sightings): Promise<Judgement> {
-    const { rowsHash, ask } = this.#parts;
+    const { hash, ask } = this.#parts;
     const others = this.#parts.peerIds();
     if (others.length === 0) return { kind: "disputed", reason: "there is no other member to compare with" };
-    const own = await rowsHash(seen.store);
+    const own = await hash(seen.store, "hashRows");
     if (own === undefined) return { kind: "unknown", reason: "a compaction interrupted the comparison", members: [] };
     const responses = await Promise.all(others.map((id) => ask.hashRows(id, own.hashRevision)));
     const foreign = others.find((_, i) => responses[i] === "other_program");

@@ -1,6 +1,6 @@
 /** What the classes of this folder work with. `assemble.ts` gives all of them the same object. */
 import type { ClusterHistory, OpenedData } from "../../cluster/membership/mod.ts";
-import type { KeyValueHash, Store } from "../../state/mvcc/mod.ts";
+import type { HashKind, KeyValueHash, Store } from "../../state/mvcc/mod.ts";
 import type { Core, CorruptionOptions } from "../core/mod.ts";
 import type { Checkpointer } from "../database/mod.ts";
 import type { KvHashError } from "./kv_hash.ts";
@@ -56,12 +56,13 @@ export interface IntegrityLinks {
 export interface IntegrityParts extends Core, IntegrityLinks {
   readonly settings: Required<CorruptionOptions>;
   readonly lineage: Lineage;
+  /** Resolves when peers can be reached, and repairs may begin. */
+  readonly whenStarted: Promise<void>;
   readonly peerIds: () => bigint[];
   /** The log has an entry from an elected leader. */
   readonly hasJoined: () => boolean;
-  /** etcd's HashKV of this member at its newest revision, and the hash of all rows of a store. Undefined: interrupted. */
-  readonly ownHash: () => Promise<KvHash | undefined>;
-  readonly rowsHash: (store: Store) => Promise<KvHash | undefined>;
+  /** The hash of a store at its newest revision. Undefined: interrupted. */
+  readonly hash: (store: Store, kind: HashKind) => Promise<KvHash | undefined>;
   /** The next state in which no entry is half applied. Rejects if the state is broken or replaced first. */
   readonly wholeState: () => Promise<PositionedStore>;
   /** Raises CORRUPT for a member. Resolves to false if the proposal failed. */

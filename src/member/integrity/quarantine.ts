@@ -7,7 +7,7 @@ import * as rules from "./decide.ts";
 import type { Judgement, Majority } from "./majority.ts";
 import type { IntegrityParts, RepairResponse } from "./parts.ts";
 import { LOST_VALUES_MAX, type LostValue, QuarantineFile } from "./quarantine_record.ts";
-import { MismatchError, type StateRebuild } from "./state_rebuild.ts";
+import { MajorityMismatchError, OwnMismatchError, type StateRebuild } from "./state_rebuild.ts";
 
 /** Any client of the peer port can make a member compare all its data with the others, but only once in this time. */
 const STATE_JUDGEMENT_PAUSE_MS = 10_000;
@@ -24,7 +24,6 @@ export class Quarantine {
   readonly #parts: QuarantineParts;
   readonly #file: QuarantineFile;
   readonly #listeners: (() => void)[] = [];
-  readonly #started = Promise.withResolvers<void>();
   #state: rules.QuarantineState = "serving";
   /** The comparison that serves all reports which arrive meanwhile, and when the last one ended. */
   #comparison: Promise<RepairResponse> | undefined;
@@ -36,7 +35,7 @@ export class Quarantine {
 
   constructor(parts: QuarantineParts) {
     this.#parts = parts;
-    this.#file = new QuarantineFile(parts.options.disk, parts.directory, parts.log);
+    this.#file = new QuarantineFile(parts);
   }
 
   get isOn(): boolean {
@@ -62,11 +61,6 @@ export class Quarantine {
       "this member was in quarantine when it stopped; it serves no clients until its data is verified",
     );
     this.#begin("suspected");
-  }
-
-  /** Peers can be reached from now on, so a repair may begin. */
-  start(): void {
-    this.#started.resolve();
   }
 
   /** Resolves when no write is in progress. */
@@ -149,8 +143,8 @@ export class Quarantine {
   }
 
   async #repair(): Promise<void> {
-    const { tasks, log } = this.#parts;
-    await Promise.all([this.#started.promise, this.#file.settled()]);
+    const { tasks, log, whenStarted } = this.#parts;
+    await Promise.all([whenStarted, this.#file.settled()]);
     for (let count = 0, mismatchCount = 0;; count++) {
       try {
         return await this.#attempt(count);
@@ -160,13 +154,12 @@ export class Quarantine {
         this.obstacle = (error as Error).message;
         const fields = { "error": this.obstacle, "retry-in": formatDuration(REPAIR_RETRY_MS) };
         log.warn("this member remains in quarantine; retrying", fields);
-        const mismatch = error instanceof MismatchError ? error.reference : undefined;
-        if (mismatch === "own") {
+        if (error instanceof OwnMismatchError) {
           log.error("this member's data is damaged, and also differs from another member's; the majority must decide");
           await this.#file.update({ lost: undefined });
         }
         // The sender may have diverged meanwhile, so the next attempt asks another. A second mismatch is this machine's fault.
-        if (mismatch === "majority" && ++mismatchCount > 1) {
+        if (error instanceof MajorityMismatchError && ++mismatchCount > 1) {
           await this.#file.update({ previousMs: this.#file.record.foundMs });
         }
       }

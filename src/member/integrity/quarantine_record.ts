@@ -7,8 +7,7 @@
  * kept as `db.diverged`, `db.diverged.2` and so on. Only an operator deletes them.
  */
 import type { Disk } from "../../io/disk.ts";
-import type { Logger } from "../../io/log.ts";
-import type { DataDirectory } from "../../storage/data_directory.ts";
+import type { Core } from "../core/mod.ts";
 import { readJsonFile, writeJsonFile } from "./json_file.ts";
 
 /** A value that could not be read: its revision, and the checksum with which it was written. */
@@ -44,32 +43,27 @@ const UNREADABLE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: false,
 const NAME = "db.quarantine";
 
 export class QuarantineFile {
-  readonly #disk: Disk;
-  readonly #directory: DataDirectory;
-  readonly #log: Logger;
+  readonly #parts: Core;
   #writing: Promise<void> = Promise.resolve();
   record: QuarantineRecord = NO_QUARANTINE;
 
-  constructor(disk: Disk, directory: DataDirectory, log: Logger) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#log = log;
+  constructor(parts: Core) {
+    this.#parts = parts;
   }
 
   /** Reads the record as it was when the process started. Rejects with DiskError. */
   async load(): Promise<void> {
-    const { snapshots } = this.#directory;
-    if (snapshots.hadAtStart(NAME)) this.record = await readQuarantine(this.#disk, snapshots.path);
+    const { options: { disk }, directory: { snapshots } } = this.#parts;
+    if (snapshots.hadAtStart(NAME)) this.record = await readQuarantine(disk, snapshots.path);
   }
 
   /** Changes the record at once, and writes it after earlier writes. A failure is only logged: the state stays right. */
   update(change: Partial<QuarantineRecord>): Promise<void> {
+    const { options: { disk }, directory: { snapshots }, log } = this.#parts;
     this.record = { ...this.record, ...change };
-    const write = (): Promise<void> => writeJsonFile(this.#disk, this.#directory.snapshots.path, NAME, this.record);
-    return this.#writing = this.#writing.then(write).catch(({ message: error }) =>
-      this.#log.warn("cannot record the quarantine state; after a restart it is found by the next comparison", {
-        error,
-      })
+    this.#writing = this.#writing.then(() => writeJsonFile(disk, snapshots.path, NAME, this.record));
+    return this.#writing = this.#writing.catch(({ message: error }) =>
+      log.warn("cannot record the quarantine state; after a restart it is found by the next comparison", { error })
     );
   }
 
@@ -86,29 +80,31 @@ export class QuarantineFile {
    * second copy. A file system without hard links is no reason to stay in quarantine.
    */
   async keepCopy(): Promise<boolean> {
+    const { options: { disk }, directory, log } = this.#parts;
     const copy = await this.#copyNumber(), path = this.#pathOf(copy);
     if (copy !== this.record.copy) await this.update({ copy });
     try {
-      if (copy === 0 || await this.#disk.stat(path) !== undefined) return false;
-      await this.#disk.link(this.#directory.database.path, path);
-      await this.#disk.syncDirectory(this.#directory.snapshots.path);
-      this.#log.info("kept the diverged database", { path });
+      if (copy === 0 || await disk.stat(path) !== undefined) return false;
+      await disk.link(directory.database.path, path);
+      await disk.syncDirectory(directory.snapshots.path);
+      log.info("kept the diverged database", { path });
       return true;
     } catch (error) {
-      this.#log.warn("cannot keep the diverged database", { path, "error": (error as Error).message });
+      log.warn("cannot keep the diverged database", { path, "error": (error as Error).message });
       return false;
     }
   }
 
   /** The number of this quarantine's copy, or else a free one; 0 if none is free. */
   async #copyNumber(): Promise<number> {
+    const { disk } = this.#parts.options;
     if (this.record.copy > 0) return this.record.copy;
-    for (let copy = 1; copy <= DIVERGED_COPIES_MAX; copy++) if (!await this.#disk.stat(this.#pathOf(copy))) return copy;
+    for (let copy = 1; copy <= DIVERGED_COPIES_MAX; copy++) if (!await disk.stat(this.#pathOf(copy))) return copy;
     return 0;
   }
 
   #pathOf(copy: number): string {
-    return `${this.#directory.snapshots.path}/db.diverged${copy === 1 ? "" : `.${copy}`}`;
+    return `${this.#parts.directory.snapshots.path}/db.diverged${copy === 1 ? "" : `.${copy}`}`;
   }
 }
 

@@ -1,5 +1,5 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import { DiskError } from "../../io/disk.ts";
+import { DiskError, type File } from "../../io/disk.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import type { Core, MemberOptions } from "../core/mod.ts";
 import { type Damage, verifyRows } from "./damage.ts";
@@ -23,132 +23,111 @@ export interface ScrubParts extends Core {
  * A pass begins at a random position and wraps around. So a member that always restarts before a pass ends still checks every
  * part of the file in time, and needs no record of where it was.
  */
-export class Scrub {
-  readonly #parts: ScrubParts;
-
-  constructor(parts: ScrubParts) {
-    this.#parts = parts;
-  }
-
-  async run(): Promise<void> {
-    const { clock, log, statistics, directory: { database }, damage, settings: { intervalMs } } = this.#parts;
-    const delayMs = Math.min(FIRST_PASS_DELAY_MS, intervalMs);
-    for (let pauseMs = delayMs;;) {
-      await this.#parts.tasks.sleep(pauseMs);
-      const { state } = database;
-      const startMs = clock.monotonicMs();
-      pauseMs = delayMs;
-      if (state === undefined) continue;
-      if (state.compared === undefined) await this.#checkValues(state);
-      else await this.#checkPages(state).then(() => this.#checkMetas(state));
-      // A rewrite or a snapshot has replaced the file, so the pass begins again with the new one.
-      if (!this.#isPresent(state)) continue;
-      const tookMs = clock.monotonicMs() - startMs;
-      statistics.scrubPassCount++;
-      log.info("scrubbed the database file", {
-        "size-bytes": state.size,
-        "damaged": damage.isKnown,
-        "took": formatDuration(tookMs),
-      });
-      pauseMs = Math.max(delayMs, intervalMs - tookMs);
-    }
-  }
-
-  /** A file that we wrote has a checksum for every byte after its meta pages. */
-  async #checkPages(state: BoltDatabase): Promise<void> {
-    const buffer = new Uint8Array(Math.min(SCRUB_READ_SIZE, state.size));
-    const count = Math.ceil(state.size / SCRUB_READ_SIZE);
-    const first = this.#randomBelow(count);
-    for (let i = 0; i < count && this.#isPresent(state); i++) {
-      const position = (first + i) % count * SCRUB_READ_SIZE;
-      const bytes = buffer.subarray(0, Math.min(SCRUB_READ_SIZE, state.size - position));
-      const problem = await this.#read(bytes, position);
-      const damaged = problem === undefined ? damagedSpanOf(state, bytes, position) : [0, bytes.length];
-      if (damaged !== undefined) {
-        await this.#report(state, position + damaged[0], position + damaged[1], problem ?? "a checksum does not match");
-      }
-      await this.#pace(bytes.length);
-    }
-  }
-
-  /** A file that etcd wrote has no checksums until a checkpoint adds them. The store has those of its large values. */
-  async #checkValues(state: BoltDatabase): Promise<void> {
-    const { store } = this.#parts.keyspace;
-    const { locations } = store;
-    if (locations === undefined || locations.count === 0) return;
-    const middleRow = locations.rowAt(this.#randomBelow(locations.count)) - 1;
-    for (const [firstRow, lastRow] of [[middleRow, Infinity], [0, middleRow]]) {
-      for (let row = firstRow; row < lastRow && this.#isPresent(state);) {
-        const rows = store.writtenRows(row, SCRUB_READ_SIZE);
-        if (rows.length === 0) break;
-        row = rows.at(-1)!;
-        await this.#pace(await verifyRows(store, rows));
-      }
-    }
-  }
-
-  /** Reads the meta pages and the checksums themselves, as a start would. */
-  async #checkMetas({ file }: BoltDatabase): Promise<void> {
-    const { directory: { database }, damage } = this.#parts;
-    // A checkpoint that commits between two of these reads looks like damage, so only a finding that is repeated counts.
-    let suspected: BoltDatabase | undefined;
-    for (;;) {
-      const { state } = database;
-      if (state?.file !== file) return;
-      const problem = await BoltDatabase.open(file).then((found) => {
-        const isLost = found.txid < state.txid || found.checksums !== state.checksums;
-        return found.damage?.message ?? (isLost ? "its newest meta page is not what was written" : undefined);
-      }, messageOf);
-      if (problem === undefined) return;
-      if (suspected === database.state) return damage.onFile(file, problem);
-      suspected = state;
-      await this.#parts.tasks.sleep(META_RETRY_MS);
-    }
-  }
-
-  /** Returns why the bytes could not be read. The file is held only meanwhile, or a replaced one would keep its disk space. */
-  async #read(target: Uint8Array, position: number): Promise<string | undefined> {
-    const held = this.#parts.directory.database.hold();
-    try {
-      return await held.readUncached(target, position) === target.length ? undefined : "the file ends too early";
-    } catch (error) {
-      return messageOf(error);
-    } finally {
-      // Nothing was written through it, so nothing is lost if it cannot be closed.
-      await held.release().catch(() => {});
-    }
-  }
-
-  async #report(state: BoltDatabase, start: number, end: number, problem: string): Promise<void> {
-    const { damage } = this.#parts;
-    // The values come first: a rewrite that this report starts could evict the only good copy of one.
-    if (this.#isPresent(state)) await damage.verifyBetween(start, end);
-    if (this.#isPresent(state)) damage.onFile(state.file, `bytes ${start} to ${end}: ${problem}`);
-  }
-
-  #isPresent({ file }: BoltDatabase): boolean {
-    return !this.#parts.tasks.isStopped && this.#parts.directory.database.state?.file === file;
-  }
-
-  #pace(size: number): Promise<void> {
-    const { statistics, settings } = this.#parts;
-    statistics.scrubbedSize += size;
-    return this.#parts.tasks.sleep(1000 * size / settings.bytesPerSecond);
-  }
-
-  #randomBelow(count: number): number {
-    return new DataView(this.#parts.options.entropy.fill(new Uint8Array(4)).buffer).getUint32(0) % count;
+export async function scrubDatabase(parts: ScrubParts): Promise<void> {
+  const { clock, log, statistics, directory: { database }, damage, settings: { intervalMs } } = parts;
+  const delayMs = Math.min(FIRST_PASS_DELAY_MS, intervalMs);
+  for (let pauseMs = delayMs;;) {
+    await parts.tasks.sleep(pauseMs);
+    const { state } = database;
+    const startMs = clock.monotonicMs();
+    pauseMs = delayMs;
+    if (state === undefined) continue;
+    if (state.compared === undefined) await checkValues(parts, state);
+    else await checkPages(parts, state).then(() => checkMetas(parts, state.file));
+    // A rewrite or a snapshot has replaced the file, so the pass begins again with the new one.
+    if (!isPresent(parts, state)) continue;
+    const tookMs = clock.monotonicMs() - startMs;
+    statistics.scrubPassCount++;
+    log.info("scrubbed the database file", {
+      "size-bytes": state.size,
+      "damaged": damage.isKnown,
+      "took": formatDuration(tookMs),
+    });
+    pauseMs = Math.max(delayMs, intervalMs - tookMs);
   }
 }
 
-/** The offsets in `bytes` from the first chunk that does not match its checksum to the end of the last one. */
-function damagedSpanOf({ compared }: BoltDatabase, bytes: Uint8Array, position: number): [number, number] | undefined {
-  let span: [number, number] | undefined;
-  for (let offset = 0; offset < bytes.length; offset += CHUNK_SIZE) {
-    if (compared!.matches((position + offset) / CHUNK_SIZE, bytes, offset)) continue;
-    span = [span?.[0] ?? offset, Math.min(offset + CHUNK_SIZE, bytes.length)];
+/** A file that we wrote has a checksum for every byte after its meta pages. */
+async function checkPages(parts: ScrubParts, state: BoltDatabase): Promise<void> {
+  const buffer = new Uint8Array(Math.min(SCRUB_READ_SIZE, state.size));
+  const count = Math.ceil(state.size / SCRUB_READ_SIZE);
+  const first = randomBelow(parts, count);
+  for (let i = 0; i < count && isPresent(parts, state); i++) {
+    const position = (first + i) % count * SCRUB_READ_SIZE;
+    const bytes = buffer.subarray(0, Math.min(SCRUB_READ_SIZE, state.size - position));
+    const problem = await read(parts, bytes, position);
+    const offsets = Array.from({ length: Math.ceil(bytes.length / CHUNK_SIZE) }, (_, chunk) => chunk * CHUNK_SIZE);
+    const damaged = offsets.filter((at) =>
+      problem !== undefined || !state.compared!.matches((position + at) / CHUNK_SIZE, bytes, at)
+    );
+    if (damaged.length > 0) {
+      const start = position + damaged[0], end = position + Math.min(damaged.at(-1)! + CHUNK_SIZE, bytes.length);
+      // The values come first: a rewrite that the report starts could evict the only good copy of one.
+      if (isPresent(parts, state)) await parts.damage.verifyBetween(start, end);
+      const finding = `bytes ${start} to ${end}: ${problem ?? "a checksum does not match"}`;
+      if (isPresent(parts, state)) parts.damage.onFile(state.file, finding);
+    }
+    await pace(parts, bytes.length);
   }
-  return span;
+}
+
+/** A file that etcd wrote has no checksums until a checkpoint adds them. The store has those of its large values. */
+async function checkValues(parts: ScrubParts, state: BoltDatabase): Promise<void> {
+  const { store } = parts.keyspace, { locations } = store;
+  if (locations === undefined || locations.count === 0) return;
+  const middleRow = locations.rowAt(randomBelow(parts, locations.count)) - 1;
+  for (const [firstRow, lastRow] of [[middleRow, Infinity], [0, middleRow]]) {
+    for (let row = firstRow; row < lastRow && isPresent(parts, state);) {
+      const rows = store.writtenRows(row, SCRUB_READ_SIZE);
+      if (rows.length === 0) break;
+      row = rows.at(-1)!;
+      await pace(parts, await verifyRows(store, rows));
+    }
+  }
+}
+
+/** Reads the meta pages and the checksums themselves, as a start would. */
+async function checkMetas({ tasks, directory: { database }, damage }: ScrubParts, file: File): Promise<void> {
+  // A checkpoint that commits between two of these reads looks like damage, so only a finding that is repeated counts.
+  let suspected: BoltDatabase | undefined;
+  for (;;) {
+    const { state } = database;
+    if (state?.file !== file) return;
+    const problem = await BoltDatabase.open(file).then((found) => {
+      const isLost = found.txid < state.txid || found.checksums !== state.checksums;
+      return found.damage?.message ?? (isLost ? "its newest meta page is not what was written" : undefined);
+    }, messageOf);
+    if (problem === undefined) return;
+    if (suspected === database.state) return damage.onFile(file, problem);
+    suspected = state;
+    await tasks.sleep(META_RETRY_MS);
+  }
+}
+
+/** Returns why the bytes could not be read. The file is held only meanwhile, or a replaced one would keep its disk space. */
+async function read(parts: ScrubParts, target: Uint8Array, position: number): Promise<string | undefined> {
+  const held = parts.directory.database.hold();
+  try {
+    return await held.readUncached(target, position) === target.length ? undefined : "the file ends too early";
+  } catch (error) {
+    return messageOf(error);
+  } finally {
+    // Nothing was written through it, so nothing is lost if it cannot be closed.
+    await held.release().catch(() => {});
+  }
+}
+
+function isPresent(parts: ScrubParts, { file }: BoltDatabase): boolean {
+  return !parts.tasks.isStopped && parts.directory.database.state?.file === file;
+}
+
+function pace({ tasks, statistics, settings }: ScrubParts, size: number): Promise<void> {
+  statistics.scrubbedSize += size;
+  return tasks.sleep(1000 * size / settings.bytesPerSecond);
+}
+
+function randomBelow(parts: ScrubParts, count: number): number {
+  return new DataView(parts.options.entropy.fill(new Uint8Array(4)).buffer).getUint32(0) % count;
 }
 
 function messageOf(error: unknown): string {

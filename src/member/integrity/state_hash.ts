@@ -6,19 +6,12 @@
 import { utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
-import type { Membership } from "../../cluster/membership/mod.ts";
 import { RevisionCursor } from "../../state/mvcc/mod.ts";
-import type { ConfState } from "../../cluster/raft/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
 import { jobOf, type Steps } from "../../base/steps.ts";
 import type { Core } from "../core/mod.ts";
 
-export interface HashedState {
-  readonly keyspace: Keyspace;
-  readonly membership: Membership;
-  readonly confState: ConfState;
-}
+export type HashedState = Omit<Parameters<typeof captureState>[0], "index" | "term">;
 
 /** Gets a checksum over everything stored, with the revision that it was taken at. Undefined: a value could not be read. */
 export type HashSettle = (hash: number | undefined, revision: number) => void;
@@ -30,11 +23,9 @@ export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, se
     const { keyspace, membership } = replica;
     const { revision } = keyspace.store;
     if (keyspace.store.damagedCount > 0) return settle(undefined, revision);
-    let isValid = true;
-    const steps = hashState({ keyspace, membership, confState: raft.confState }, () => isValid = false);
-    runJob(jobOf(steps, (hash) => {
+    runJob(jobOf(hashState({ keyspace, membership, confState: raft.confState }, "waiting"), (hash) => {
       statistics.hashSeconds.observe((nowMs() - startMs) / 1000);
-      settle(isValid ? hash : undefined, revision);
+      settle(hash, revision);
     }));
   });
 }
@@ -43,11 +34,8 @@ export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, se
 const PIECE_SIZE = 64 * 1024;
 const KEY_SIZE_MAX = 32768;
 
-/**
- * Returns the checksum as an unsigned 32-bit number. If a value on disk cannot be read, it calls `onUnreadable`, and the
- * result is void. Without that callback the reads block.
- */
-export function* hashState(parts: HashedState, onUnreadable?: () => void): Steps<number> {
+/** Returns the checksum as an unsigned 32-bit number. If reads are "waiting", it is undefined for an unreadable value. */
+export function* hashState(parts: HashedState, reads: "waiting" | "blocking" = "blocking"): Steps<number | undefined> {
   const { store } = parts.keyspace;
   // Index and term are left out of the hash.
   const state = { ...captureState({ ...parts, index: 0, term: 0 }), storageVersion: "" };
@@ -55,40 +43,35 @@ export function* hashState(parts: HashedState, onUnreadable?: () => void): Steps
   const leases = new LeaseRows(state.leases);
   while (!leases.prepare(JOB_STEP_BUDGET)) yield;
   const keys = KeyBucket.whole(store, state);
-  const sources = new Map(
-    [keys, ...otherBuckets(state, leases, state.compactRevision)]
-      .map((source) => [utf8Text(source.name), source]),
-  );
+  const sources = [keys, ...otherBuckets(state, leases, state.compactRevision)];
   const scratch = new Uint8Array(Math.max(PIECE_SIZE, KEY_SIZE_MAX));
   let crc = 0;
   let left = JOB_STEP_BUDGET;
-  for (const name of BUCKETS) {
-    const source = sources.get(name)!;
-    crc = updateCrc32c(crc, source.name);
-    for (const cursor = source.open(); cursor.next();) {
-      if (onUnreadable !== undefined && cursor instanceof RevisionCursor) {
-        for (let wait = cursor.prepare(0); wait !== undefined; wait = cursor.prepare(0)) yield wait;
-        if (cursor.error !== undefined) {
-          onUnreadable();
-          keys.release();
-          pin.release();
-          return crc;
+  try {
+    for (const name of BUCKETS) {
+      const source = sources.find((source) => utf8Text(source.name) === name)!;
+      crc = updateCrc32c(crc, source.name);
+      for (const cursor = source.open(); cursor.next();) {
+        if (reads === "waiting" && cursor instanceof RevisionCursor) {
+          for (let wait = cursor.prepare(0); wait !== undefined; wait = cursor.prepare(0)) yield wait;
+          if (cursor.error !== undefined) return undefined;
+        }
+        cursor.copyKey(scratch, 0);
+        crc = updateCrc32c(crc, scratch, 0, cursor.keySize);
+        for (let start = 0; start < cursor.valueSize; start += PIECE_SIZE) {
+          const end = Math.min(start + PIECE_SIZE, cursor.valueSize);
+          cursor.copyValue(scratch, 0, start, end);
+          crc = updateCrc32c(crc, scratch, 0, end - start);
+          left -= 4 + (end - start) / 256;
+          if (left > 0) continue;
+          yield;
+          left = JOB_STEP_BUDGET;
         }
       }
-      cursor.copyKey(scratch, 0);
-      crc = updateCrc32c(crc, scratch, 0, cursor.keySize);
-      for (let start = 0; start < cursor.valueSize; start += PIECE_SIZE) {
-        const end = Math.min(start + PIECE_SIZE, cursor.valueSize);
-        cursor.copyValue(scratch, 0, start, end);
-        crc = updateCrc32c(crc, scratch, 0, end - start);
-        left -= 4 + (end - start) / 256;
-        if (left > 0) continue;
-        yield;
-        left = JOB_STEP_BUDGET;
-      }
     }
+    return crc;
+  } finally {
+    keys.release();
+    pin.release();
   }
-  keys.release();
-  pin.release();
-  return crc;
 }

@@ -9,7 +9,6 @@ import { type Reference, REPLACE } from "./decide.ts";
 import type { Majority } from "./majority.ts";
 import type { IntegrityParts } from "./parts.ts";
 import { positioned } from "./position.ts";
-import { digestRows } from "./row_digest.ts";
 
 /** Entries that are applied to the rebuilt state before other work runs. */
 const REBUILD_ENTRIES_PER_TURN = 64;
@@ -27,18 +26,8 @@ interface Built extends LoadedState {
 }
 
 /** The rebuilt state differs from its reference. */
-export class MismatchError extends Error {
-  readonly reference: Reference;
-
-  constructor(reference: Reference) {
-    super(
-      reference === "own"
-        ? "the other member's data is not what this member had written"
-        : "the rebuilt data differs, too",
-    );
-    this.reference = reference;
-  }
-}
+export class OwnMismatchError extends Error {}
+export class MajorityMismatchError extends Error {}
 
 /**
  * Builds this member's state again, from the database of another member and from this member's own log, which is sound.
@@ -98,25 +87,27 @@ export class StateRebuild {
   }
 
   async #compareWithMajority(built: Built): Promise<void> {
-    const judgement = await this.#majority.judge(async () => {
-      await this.#follow(built, () => {});
-      return positioned(built.keyspace.store, built.index);
-    });
-    if (judgement.kind === "different") throw new MismatchError("majority");
+    const { store } = built.keyspace;
+    const judgement = await this.#majority.judge(() => this.#follow(built, () => positioned(store, built.index)));
+    if (judgement.kind === "different") throw new MajorityMismatchError("the rebuilt data differs, too");
     if (judgement.kind !== "same") throw new Error(`the rebuilt data cannot be compared: ${judgement.reason}`);
   }
 
   /** Returns false if this member's state is broken. */
   async #compareWithOwn(built: Built): Promise<boolean> {
-    let digests: Promise<string[]> | undefined;
-    await this.#follow(built, () => {
-      if (this.#parts.replica.isBroken) return;
-      const stores = [this.#parts.replica.keyspace.store, built.keyspace.store];
-      digests = Promise.all(stores.map((store) => digestRows(store, () => yieldToOthers(this.#parts))));
+    const { replica, hash } = this.#parts;
+    const hashes = await this.#follow(built, () => {
+      const stores = replica.isBroken ? [] : [replica.keyspace.store, built.keyspace.store];
+      return Promise.all(stores.map((store) => hash(store, "hashWritten")));
     });
-    if (digests === undefined) return false;
-    const [own, rebuilt] = await digests;
-    if (own !== rebuilt) throw new MismatchError("own");
+    if (hashes.length === 0) return false;
+    const [own, rebuilt] = hashes;
+    if (own === undefined || rebuilt === undefined) throw new Error("a compaction interrupted the comparison");
+    if (
+      own.hash !== rebuilt.hash || own.revision !== rebuilt.revision || own.compactRevision !== rebuilt.compactRevision
+    ) {
+      throw new OwnMismatchError("the other member's data is not what this member had written");
+    }
     return true;
   }
 
@@ -168,7 +159,7 @@ export class StateRebuild {
    * Applies what this member has applied. `onEven` is called when both states are after the same entry, and nothing reads the
    * old one in steps.
    */
-  async #follow(built: Built, onEven: () => void): Promise<void> {
+  async #follow<Result>(built: Built, onEven: () => Result): Promise<Result> {
     const { tasks, raft, replica, checkpointer } = this.#parts;
     while (replica.appliedIndex < built.index) await tasks.sleep(POLL_MS);
     for (let count = 1;;) {

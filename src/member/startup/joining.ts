@@ -3,6 +3,7 @@
  * begins a cluster that is there already, and none takes a place in one that is not its own.
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
+import { parseObject } from "../../base/text/json_text.ts";
 import { CLUSTER_VERSION } from "../../base/version.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { Network } from "../../io/net.ts";
@@ -270,13 +271,8 @@ export async function askForVersion(
 async function clusterVersionOf(parts: AskingParts, { name, peerUrls }: InitialMember): Promise<string | undefined> {
   for (const url of peerUrls) {
     const text = await get(parts, url, "/version");
-    if (text === undefined) continue;
-    try {
-      const { etcdcluster } = JSON.parse(text) as { etcdcluster?: unknown };
-      if (typeof etcdcluster === "string") return etcdcluster;
-    } catch {
-      // The body cannot be read, so it counts as no response.
-    }
+    const version = parseObject(text ?? "")?.etcdcluster;
+    if (typeof version === "string") return version;
   }
   parts.log.warn("failed to get version", { "remote-member-name": name });
   return undefined;

@@ -8,7 +8,7 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { Config } from "../../config/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import { writeAtomically } from "../../io/atomic_file.ts";
+import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
@@ -147,17 +147,9 @@ export class DiskState {
   }
 
   async #read(): Promise<DiskRecord | undefined> {
-    const { disk } = this.#parts;
-    const stat = await disk.stat(this.#path);
-    if (stat === undefined) return undefined;
-    const file = await disk.open(this.#path);
-    try {
-      const bytes = new Uint8Array(stat.size);
-      const record = parseRecord(utf8Text(bytes.subarray(0, await file.read(bytes, 0))));
-      if (record !== undefined) return record;
-    } finally {
-      await file.close();
-    }
+    const bytes = await readSmallFile(this.#parts.disk, this.#path);
+    const record = bytes && parseRecord(utf8Text(bytes));
+    if (bytes === undefined || record !== undefined) return record;
     throw new Error(`${this.#path} is damaged: remove that file, and start again`);
   }
 

@@ -6,6 +6,7 @@
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import type { ArchiverMetrics, MemberStatus } from "../../backup/mod.ts";
+import { parseJson } from "../../base/text/json_text.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 
 /** Responses carry the same `id`. */
@@ -34,12 +35,7 @@ export function send(output: Writable, message: FromArchiver | ToArchiver): void
 /** Calls `onMessage` with each message. Anything else on the channel is passed over. */
 export function receive<Message>(input: Readable, onMessage: (message: Message) => void): void {
   createInterface({ input }).on("line", (line) => {
-    let message: Message;
-    try {
-      message = JSON.parse(line);
-    } catch {
-      return;
-    }
-    onMessage(message);
+    const message = parseJson(line);
+    if (message !== undefined) onMessage(message as Message);
   });
 }

@@ -1,6 +1,7 @@
 /** Entries about the cluster: its members, their names and addresses, its version. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { utf8Text } from "../../base/bytes.ts";
+import { parseJson } from "../../base/text/json_text.ts";
 import { WireError } from "../../base/varint.ts";
 import { DowngradeVersionTestRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
 import {
@@ -91,12 +92,8 @@ function readV2(body: Uint8Array): ClusterOperation {
 }
 
 function readAttributes(json: string): { readonly name: string; readonly clientUrls: readonly string[] } {
-  let value: { readonly name?: unknown; readonly clientURLs?: unknown } | null;
-  try {
-    value = JSON.parse(json);
-  } catch {
-    throw new WireError("the attributes of a member are no JSON");
-  }
+  const value = parseJson(json) as { readonly name?: unknown; readonly clientURLs?: unknown } | null | undefined;
+  if (value === undefined) throw new WireError("the attributes of a member are no JSON");
   const name = value?.name ?? "";
   const clientUrls = value?.clientURLs ?? [];
   if (typeof name === "string" && Array.isArray(clientUrls) && clientUrls.every((url) => typeof url === "string")) {

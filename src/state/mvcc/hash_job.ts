@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { TOMBSTONE } from "./history_chunk.ts";
+import { survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Pin } from "./pin.ts";
 import { RevisionHash } from "./revision_hash.ts";
 import type { StoreState } from "./state.ts";
@@ -15,7 +15,11 @@ import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/valu
 /** "unreadable": a value could not be read, so there is no hash. */
 export type HashState = "running" | "done" | "compacted" | "unreadable";
 
+/** See the methods of Store with these names. */
+export type HashKind = "hashKv" | "hashRows" | "hashWritten";
+
 export class HashJob {
+  readonly #kind: HashKind;
   readonly #state: StoreState;
   readonly #revision: number;
   readonly #compactRevision: number;
@@ -30,11 +34,9 @@ export class HashJob {
   #hasLiveKeys = false;
   #isSurveyed: boolean;
 
-  /**
-   * `result`: the hash, where a compaction has left it. The job then has nothing to do. `isWhole`: all that a client can read
-   * counts, and not only what etcd's HashKV covers.
-   */
-  constructor(state: StoreState, revision: number, result: KeyValueHash | undefined, isWhole = false) {
+  /** `result`: the hash, where a compaction has left it. The job then has nothing to do. */
+  constructor(state: StoreState, revision: number, kind: HashKind, result?: KeyValueHash) {
+    this.#kind = kind;
     this.#state = state;
     this.#revision = revision;
     this.#compactRevision = state.compactRevision;
@@ -43,7 +45,7 @@ export class HashJob {
     this.#result = result;
     this.#pin = state.pins.add(state.compactRevision);
     // What etcd hashes where no key is alive is just that.
-    this.#isSurveyed = isWhole;
+    this.#isSurveyed = kind !== "hashKv";
   }
 
   /** The result, once `step` has returned "done". */
@@ -120,8 +122,9 @@ export class HashJob {
         }
         left -= 0.05;
         if (this.#isHashed(main, chunk.endsAt(position), chunk.flagsAt(position))) {
-          if (!chunk.isInMemory(position) && !this.#tryToLoad(chunk.rowAt(position))) return;
-          left -= 0.2 + this.#hash.add(chunk, position) / 256;
+          const reads = this.#kind !== "hashWritten";
+          if (reads && !chunk.isInMemory(position) && !this.#tryToLoad(chunk.rowAt(position))) return;
+          left -= 0.2 + (reads ? this.#hash.add(chunk, position) : this.#hash.addAsWritten(chunk, position)) / 256;
         }
         if (left < 0) {
           this.#row = chunk.rowAt(position) + 1;
@@ -171,6 +174,7 @@ export class HashJob {
   #isHashed(main: number, ends: number, flags: number): boolean {
     const compactRevision = this.#compactRevision;
     if (main > compactRevision) return true;
+    if (this.#kind === "hashWritten") return survivesCompaction(compactRevision, main, ends, flags);
     // Of the rows up to the compaction, etcd hashes those that are current at the revision. Where no key is alive
     // there, it hashes all rows that the compaction keeps except tombstones, which older versions did not keep.
     if (this.#hasLiveKeys) return this.#isLive(ends, flags);

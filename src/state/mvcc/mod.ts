@@ -35,7 +35,7 @@ export { RecordView } from "./record.ts";
 export { WriteTransaction } from "./write_transaction.ts";
 export { RangeJob } from "./range/range_job.ts";
 export { CompactionJob } from "./compaction.ts";
-export { HashJob } from "./hash_job.ts";
+export { HashJob, type HashKind } from "./hash_job.ts";
 export type { Load, LoadKind } from "./values/loads.ts";
 export { ValueLocations } from "./values/value_locations.ts";
 export type { ValueDamage, ValueFile } from "./values/value_files.ts";

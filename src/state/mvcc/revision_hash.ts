@@ -6,7 +6,7 @@
 import { combineCrc32c, updateCrc32c } from "../../base/crc32c.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { History } from "./history.ts";
-import { type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
+import { EVICTABLE, type HistoryChunk, TOMBSTONE } from "./history_chunk.ts";
 import { RecordView } from "./record.ts";
 import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
 import { fullChecksum } from "./values/stub.ts";
@@ -42,6 +42,15 @@ export class RevisionHash {
     this.#history.readHeadAt(chunk, position, view);
     this.crc = combineCrc32c(this.#withKey(chunk, position), fullChecksum(view), view.size);
     return COMBINE_COST;
+  }
+
+  /** As `addWithoutReading`, but a value that is in memory and in a file counts by the checksum that it was written with. */
+  addAsWritten(chunk: HistoryChunk, position: number): number {
+    if ((chunk.flagsAt(position) & EVICTABLE) === 0) return this.add(chunk, position);
+    const checksum = this.#history.checksumOf(chunk.rowAt(position));
+    this.#history.readHeadAt(chunk, position, this.#view);
+    this.crc = combineCrc32c(this.#withKey(chunk, position), checksum, this.#view.size);
+    return chunk.isStub(position) ? COMBINE_COST : this.#view.size;
   }
 
   #withKey(chunk: HistoryChunk, position: number): number {

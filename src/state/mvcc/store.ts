@@ -7,7 +7,7 @@ import { assert } from "../../base/assert.ts";
 import { CompactionJob } from "./compaction.ts";
 import { EvictionJob } from "./values/eviction_job.ts";
 import { FoundKey, isPlainGet } from "./found_key.ts";
-import { HashJob } from "./hash_job.ts";
+import { HashJob, type HashKind } from "./hash_job.ts";
 import { CREATE, HAS_LEASE, survivesCompaction, TOMBSTONE } from "./history_chunk.ts";
 import type { Load, LoadKind } from "./values/loads.ts";
 import type { Pin } from "./pin.ts";
@@ -367,8 +367,10 @@ export class Store {
    */
   hashKv(revision: number): HashJob | RevisionError {
     const state = this.#state;
-    for (const hash of state.hashes) if (hash.hashRevision === revision) return new HashJob(state, revision, hash);
-    return this.#hash(revision, false);
+    for (const hash of state.hashes) {
+      if (hash.hashRevision === revision) return new HashJob(state, revision, "hashKv", hash);
+    }
+    return this.#hash(revision, "hashKv");
   }
 
   /**
@@ -376,14 +378,19 @@ export class Store {
    * at the last compaction counts there only while the key still is that.
    */
   hashRows(revision: number): HashJob | RevisionError {
-    return this.#hash(revision, true);
+    return this.#hash(revision, "hashRows");
   }
 
-  #hash(revision: number, isWhole: boolean): HashJob | RevisionError {
+  /** As `hashRows`, but from the checksums that values were written with: it reads no file, so damage there does not change it. */
+  hashWritten(revision: number): HashJob | RevisionError {
+    return this.#hash(revision, "hashWritten");
+  }
+
+  #hash(revision: number, kind: HashKind): HashJob | RevisionError {
     const state = this.#state;
     if (revision > 0 && revision < state.compactRevision) return "compacted";
     if (revision > state.revision) return "future";
-    return new HashJob(state, revision === 0 ? state.revision : revision, undefined, isWhole);
+    return new HashJob(state, revision === 0 ? state.revision : revision, kind);
   }
 
   /** The hashes that are remembered from compactions, by ascending revision. */

@@ -1,4 +1,5 @@
 import { createPublicKey, type JsonWebKeyInput } from "node:crypto";
+import { parseJson } from "../../base/text/json_text.ts";
 import { PROVIDER_KEYS_MAX } from "./limits.ts";
 import { JwtKeyError, methodsOf, type VerificationKey } from "./keys.ts";
 
@@ -19,12 +20,8 @@ export function readKeySet(text: string): readonly VerificationKey[] {
 
 /** Throws a JwtKeyError that does not quote the text. */
 export function readObject(text: string): Record<string, unknown> {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    throw new JwtKeyError("not JSON");
-  }
+  const document = parseJson(text);
+  if (document === undefined) throw new JwtKeyError("not JSON");
   if (typeof document !== "object" || document === null) throw new JwtKeyError("not a JSON object");
   return document as Record<string, unknown>;
 }

@@ -56,7 +56,7 @@ function checks(options: Partial<CorruptionOptions> = {}): CorruptionChecks {
     peerIds: () => [...peers.keys()],
     memberId: 1n,
     isLeader: () => isLeader,
-    ownHash: () => Promise.resolve(own.length > 1 ? own.shift()! : own[0]),
+    hash: () => Promise.resolve(own.length > 1 ? own.shift()! : own[0]),
     ask: {
       hashKv: (to, revision) => Promise.resolve(peers.get(to)!(revision)),
       position: (to) => Promise.resolve(positions.get(to)),

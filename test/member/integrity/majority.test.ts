@@ -26,7 +26,7 @@ async function judge(...answers: PeerResponse[]): Promise<string> {
   const majority = new Majority({
     tasks: new TaskGroup(clock),
     peerIds: () => answers.map((_, i) => BigInt(i + 2)),
-    rowsHash: () => Promise.resolve(at(5)),
+    hash: () => Promise.resolve(at(5)),
     ask: {
       hashRows(to, revision) {
         const answer = answers[Number(to) - 2];

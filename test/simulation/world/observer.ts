@@ -77,7 +77,7 @@ export class MemberObserver {
   hash(member: Member): { applied: number; hash: number } {
     const raft = this.#raft!;
     const steps = hashState({ keyspace: member.keyspace, membership: member.membership, confState: raft.confState });
-    return { applied: raft.appliedIndex, hash: asObserver(() => runThrough(steps)) };
+    return { applied: raft.appliedIndex, hash: asObserver(() => runThrough(steps)!) };
   }
 
   /** The revision of a compaction that was scheduled here and has not finished. */

@@ -46,6 +46,24 @@ test.each([1, 2, 3, 4])(
   (seed) => runCacheModel(seed, 800),
 );
 
+test("the hash of what was written reads no file, and is the same whichever values are in memory", () => {
+  const hashOf = (store: Store, kind: "hashRows" | "hashWritten"): number => {
+    const job = store[kind](0);
+    if (typeof job === "string") throw new Error(job);
+    while (job.step(100) === "running");
+    return job.result.hash;
+  };
+  const cached = filled(50, 100), evicted = filled(50, 5);
+  evicted.disk.file.error = new Error("damaged");
+  for (const { write } of [cached, evicted]) write(50);
+  expect(hashOf(evicted.store, "hashWritten")).toBe(hashOf(cached.store, "hashRows"));
+  expect(hashOf(cached.store, "hashWritten")).toBe(hashOf(cached.store, "hashRows"));
+  expect([evicted.store.hasStubs, evicted.disk.damages]).toEqual([true, []]);
+  put(cached.store, key(0), new Uint8Array(VALUE_SIZE).fill(1));
+  put(evicted.store, key(0), new Uint8Array(VALUE_SIZE).fill(2));
+  expect(hashOf(evicted.store, "hashWritten")).not.toBe(hashOf(cached.store, "hashWritten"));
+});
+
 describe("the value cache", () => {
   test("keeps a database that fits, and evicts the rest without reading", () => {
     expect(filled(50, 100).store.hasStubs).toBe(false);

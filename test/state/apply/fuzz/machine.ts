@@ -96,7 +96,7 @@ export class Machine {
   /** Over every bucket of the database. */
   hash(): number {
     const state = { keyspace: this.#keyspace, membership: this.#membership, confState: confStateOf(this.#membership) };
-    return runThrough(hashState(state));
+    return runThrough(hashState(state))!;
   }
 
   /** Leases with their keys, which are in no bucket. */
