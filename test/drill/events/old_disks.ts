@@ -6,7 +6,7 @@ import { delay } from "../../harness/until.ts";
 import { pick, shuffled } from "../choices.ts";
 import { explain, heal, observe } from "../invariants/healing.ts";
 import type { Life, OldDisk } from "../life.ts";
-import { patienceMs } from "../patience.ts";
+import { Deadline, patienceMs } from "../patience.ts";
 import type { Setup } from "../setup.ts";
 import { Disk } from "../site/disk.ts";
 import { recover } from "./disasters.ts";
@@ -15,7 +15,7 @@ import { withoutGuests } from "./guests.ts";
 import { emptyDisk } from "./membership.ts";
 
 /** How long an operator watches a cluster that may need a decision. */
-const ATTENTION_MS = 15_000;
+const ATTENTION_MS = 15_000, STATUS_INTERVAL_MS = 3000;
 const MISSING_MS_MIN = 3000, MISSING_MS_MAX = 8000, NOTICE_MS = 3000, CLONE_MS_MAX = 10_000;
 const ADVICE_TO_EMPTY = /data (?:directory )?of ([\w-]+)(?:, move its data directory away|[^.\n]*: empty it)/g;
 
@@ -74,15 +74,19 @@ const comeback: Event = {
 };
 
 /**
- * Gives the cluster time, then follows the advice of `status` to give up the data of a minority. If that is not enough,
- * mounts the right disks again.
+ * Follows the advice of `status` to give up the data of a minority, as soon as it appears. If there is none and the
+ * cluster does not heal, mounts the right disks again.
  */
 async function attend(life: Life, right: readonly OldDisk[]): Promise<void> {
-  const { members } = life.site, { defect } = await observe(life, ATTENTION_MS);
-  if (defect !== undefined) {
-    const advice = await explain(life, defect);
-    const names = [...advice.matchAll(ADVICE_TO_EMPTY)].map(([, name]) => name);
+  const { members } = life.site;
+  for (const deadline = new Deadline(ATTENTION_MS);;) {
+    const { defect } = await observe(life, STATUS_INTERVAL_MS);
+    if (defect === undefined) break;
+    const { text } = await life.operator.run(["status"], { isQuiet: true });
+    const names = [...text.matchAll(ADVICE_TO_EMPTY)].map(([, name]) => name);
     const advised = members.filter(({ name }) => names.includes(name));
+    if (advised.length === 0 && !deadline.isOver) continue;
+    await explain(life, defect);
     if (advised.length > 0 && 2 * advised.length < members.length) {
       for (const machine of advised) {
         life.story.comment(`the operator follows the advice, and empties the disk of ${machine.label}`);
@@ -90,6 +94,7 @@ async function attend(life: Life, right: readonly OldDisk[]): Promise<void> {
         await machine.start();
       }
     } else await exchange(right);
+    break;
   }
   await heal(life);
 }
