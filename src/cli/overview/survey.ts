@@ -131,10 +131,15 @@ async function ask(
 ): Promise<EndpointStatus | Failure> {
   const [endpoint] = settings.endpoints;
   const caller = openCaller({ ...settings, dialTimeoutMs: 0 });
-  const signal = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
+  const timeout = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
+  const explained = new AbortController(), signal = AbortSignal.any([timeout, explained.signal]);
   let waitsFor: string | undefined;
-  // A member that does not serve yet lets the calls below wait, and responds only to this.
-  void waitingReasonOf(endpoint, settings).then((reason) => waitsFor = reason);
+  // A member that does not serve yet lets the calls below wait, and responds only to this. It may be about to serve,
+  // but a longer timeout is meant for slow members, and this one has responded.
+  void waitingReasonOf(endpoint, settings).then((reason) => {
+    waitsFor = reason;
+    if (reason !== undefined) setTimeout(() => explained.abort(), SURVEY_MS_MAX).unref();
+  });
   try {
     // The first response waits for the connection too.
     await caller.call(Maintenance.status, {}, { signal });

@@ -2,7 +2,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startServer, type TestServer } from "../../http/support.ts";
+import { ClientServer } from "../../../src/http/mod.ts";
+import { systemNetwork } from "../../../src/io/system/mod.ts";
+import { startServer, tcpUrl, type TestServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
 
 let server: TestServer, directory: string;
@@ -31,6 +33,18 @@ test("status shows a cluster on a screen, or as JSON, and its exit code says whe
     error: expect.stringContaining("127.0.0.1:1 refuses connections"),
   });
 });
+
+test("status reports a member that says why it waits, without waiting for a long --command-timeout", async () => {
+  const waiting = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
+  try {
+    waiting.reportWaiting("conflict: another history serves");
+    const endpoints = `127.0.0.1:${server.port},${waiting.addresses[0].address}`;
+    const { code, out } = await at(endpoints, "status", "--command-timeout", "1h");
+    expect([code, out]).toEqual([1, expect.stringContaining("another history serves")]);
+  } finally {
+    await waiting.stop(0);
+  }
+}, 60_000);
 
 test("doctor looks at members and at this machine, and leaves nothing", async () => {
   // How fast this machine's disk is now is not ours to say.
