@@ -35,6 +35,24 @@ export const KEPT: readonly Kept[] = [
     steps: { 4: "rollback", 11: "power loss", 12: "resize", 13: "rollback", 14: "greedy tenant" },
     about: "a rollback stopped at a quota and could not be continued; a new member raised NOSPACE",
   },
+  {
+    tier: "nightly",
+    seed: 1,
+    steps: { 6: "greedy tenant", 7: "offline defragmentation", 9: "offline defragmentation", 11: "burst", 12: "kill" },
+    about: "a file kept compacted values; a tenant stopped the others; a burst was refused; a restart raised NOSPACE",
+  },
+  {
+    tier: "nightly",
+    seed: 4,
+    steps: { 2: "export and import" },
+    about: "a copy shared a tenant's leases, whose renewals were then denied",
+  },
+  {
+    tier: "nightly",
+    seed: 1569,
+    steps: { 1: "backup restore", 4: "returning disks" },
+    about: "status waited for its whole timeout for a member that had said why it does not serve",
+  },
 ];
 
 export function planOfKept({ seed, steps }: Kept): Plan {
