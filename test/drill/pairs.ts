@@ -23,9 +23,9 @@ export function pairsOf(episode: readonly Occurrence[], setup: Setup): string[] 
   ]);
 }
 
-export function possiblePairs(setupCount: number = SETUP_COUNT): Set<string> {
+export function possiblePairs(): Set<string> {
   const pairs = new Set<string>();
-  for (let seed = 0; seed < setupCount; seed++) {
+  for (let seed = 0; seed < SETUP_COUNT; seed++) {
     const setup = chooseSetup(seed), { size } = setup;
     const all = EVENTS.filter((event) => isPossibleAt(event, setup, size)).map(({ name }) => ({ name, size }));
     for (const pair of pairsOf(all, setup)) pairs.add(pair);
