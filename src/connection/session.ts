@@ -1,5 +1,6 @@
 /** A command at work: its settings, its client, its form of output. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Caller, type CallOptions, EtcdError } from "../client/mod.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import type { Init, Method } from "../client/messages/mod.ts";
@@ -80,7 +81,7 @@ export class Session {
         if (!isUndone || (!isPatient && performance.now() >= untilMs)) throw error;
         if (isPatient && !isTold) this.#invocation.console.error(`${message}: trying again until Ctrl-C\n`);
       }
-      await new Promise((resolve) => setTimeout(resolve, CLIENT_RETRY_MS));
+      await sleep(CLIENT_RETRY_MS);
     }
   }
 

@@ -204,9 +204,7 @@ export class Lifecycle {
 
   /** Everything that a timer starts. */
   #stopDuties(): void {
-    const { leaseDuties: duties } = this.#parts.serving;
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
-    duties.stop();
   }
 
   async #stop({ transfersLeadership = false, endMs }: StopOptions): Promise<void> {

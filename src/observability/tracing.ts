@@ -4,6 +4,7 @@
  */
 import type { Attributes, Context, SpanContext } from "@opentelemetry/api";
 import type { SpanExporter } from "@opentelemetry/sdk-trace-base";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../io/log.ts";
 import { Code, type Metadata, type Span, type Tracer } from "../transport/rpc/call/mod.ts";
 
@@ -84,8 +85,7 @@ export async function startTracing(
   return {
     tracer: { begin },
     async stop() {
-      const limit = new Promise((resolve) => setTimeout(resolve, STOP_MS));
-      await Promise.race([provider.shutdown().catch(() => {}), limit]);
+      await Promise.race([provider.shutdown().catch(() => {}), sleep(STOP_MS)]);
     },
   };
 }

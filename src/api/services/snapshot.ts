@@ -14,7 +14,7 @@ import { formatSize } from "../../base/text/size.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { WireWriter } from "../../base/varint.ts";
 import { SnapshotRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, within } from "../../io/clock.ts";
 import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
@@ -166,15 +166,10 @@ class SnapshotStream {
 
   /** Rejects when the client takes nothing for too long. */
   async #untilDrained(): Promise<void> {
-    const isStalled = await new Promise<boolean>((resolve) => {
-      const timer = this.#options.clock.after(SNAPSHOT_STALL_MS, () => resolve(true));
-      this.#wake = () => {
-        timer.cancel();
-        resolve(false);
-      };
-    });
+    const drained = new Promise<true>((resolve) => this.#wake = () => resolve(true));
+    const isDrained = await within(this.#options.clock, SNAPSHOT_STALL_MS, drained);
     this.#wake = () => {};
-    if (!isStalled || this.#call.isClosed) return;
+    if (isDrained || this.#call.isClosed) return;
     throw new RpcError(
       Code.UNAVAILABLE,
       `keelson: the client has not read from the snapshot for ${formatDuration(SNAPSHOT_STALL_MS)}; request it again`,

@@ -1,5 +1,6 @@
 /** Runs an archiver until it is stopped, whatever fails meanwhile. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Archiver } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAST_ROUND_MS, BACKUP_POLL_MS, BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX } from "../../base/limits.ts";
@@ -89,14 +90,5 @@ export async function keepBackup(
 }
 
 export function pause(ms: number, stop: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (stop.aborted) return resolve();
-    const end = () => {
-      clearTimeout(timer);
-      stop.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    stop.addEventListener("abort", end);
-  });
+  return sleep(ms, undefined, { signal: stop }).catch(() => {});
 }

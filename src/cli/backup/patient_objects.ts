@@ -3,6 +3,7 @@
  * with the object that failed, so that a restore does not lose what it has loaded.
  */
 
+import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../../io/objects.ts";
 import { CommandError, type Console } from "../../terminal/command_line/mod.ts";
@@ -48,7 +49,7 @@ export class PatientObjects implements Objects {
 
   async #persist<T>(request: () => Promise<T>): Promise<T> {
     const untilMs = performance.now() + OUTAGE_MS_MAX;
-    for (let pauseMs = PAUSE_MS;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (const backoff = new Backoff(PAUSE_MS, PAUSE_MS_MAX);;) {
       try {
         const result = await request();
         this.#hasResponded = true;
@@ -56,6 +57,7 @@ export class PatientObjects implements Objects {
       } catch (error) {
         const isOutage = error instanceof ObjectsError && error.kind === "away" && this.#hasResponded;
         if (!isOutage || performance.now() >= untilMs) throw error;
+        const pauseMs = backoff.next();
         if (this.#waitingCount === 0) {
           this.#console.error(`${error.message}\nResuming in ${formatDuration(pauseMs)}; Ctrl-C gives up.\n`);
         }

@@ -1,5 +1,6 @@
 /** `get`, `put`, `del` and `compaction`; the requests of the first three serve `txn`, too. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { prefixRange } from "../../client/mod.ts";
 import {
@@ -213,7 +214,7 @@ export async function deleteRequest(
         "Please interrupt the command within next 2 seconds to cancel. " +
         "You can provide `--range` flag to avoid the delay.\n",
     );
-    await new Promise((resolve) => setTimeout(resolve, DELETE_GRACE_MS));
+    await sleep(DELETE_GRACE_MS);
   }
   return { ...range, prev_kv: flags.boolean("prev-kv") };
 }

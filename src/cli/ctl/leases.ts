@@ -1,5 +1,6 @@
 /** `lease`. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseDuration } from "../../base/text/duration.ts";
 import { renew } from "../../client/mod.ts";
 import { Lease } from "../../client/messages/mod.ts";
@@ -59,7 +60,7 @@ export async function keepAlive(invocation: Invocation): Promise<number> {
     if (response.TTL <= 0n) break;
     session.show("keepAlive", { response });
     if (isOnce) return ExitCode.SUCCESS;
-    await new Promise((resolve) => setTimeout(resolve, Number(response.TTL) * 1000 / 3));
+    await sleep(Number(response.TTL) * 1000 / 3);
   }
   if (session.display.format === "simple") {
     invocation.console.out(`lease ${leaseIdText(id)} expired or revoked.\n`);

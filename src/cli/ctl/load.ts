@@ -1,5 +1,6 @@
 /** Many clients that ask at once, as fast as responses come or at a given rate, and what they see of it. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Latencies } from "./latencies.ts";
 import { openCaller, type Session } from "../../connection/mod.ts";
@@ -53,7 +54,7 @@ export async function runLoad(
       // Requests that a slow server has held up are made up for, but not more than one for each client.
       dueMs = Math.max(dueMs + intervalMs, performance.now() - clientCount * intervalMs);
       const waitMs = dueMs - performance.now();
-      if (intervalMs > 0 && waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
+      if (intervalMs > 0 && waitMs > 0) await sleep(waitMs);
       const beganMs = performance.now();
       if (beganMs >= untilMs || signal.aborted) return;
       try {

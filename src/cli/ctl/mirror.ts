@@ -1,5 +1,6 @@
 /** `make-mirror`: the keys of one cluster in another, first as they are, then every change in its order. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { concatBytes } from "../../base/bytes.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { type Caller, EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
@@ -205,7 +206,7 @@ class Destination {
         if (this.changeCount === 0 || error.status !== "UNAVAILABLE") throw new CommandError(ExitCode.ERROR, reason);
         this.#console.error(`${this.#settings.endpoints[0]}: ${reason}\nTrying again.\n`);
       }
-      await new Promise((resolve) => setTimeout(resolve, MIRROR_RETRY_MS));
+      await sleep(MIRROR_RETRY_MS);
     }
   }
 

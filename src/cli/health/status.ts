@@ -1,5 +1,6 @@
 /** `keelson status`: the cluster on one screen, once or as it changes. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -59,18 +60,14 @@ async function statusOf(settings: ClientSettings): Promise<Survey> {
 async function watchStatus(session: Session, console: Console): Promise<number> {
   const { isOutputTerminal } = console;
   const style = styleOf(isOutputTerminal && console.environment.NO_COLOR === undefined);
-  const { promise: interrupted, resolve } = Promise.withResolvers<void>();
-  let isOver = false;
-  const release = console.onInterrupt(() => {
-    isOver = true;
-    resolve();
-  });
+  const interrupted = new AbortController(), { signal } = interrupted;
+  const release = console.onInterrupt(() => interrupted.abort());
   if (isOutputTerminal) console.out(ENTER);
   try {
-    while (!isOver) {
+    while (!signal.aborted) {
       const text = await screenNow(session, style);
       console.out(isOutputTerminal ? inPlace(text) : `${text}\n`);
-      await Promise.race([new Promise((resolve) => setTimeout(resolve, STATUS_INTERVAL_MS)), interrupted]);
+      await sleep(STATUS_INTERVAL_MS, undefined, { signal }).catch(() => {});
     }
     return ExitCode.SUCCESS;
   } finally {

@@ -12,6 +12,7 @@ import {
   textError,
   textResponse,
 } from "../../http/mod.ts";
+import { within } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TlsClient } from "../../io/net.ts";
 import { callUnary, Code, type Method, RpcError, startStream } from "../../transport/rpc/call/mod.ts";
@@ -93,10 +94,9 @@ async function proxyProblem(methods: readonly Method[]): Promise<string> {
   const range = methods.find(({ path }) => path === KV.range.path);
   const watch = methods.find(({ path }) => path === Watch.watch.path);
   if (range?.kind !== "unary" || watch?.kind !== "bidi_streaming") return "no connection to proxy";
-  const late = (ms: number) => new Promise<"late">((resolve) => systemClock.after(ms, () => resolve("late")));
   try {
     const response = callUnary(range, KV.range.request.encode({ key: HEALTH_KEY }));
-    if (await Promise.race([response, late(PROXY_HEALTH_MS)]) === "late") return "GET ERROR:context deadline exceeded";
+    if (!await within(systemClock, PROXY_HEALTH_MS, response)) return "GET ERROR:context deadline exceeded";
   } catch (error) {
     const { message } = error as Error;
     if (message !== "etcdserver: permission denied") return `GET ERROR:${message}`;
@@ -104,8 +104,8 @@ async function proxyProblem(methods: readonly Method[]): Promise<string> {
   const stream = startStream(watch, undefined);
   try {
     stream.write(Watch.watch.request.encode({ create_request: { key: HEALTH_KEY } }));
-    const created = stream.receive().catch(() => "late" as const);
-    return await Promise.race([created, late(PROXY_WATCH_HEALTH_MS)]) === "late" ? "WATCH TIMEOUT" : "";
+    const created = stream.receive().then(() => true, () => false);
+    return await within(systemClock, PROXY_WATCH_HEALTH_MS, created) ? "" : "WATCH TIMEOUT";
   } finally {
     stream.cancel(new RpcError(Code.CANCELED, "context canceled"));
   }

@@ -1,5 +1,6 @@
 /** Database files as the commands open them. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
@@ -62,7 +63,7 @@ export async function openLocked(path: string, timeoutMs: number): Promise<File>
           `timeout: ${path} is in use by another process; stop that member, or work on a snapshot of it`,
         );
       }
-      await new Promise((resolve) => setTimeout(resolve, FILE_LOCK_RETRY_MS));
+      await sleep(FILE_LOCK_RETRY_MS);
     }
     return file;
   } catch (error) {

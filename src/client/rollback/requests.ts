@@ -1,5 +1,6 @@
 /** Requests with a deadline, and retries for failures that pass: elections, lost connections, rate limits. */
 
+import { Backoff } from "../../base/backoff.ts";
 import { abortError, type Caller, type ErrorCode, EtcdError } from "../mod.ts";
 import type { Init, Method } from "../messages/mod.ts";
 
@@ -48,14 +49,14 @@ export async function withRetries<Result>(
   unavailableMsMax: number = UNAVAILABLE_MS_MAX,
 ): Promise<Result> {
   const beganMs = performance.now();
-  for (let waitMs = RETRY_MS_MIN;; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+  for (const backoff = new Backoff(RETRY_MS_MIN, RETRY_MS_MAX);;) {
     if (signal?.aborted) throw abortError(signal);
     try {
       return await attempt();
     } catch (error) {
       if (performance.now() - beganMs >= patienceMs(error, unavailableMsMax)) throw error;
     }
-    await new Promise((resolve) => setTimeout(resolve, waitMs));
+    await new Promise((resolve) => setTimeout(resolve, backoff.next()));
   }
 }
 

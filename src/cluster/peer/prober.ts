@@ -1,6 +1,6 @@
 import { utf8Text } from "../../base/bytes.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
-import type { Timer } from "../../io/clock.ts";
 import { idText } from "../membership/mod.ts";
 import type { PeerContext } from "./context.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
@@ -23,9 +23,8 @@ export class Prober {
   readonly #peerId: bigint;
   readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
-  #timer: Timer | undefined;
+  readonly #tasks: TaskGroup;
   #isProbing = false;
-  #isStopped = false;
   /** Undefined before the first response. */
   #roundTripMs: number | undefined;
   #isHealthy = true;
@@ -36,19 +35,19 @@ export class Prober {
     this.#peerId = peerId;
     this.#metrics = metrics;
     this.#picker = picker;
+    this.#tasks = new TaskGroup(context.clock);
   }
 
   start(): void {
-    const { clock, readTimeoutMs } = this.#context;
+    const { readTimeoutMs } = this.#context;
     const intervalMs = Math.max(readTimeoutMs - PROBE_MARGIN_MS, readTimeoutMs / 2);
-    this.#timer = clock.every(intervalMs, () => {
+    this.#tasks.every(intervalMs, () => {
       if (!this.#isProbing) void this.#probe();
     });
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#tasks.stop();
   }
 
   async #probe(): Promise<void> {
@@ -63,7 +62,7 @@ export class Prober {
       reason = (error as Error).message;
     }
     this.#isProbing = false;
-    if (this.#isStopped) return;
+    if (this.#tasks.isStopped) return;
     if (remoteMs === undefined) return this.#fail(reason);
     this.#isHealthy = true;
     this.#observe(clock.monotonicMs() - startMs, remoteMs);

@@ -1,6 +1,6 @@
 /** A request as an HTTP request, and the response to it. */
 
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, within } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
 import { idFromText } from "../membership/mod.ts";
 import {
@@ -31,13 +31,7 @@ export interface RequestCall {
 /** Returns undefined if no response came in time. Never rejects. */
 export function callRequest(call: RequestCall): Promise<PeerResponse | undefined> {
   const { clock, timeoutMs } = call;
-  return new Promise((resolve) => {
-    const timer = clock.after(timeoutMs, () => resolve(undefined));
-    void callInTurn(call, clock.monotonicMs() + timeoutMs).then((response) => {
-      timer.cancel();
-      resolve(response);
-    });
-  });
+  return within(clock, timeoutMs, callInTurn(call, clock.monotonicMs() + timeoutMs));
 }
 
 async function callInTurn(call: RequestCall, deadlineMs: number): Promise<PeerResponse | undefined> {

@@ -1,6 +1,7 @@
 /** What the runtime measures of itself, as profiles. Bun and Deno both have the inspector of Node.js. */
 
 import { type Profiler, Session } from "node:inspector/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapSnapshot } from "node:v8";
 import { type Frame, ProfileWriter } from "./profile.ts";
 
@@ -18,13 +19,7 @@ export async function recordProcessor(durationMs: number, signal: AbortSignal): 
     await session.post("Profiler.setSamplingInterval", { interval: SAMPLE_MICROSECONDS });
     const timeMs = Date.now();
     await session.post("Profiler.start");
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, durationMs);
-      signal.addEventListener("abort", () => {
-        clearTimeout(timer);
-        resolve();
-      }, { once: true });
-    });
+    await sleep(durationMs, undefined, { signal }).catch(() => {});
     const { profile } = await session.post("Profiler.stop");
     return processorProfile(profile, timeMs);
   } finally {

@@ -4,6 +4,7 @@ import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { SnapshotView, Transport } from "../../cluster/peer/mod.ts";
 import { type Message, MessageType, newMessage } from "../../cluster/raft/mod.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 import { ProgressLog } from "../core/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { LogHolds } from "./log_holds.ts";
@@ -37,16 +38,17 @@ export class SnapshotSender {
   /** Failures in a row, by receiver. */
   readonly #failureCounts = new Map<bigint, number>();
   readonly #delayedReports = new Map<bigint, Timer>();
-  #isStopped = false;
+  readonly #tasks: TaskGroup;
 
   constructor(parts: SnapshotSenderParts) {
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.clock);
   }
 
   send(message: Message): void {
     const { holds, report } = this.#parts;
     const { to } = message;
-    if (this.#isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return report(to, false);
+    if (this.#tasks.isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return report(to, false);
     this.#sendCount++;
     this.#delayedReports.get(to)?.cancel();
     // The file may be newer than the snapshot that raft names, but raft continues after its own index until the receiver
@@ -56,7 +58,7 @@ export class SnapshotSender {
     this.#send(message, ({ size }) => holds.hold(to, { index, snapshotSize: size })).then((sentIndex) => {
       const hasArrived = sentIndex !== undefined;
       this.#sendCount--;
-      if (this.#isStopped) return;
+      if (this.#tasks.isStopped) return;
       if (!hasArrived) return this.#onFailed(to);
       this.#failureCounts.delete(to);
       this.#delayedReports.delete(to);
@@ -66,13 +68,13 @@ export class SnapshotSender {
   }
 
   #onFailed(to: bigint): void {
-    const { clock, holds, report } = this.#parts;
+    const { holds, report } = this.#parts;
     holds.release(to);
     const count = (this.#failureCounts.get(to) ?? 0) + 1;
     this.#failureCounts.set(to, count);
     if (count <= IMMEDIATE_RETRIES_MAX) return report(to, false);
     this.#delayedReports.get(to)?.cancel();
-    this.#delayedReports.set(to, clock.after(SNAPSHOT_RETRY_MS, () => report(to, false)));
+    this.#delayedReports.set(to, this.#tasks.after(SNAPSHOT_RETRY_MS, () => report(to, false)));
   }
 
   /**
@@ -80,7 +82,7 @@ export class SnapshotSender {
    * undefined: it has not arrived.
    */
   async sendDatabase(from: bigint, to: bigint): Promise<number | undefined> {
-    if (this.#isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return undefined;
+    if (this.#tasks.isStopped || this.#sendCount >= SNAPSHOT_SENDS_MAX) return undefined;
     this.#sendCount++;
     const index = await this.#send({ ...newMessage(MessageType.SNAPSHOT, to), from, term: 1, context: REPAIR_CONTEXT });
     this.#sendCount--;
@@ -88,8 +90,7 @@ export class SnapshotSender {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    for (const timer of this.#delayedReports.values()) timer.cancel();
+    this.#tasks.stop();
     this.#parts.holds.releaseAll();
   }
 

@@ -1,6 +1,7 @@
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 
 /** Milliseconds between two notes of revision and time, between two writings of them, and how many notes are kept. */
 const REVISION_TIMES_NOTE_MS = 1000;
@@ -56,35 +57,32 @@ export class RevisionTimes {
   #notes: RevisionTime[] = [];
   /** Notes at the beginning that the file holds; 0: it has to be rewritten. */
   #savedCount = 0;
-  #timers: Timer[] = [];
+  readonly #tasks: TaskGroup;
   #saving: Promise<void> = Promise.resolve();
   /** The state when this process began to take notes. */
   #started: RevisionTime | undefined;
   #canSave = true;
-  #isStopped = false;
 
   constructor(parts: RevisionTimesParts) {
     this.#parts = parts;
+    this.#tasks = new TaskGroup(parts.clock);
   }
 
   async start(): Promise<void> {
     const { clock, revision } = this.#parts;
     const current = revision();
     await this.#keepingOn(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
-    if (this.#isStopped) return;
+    if (this.#tasks.isStopped) return;
     // Changes that the file has no note of happened before this start, and it is unknown when.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) this.#notes.push({ revision: current, ms: UNKNOWN });
     this.#started = { revision: revision(), ms: Math.round(clock.wallMs()) };
-    this.#timers = [
-      clock.every(REVISION_TIMES_NOTE_MS, () => this.#note()),
-      clock.every(REVISION_TIMES_SAVE_MS, () => void this.#save()),
-    ];
+    this.#tasks.every(REVISION_TIMES_NOTE_MS, () => this.#note());
+    this.#tasks.every(REVISION_TIMES_SAVE_MS, () => void this.#save());
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    for (const timer of this.#timers) timer.cancel();
-    if (this.#timers.length > 0) this.#note();
+    this.#tasks.stop();
+    if (this.#started !== undefined) this.#note();
     await this.#save();
   }
 

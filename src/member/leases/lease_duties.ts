@@ -1,6 +1,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { LeaseCheckpointRequestSchema, LeaseRevokeRequestSchema } from "../../gen/etcdserverpb/lease_pb.ts";
+import type { TaskGroup } from "../../io/tasks.ts";
 import { LEASE_CHECKPOINTS_MAX, LEASE_EXPIRED_MAX, type LeaseCheckpoint } from "../../state/lease/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
@@ -11,6 +12,7 @@ const LEASES_RETRIED_MAX = 4096;
 
 export interface LeaseDutiesParts {
   readonly clock: Clock;
+  readonly tasks: TaskGroup;
   readonly keyspace: Keyspace;
   /** This member leads, and its state holds all that was committed before. */
   readonly isLeader: () => boolean;
@@ -58,29 +60,23 @@ interface Renewal {
  */
 export class LeaseDuties {
   readonly #parts: LeaseDutiesParts;
-  #timer: Timer | undefined;
   #batchTimer: Timer | undefined;
   /** Renewals, by lease, that wait until it is revoked, granted or checkpointed. */
   readonly #waiting = new Map<bigint, Renewal[]>();
   /** Leases whose checkpoints are about to be forgotten, so that they can be renewed. */
   readonly #forgetting = new Set<bigint>();
-  #isStopped = false;
 
   constructor(parts: LeaseDutiesParts) {
     this.#parts = parts;
+    parts.tasks.onStop(() => {
+      const waiting = [...this.#waiting.values()].flat();
+      this.#waiting.clear();
+      for (const { settle } of waiting) settle(0, "stopped");
+    });
   }
 
   start(): void {
-    this.#timer = this.#parts.clock.every(LEASE_INTERVAL_MS, () => this.#tick());
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    this.#batchTimer?.cancel();
-    const waiting = [...this.#waiting.values()].flat();
-    this.#waiting.clear();
-    for (const { settle } of waiting) settle(0, "stopped");
+    this.#parts.tasks.every(LEASE_INTERVAL_MS, () => this.#tick());
   }
 
   /** See Member.renewLease. */
@@ -130,7 +126,7 @@ export class LeaseDuties {
 
   #renew(renewal: Renewal): void {
     const { clock, keyspace, isCaughtUp } = this.#parts;
-    if (this.#isStopped) return renewal.settle(0, "stopped");
+    if (this.#parts.tasks.isStopped) return renewal.settle(0, "stopped");
     const result = keyspace.lessor.renew(renewal.id, clock.monotonicMs());
     if (result.kind === "renewed") this.#acknowledge(renewal, result.ttl);
     else if (result.kind === "not_primary") this.#ask(renewal);
@@ -162,7 +158,7 @@ export class LeaseDuties {
   }
 
   #renewLater(renewal: Renewal): void {
-    if (this.#isStopped) renewal.settle(0, "stopped");
+    if (this.#parts.tasks.isStopped) renewal.settle(0, "stopped");
     else this.#later(renewal, () => this.#renew(renewal));
   }
 
@@ -194,7 +190,7 @@ export class LeaseDuties {
   }
 
   #findTtl(query: Renewal): void {
-    if (this.#isStopped) return query.settle(0, "stopped");
+    if (this.#parts.tasks.isStopped) return query.settle(0, "stopped");
     const ttl = this.#ownTtl(query.id);
     if (ttl !== undefined) return query.settle(ttl, undefined);
     this.#parts.askLeaderForTtl(query.id).then((ttl) => {
@@ -239,8 +235,8 @@ export class LeaseDuties {
   }
 
   #continueAfter(id: bigint): void {
-    const { clock, keyspace } = this.#parts;
-    this.#batchTimer = clock.after(BATCH_POLL_MS, () => {
+    const { tasks, keyspace } = this.#parts;
+    this.#batchTimer = tasks.after(BATCH_POLL_MS, () => {
       if (!this.#mayRevoke) return;
       if (keyspace.lessor.has(id)) this.#continueAfter(id);
       else this.#revokeExpired();

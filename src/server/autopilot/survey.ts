@@ -2,7 +2,7 @@
 
 import { isParked, type Report, type Silence, type View } from "../../cluster/autopilot/mod.ts";
 import { addressText, type AutopilotSettings } from "../../config/mod.ts";
-import type { Clock } from "../../io/clock.ts";
+import { type Clock, within } from "../../io/clock.ts";
 import type { Network, TlsClient } from "../../io/net.ts";
 import { ReportClient } from "../../cluster/peer/mod.ts";
 import { parseReport } from "./formats.ts";
@@ -136,7 +136,8 @@ export class Survey {
     const request = this.#requests.get(url)?.then((earlier) =>
       "text" in earlier ? this.#requests.get(url) ?? send() : earlier
     );
-    const response = await this.#within(patienceMs, request ?? send()) ?? { failure: "no response in time" };
+    const response = await within(this.#parts.clock, patienceMs, request ?? send()) ??
+      { failure: "no response in time" };
     if ("text" in response) return parseReport(response.text) ?? "its response is not a report";
     return response.failure + tlsHint(response.failure, this.#parts.hasSecret);
   }
@@ -161,14 +162,8 @@ export class Survey {
         this.#lookup = undefined;
       });
     }
-    if (this.#lookup !== undefined) await this.#within(patienceMs, this.#lookup);
+    if (this.#lookup !== undefined) await within(this.#parts.clock, patienceMs, this.#lookup);
     return this.#resolved?.urls ?? "DNS does not respond";
-  }
-
-  async #within<T>(patienceMs: number, work: Promise<T>): Promise<T | undefined> {
-    const late = Promise.withResolvers<undefined>();
-    const timer = this.#parts.clock.after(patienceMs, () => late.resolve(undefined));
-    return await Promise.race([work, late.promise]).finally(() => timer.cancel());
   }
 }
 

@@ -6,6 +6,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { ArchiverMetrics } from "../../backup/mod.ts";
+import { Backoff } from "../../base/backoff.ts";
 import {
   BACKUP_LAST_ROUND_MS,
   BACKUP_POLL_MS,
@@ -13,8 +14,10 @@ import {
   BACKUP_RETRY_MS_MAX,
   FILE_READ_SIZE,
 } from "../../base/limits.ts";
+import { within } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { ownCommand, systemDisk } from "../../io/system/mod.ts";
+import { ownCommand, systemClock, systemDisk } from "../../io/system/mod.ts";
+import { TaskGroup } from "../../io/tasks.ts";
 import type { Member } from "../../member/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
 import { type FromArchiver, type MemberResponse, receive, send } from "./channel.ts";
@@ -49,9 +52,8 @@ const NO_STATISTICS: ArchiverMetrics = {
 export class BackupSupervisor {
   readonly #parts: SupervisorParts;
   #child: ChildProcess | undefined;
-  #restart: NodeJS.Timeout | undefined;
-  #pauseMs = BACKUP_RETRY_MS;
-  #isStopping = false;
+  readonly #tasks = new TaskGroup(systemClock);
+  readonly #backoff = new Backoff(BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX);
   #statistics: ArchiverMetrics | undefined;
   #toldMs = performance.now();
   /** Of processes that have ended, and of this one. */
@@ -75,8 +77,7 @@ export class BackupSupervisor {
 
   /** Waits until the archiver has stored every applied entry, or has given up. Call it after the last response to a client. */
   async stop(): Promise<void> {
-    this.#isStopping = true;
-    clearTimeout(this.#restart);
+    this.#tasks.stop();
     if (this.#child === undefined) this.#start();
     const child = this.#child!;
     const exited = new Promise((resolve) => child.once("exit", resolve).once("error", resolve));
@@ -106,10 +107,10 @@ export class BackupSupervisor {
       this.#child = undefined;
       this.#failuresBefore += this.#failures + 1;
       this.#failures = 0;
-      if (this.#isStopping) return;
-      log.warn("the archiver exited; restarting it", { "reason": reason, "after-ms": this.#pauseMs });
-      this.#restart = setTimeout(() => this.#start(), this.#pauseMs);
-      this.#pauseMs = Math.min(BACKUP_RETRY_MS_MAX, 2 * this.#pauseMs);
+      if (this.#tasks.isStopped) return;
+      const pauseMs = this.#backoff.next();
+      log.warn("the archiver exited; restarting it", { "reason": reason, "after-ms": pauseMs });
+      this.#tasks.after(pauseMs, () => this.#start());
     };
     child.once("error", (error) => onEnd(error.message));
     child.once("exit", (code, signal) => onEnd(`${signal ?? `exit code ${code}`}`));
@@ -121,7 +122,7 @@ export class BackupSupervisor {
       this.#statistics = message.figures;
       this.#failures = message.failureCount;
       this.#toldMs = performance.now();
-      if (message.failureCount === 0) this.#pauseMs = BACKUP_RETRY_MS;
+      if (message.failureCount === 0) this.#backoff.reset();
     } else if (message.kind === "log") {
       const { level, message: text, fields } = message;
       log[level === "fatal" ? "error" : level](text, fields);
@@ -140,13 +141,9 @@ export class BackupSupervisor {
 
   async #status(waitMs: number): Promise<MemberResponse> {
     const { member } = this.#parts;
-    const { promise: confirmed, resolve } = Promise.withResolvers<boolean>();
-    const timer = setTimeout(resolve, waitMs, false);
     // Without a leader the read would wait, and be logged as slow, every second.
-    if (member.raftStatus.leader === 0n) resolve(false);
-    else member.linearizableRead((error) => resolve(error === undefined));
-    const isCurrent = await confirmed;
-    clearTimeout(timer);
+    const read = () => new Promise((resolve) => member.linearizableRead((error) => resolve(error === undefined)));
+    const isCurrent = member.raftStatus.leader !== 0n && await within(systemClock, waitMs, read()) === true;
     const { leader, term, appliedIndex } = member.raftStatus;
     return {
       clusterId: String(member.clusterId),

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { TaskGroup } from "../../../src/io/tasks.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { LeaseDuties } from "../../../src/member/leases/lease_duties.ts";
 import { Statistics } from "../../../src/member/core/statistics.ts";
@@ -10,8 +11,10 @@ function leader(proposeAsLeader: (operation: number, body: Uint8Array) => void =
   const clock = new SimulatedClock();
   const keyspace = new Keyspace({ electionTimeoutMs: 1000, revokeRetryMs: 7000, hashSeed: 0 });
   const { lessor } = keyspace;
+  const tasks = new TaskGroup(clock);
   const duties = new LeaseDuties({
     clock,
+    tasks,
     keyspace,
     isLeader: () => true,
     isHandingOver: () => false,
@@ -27,12 +30,14 @@ function leader(proposeAsLeader: (operation: number, body: Uint8Array) => void =
     statistics: new Statistics(),
   });
   lessor.promote(0, 0);
-  return { clock, lessor, duties };
+  return { clock, lessor, duties, tasks };
 }
 
 test("expired leases are revoked as fast as their revocations are applied, a batch at a time", async () => {
   const proposed: bigint[] = [];
-  const { clock, lessor, duties } = leader((_, body) => proposed.push(fromBinary(LeaseRevokeRequestSchema, body).ID));
+  const { clock, lessor, duties, tasks } = leader((_, body) =>
+    proposed.push(fromBinary(LeaseRevokeRequestSchema, body).ID)
+  );
   for (let id = 1n; id <= 9000n; id++) lessor.grant(id, 2, -10_000);
   duties.start();
   await clock.advance(600);
@@ -47,11 +52,11 @@ test("expired leases are revoked as fast as their revocations are applied, a bat
     await clock.advance(10);
   }
   expect(batchSizes).toEqual([2000, 2000, 2000, 2000, 1000]);
-  duties.stop();
+  tasks.stop();
 });
 
 test("a revocation settles the renewals of its own lease, and looks at no other", () => {
-  const { lessor, duties } = leader();
+  const { lessor, duties, tasks } = leader();
   // They have expired long ago, so each renewal waits for the revocation of its lease.
   for (let id = 1n; id <= 100n; id++) lessor.grant(id, 2, -10_000);
   const settled: string[] = [];
@@ -71,7 +76,7 @@ test("a revocation settles the renewals of its own lease, and looks at no other"
   duties.retryRenewals(7n);
   expect(settled).toEqual(["7: 0 undefined", "7: 0 undefined"]);
   expect(lookups).toBe(2);
-  duties.stop();
+  tasks.stop();
   expect(settled.length).toBe(200);
   expect(duties.hasWaiting).toBe(false);
 });

@@ -1,6 +1,6 @@
 /** How fast the database is copied while clients use the same thread and the same disk. */
 
-import type { Clock } from "../../../io/clock.ts";
+import { type Clock, sleep } from "../../../io/clock.ts";
 import type { WritePace } from "../../../storage/database.ts";
 import type { Replica } from "../../core/mod.ts";
 
@@ -52,7 +52,7 @@ export class Throttle {
     // A step that the garbage collector or the operating system interrupted must not cause a pause of seconds.
     const pauseMs = Math.min(this.#workMs * (1 / Math.max(this.#share, shareMin) - 1), THROTTLE_PERIOD_MS);
     this.#workMs = 0;
-    return pauseMs === 0 ? undefined : new Promise((resolve) => this.#clock.after(pauseMs, resolve));
+    return pauseMs === 0 ? undefined : sleep(this.#clock, pauseMs);
   }
 
   #sample(): void {
