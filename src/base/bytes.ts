@@ -117,3 +117,15 @@ export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
 export function freeBuffer(array: ArrayBufferView): void {
   (array.buffer as ArrayBuffer).transfer(0);
 }
+
+/** Eight bytes, big-endian. */
+export function uint64Bytes(value: bigint | number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigUint64(0, BigInt(value));
+  return bytes;
+}
+
+/** Bun and Deno have the method, and the compiler's library does not yet. */
+export function base64(bytes: Uint8Array): string {
+  return (bytes as Uint8Array & { toBase64(): string }).toBase64();
+}

@@ -12,7 +12,7 @@ import { type Budget, type BudgetShare, Scheduler, STALL_MS, STALL_PROGRESS_MIN 
 import { HTTP_HEADER_SIZE_MAX } from "../transport/rpc/http2/mod.ts";
 import { HTTP_HEADER_TIMEOUT_MS } from "../base/limits.ts";
 import { HTTP_REQUEST_COST } from "./limits.ts";
-import type { Clock } from "../io/clock.ts";
+import { type Clock, within } from "../io/clock.ts";
 import type { ByteStream } from "../io/net.ts";
 import type { HttpApp, RequestInfo } from "./app.ts";
 import { isFromBrowser } from "./access.ts";
@@ -162,13 +162,7 @@ export class Http1Server {
       if (waitsSinceMs !== undefined) socket.destroy();
     }
     if (this.#connections.size === 0) return;
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, deadlineMs);
-      this.#whenEmpty = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-    });
+    await within(this.#clock, deadlineMs, new Promise<void>((resolve) => this.#whenEmpty = resolve));
     for (const socket of this.#connections.keys()) socket.destroy();
   }
 

@@ -10,11 +10,11 @@
  * in the log alone. The files are still written for older versions and tools, and checked, so that damage is found.
  */
 
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { updateCrc32c } from "../base/crc32c.ts";
 import { WireReader } from "../base/varint.ts";
-import { ConfStateSchema, SnapshotMetadataSchema, SnapshotSchema } from "../gen/raftpb/raft_pb.ts";
+import { type ConfStateSchema, SnapshotSchema } from "../gen/raftpb/raft_pb.ts";
 import { snapshotSchema as FileSchema } from "../gen/snappb/snap_pb.ts";
 import type { ConfState } from "../cluster/raft/mod.ts";
 
@@ -37,23 +37,12 @@ export function isSnapshotFileName(name: string): boolean {
 }
 
 export function encodeSnapshotFile({ index, term, confState, data }: RaftSnapshot): Uint8Array {
-  const snapshot = toBinary(
-    SnapshotSchema,
-    create(SnapshotSchema, {
-      data,
-      metadata: create(SnapshotMetadataSchema, {
-        confState: create(ConfStateSchema, {
-          voters: [...confState.voters],
-          learners: [...confState.learners],
-          votersOutgoing: [...confState.votersOutgoing],
-          learnersNext: [...confState.learnersNext],
-          autoLeave: confState.autoLeave,
-        }),
-        index: BigInt(index),
-        term: BigInt(term),
-      }),
-    }),
-  );
+  const metadata = {
+    confState: confState as MessageInitShape<typeof ConfStateSchema>,
+    index: BigInt(index),
+    term: BigInt(term),
+  };
+  const snapshot = toBinary(SnapshotSchema, create(SnapshotSchema, { data, metadata }));
   return toBinary(FileSchema, create(FileSchema, { crc: updateCrc32c(0, snapshot), data: snapshot }));
 }
 

@@ -3,9 +3,15 @@
 import { hasRawBytes, rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { EtcdError, prefixEnd } from "../../client/mod.ts";
 import { Auth, type HeaderResponse, type Init, type Method } from "../../client/messages/mod.ts";
-import { type Console, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  type Console,
+  ExitCode,
+  type FlagValues,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { readAll } from "./input.ts";
-import { badArguments, expectArguments } from "./numbers.ts";
+import { expectArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 const ZERO = new Uint8Array(1);

@@ -4,10 +4,9 @@ import { randomBytes } from "node:crypto";
 import { utf8 } from "../../base/bytes.ts";
 import { type Caller, prefixRange } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
-import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { type Measured, openConnections, runLoad } from "./load.ts";
-import { badArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 /** Clients that `bench` plays at once. */

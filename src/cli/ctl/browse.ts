@@ -7,9 +7,14 @@ import { formatSize } from "../../base/text/size.ts";
 import { type Change, Inspect, type Item, KV } from "../../client/messages/mod.ts";
 import { Entry, EtcdError } from "../../client/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  CommandError,
+  type Console,
+  ExitCode,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { quotedBytes, tableText } from "../../terminal/output/mod.ts";
-import { badArguments } from "./numbers.ts";
 
 /** The largest page that a member returns. */
 const PAGE_MAX = 1000n;

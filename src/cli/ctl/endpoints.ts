@@ -3,10 +3,10 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Init, KV, Maintenance, type Method } from "../../client/messages/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import type { AtEndpoint, Health } from "../../terminal/output/mod.ts";
 import { memberNamed } from "./member_names.ts";
-import { badArguments, expectArguments } from "./numbers.ts";
+import { expectArguments } from "./numbers.ts";
 import { explain, headline, openSession, type Session, withFirstLine } from "../../connection/mod.ts";
 
 const ALARMS = ["UNKNOWN", "NOSPACE", "CORRUPT"];

@@ -13,6 +13,7 @@ import {
   type RangeResponse,
 } from "../../client/messages/mod.ts";
 import {
+  badArguments,
   CommandError,
   type Console,
   ExitCode,
@@ -20,7 +21,7 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { quotedBytes, quotedText } from "../../terminal/output/mod.ts";
-import { badArguments, expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
+import { expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
 /** Milliseconds in which `del` of a range can still be interrupted (etcdctl's value). */

@@ -4,9 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseDuration } from "../../base/text/duration.ts";
 import { renew } from "../../client/mod.ts";
 import { Lease } from "../../client/messages/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { leaseIdText } from "../../terminal/output/mod.ts";
-import { badArguments, expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
+import { expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 export async function grantLease(invocation: Invocation): Promise<number> {

@@ -3,8 +3,13 @@
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { Candidacy, EtcdError, grant, observeLeader } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { badArguments } from "./numbers.ts";
+import {
+  badArguments,
+  CommandError,
+  type Console,
+  ExitCode,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { runCommand } from "./run_command.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 

@@ -1,8 +1,8 @@
 /** `alarm` and `downgrade`. */
 
 import { Maintenance } from "../../client/messages/mod.ts";
-import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { badArguments, expectArguments } from "./numbers.ts";
+import { badArguments, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { expectArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 /** Numbers of etcd's protocol. */

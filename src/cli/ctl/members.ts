@@ -2,11 +2,10 @@
 
 import { Cluster } from "../../client/messages/mod.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { quotedText } from "../../terminal/output/mod.ts";
 import { isSerializable } from "./keys.ts";
 import { memberNamed } from "./member_names.ts";
-import { badArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 export async function addMember(invocation: Invocation): Promise<number> {

@@ -6,6 +6,7 @@ import { rawBytes } from "../../base/text/raw_text.ts";
 import { type Caller, EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
 import { type Init, type KeyValue, KV, type RequestOp } from "../../client/messages/mod.ts";
 import {
+  badArguments,
   CommandError,
   type Console,
   ExitCode,
@@ -13,7 +14,6 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { badArguments } from "./numbers.ts";
 import {
   type ClientSettings,
   explain,

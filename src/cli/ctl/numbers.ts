@@ -1,4 +1,4 @@
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, type Invocation } from "../../terminal/command_line/mod.ts";
 
 /** Go's `strconv` for one base. Throws its text, from which `refuse` makes the whole sentence. */
 function parse(text: string, base: 10 | 16, isSigned: boolean, refuse: (reason: string) => CommandError): bigint {
@@ -27,10 +27,6 @@ export function parseMemberId(
   refuse = (reason: string) => badArguments(`bad member ID arg (${reason}), expecting ID in Hex`),
 ): bigint {
   return parse(text, 16, false, refuse);
-}
-
-export function badArguments(message: string): CommandError {
-  return new CommandError(ExitCode.BAD_ARGUMENTS, message);
 }
 
 /** The arguments, of which there must be exactly `count`. Throws a CommandError with `usage`. */

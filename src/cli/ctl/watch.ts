@@ -4,6 +4,7 @@ import { rawBytes } from "../../base/text/raw_text.ts";
 import { prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Init, WatchCreateRequest, WatchResponse } from "../../client/messages/mod.ts";
 import {
+  badArguments,
   CommandError,
   type Console,
   ExitCode,
@@ -15,7 +16,6 @@ import {
 import { quotedBytes } from "../../terminal/output/mod.ts";
 import { readLines } from "./input.ts";
 import { WATCH_FLAGS } from "./key_flags.ts";
-import { badArguments } from "./numbers.ts";
 import { runCommand } from "./run_command.ts";
 import { wordsOf } from "./words.ts";
 import { openSession, type Session } from "../../connection/mod.ts";

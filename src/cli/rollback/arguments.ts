@@ -4,13 +4,9 @@ import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
 import { keyBytes, keyText, shellWord } from "../../base/text/key_text.ts";
 import type { LeasePolicy } from "../../client/rollback/mod.ts";
 import { CLIENT_FLAGS } from "../../connection/mod.ts";
-import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const SECRET_FLAGS = ["password", "auth-jwt-token"];
-
-export function badArguments(message: string): CommandError {
-  return new CommandError(ExitCode.BAD_ARGUMENTS, message);
-}
 
 /** An empty `--prefix` is an unset shell variable, not a request for all keys. */
 export function readSelection(flags: FlagValues): Uint8Array {

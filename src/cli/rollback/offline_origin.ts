@@ -7,11 +7,10 @@ import { abortError, prefixRange } from "../../client/mod.ts";
 import { RangeResponse } from "../../client/messages/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
 import type { Source } from "../../client/rollback/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";
 import { loadSnapshot } from "../utl/mod.ts";
-import { badArguments } from "./arguments.ts";
 
 /** Keys that are copied out of the state at once. */
 const PAGE_KEYS = 128;

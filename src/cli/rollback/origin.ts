@@ -3,9 +3,8 @@
 import { exactTimeText, type Target } from "../../backup/mod.ts";
 import { currentRevision, historySource, type Moment, momentAt, RollbackError } from "../../client/rollback/mod.ts";
 import { openCaller, openSession, Session } from "../../connection/mod.ts";
-import type { FlagValues, Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS } from "../backup/mod.ts";
-import { badArguments } from "./arguments.ts";
 import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
 
 /** Defaults of the client's limits. A larger response is requested again in smaller pages; servers limit requests. */

@@ -2,8 +2,8 @@
 
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import type { Session } from "../../connection/mod.ts";
-import type { Invocation } from "../../terminal/command_line/mod.ts";
-import { badArguments, prefixName, prefixWords, readSelection, readTarget, readWriteOptions } from "./arguments.ts";
+import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
+import { prefixName, prefixWords, readSelection, readTarget, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
 import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";

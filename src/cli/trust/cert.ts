@@ -1,7 +1,7 @@
 import { lstatSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readSecretFile } from "../../connection/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 
 /** RFC 5280's limit for a common name. */
@@ -96,8 +96,4 @@ function replaceAll(files: readonly OutputFile[]): void {
   } finally {
     for (const { path } of files) rmSync(temporary(path), { force: true });
   }
-}
-
-function badArguments(text: string): CommandError {
-  return new CommandError(ExitCode.BAD_ARGUMENTS, text);
 }

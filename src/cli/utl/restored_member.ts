@@ -1,7 +1,7 @@
 /** The data directory of the only member so far of a new cluster, or of one of its first members, with contents from elsewhere. */
 
 import { dirname, join } from "node:path";
-import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
+import { EMPTY_BYTES, uint64Bytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { DiskError } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";
 import {
@@ -38,7 +38,7 @@ import { FileProgress } from "../file_progress.ts";
 import { asCommandError } from "./database.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
 import type { Buckets } from "./rewrite.ts";
-import { mainRevision, revisionKey, uint64Bytes } from "./schema.ts";
+import { mainRevision, revisionKey } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
 
 /** The term of all entries with which a restored log begins. */

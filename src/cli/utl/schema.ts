@@ -28,12 +28,6 @@ export function isTombstoneKey(bytes: Uint8Array, start: number, size: number): 
   return size === TOMBSTONE_KEY_SIZE && bytes[start + REVISION_KEY_SIZE] === TOMBSTONE_MARK;
 }
 
-export function uint64Bytes(value: bigint): Uint8Array {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, value);
-  return bytes;
-}
-
 /** 0n where there is none. */
 export async function readUint64(database: BoltDatabase, key: string): Promise<bigint> {
   const bytes = await database.get(utf8(Bucket.META), utf8(key));

@@ -1,5 +1,5 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import { utf8Text } from "../../base/bytes.ts";
+import { base64, utf8Text } from "../../base/bytes.ts";
 import { WireError, WireReader } from "../../base/varint.ts";
 import { KUBERNETES_TYPES } from "./table.ts";
 import { type Value, yamlText } from "./yaml.ts";
@@ -164,8 +164,4 @@ function jsonOf(bytes: Uint8Array): Value {
   } catch {
     return base64(bytes);
   }
-}
-
-function base64(bytes: Uint8Array): string {
-  return (bytes as Uint8Array & { toBase64(): string }).toBase64();
 }

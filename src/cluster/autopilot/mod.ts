@@ -24,7 +24,6 @@ export {
   combine,
   type Contact,
   type Decision,
-  type Listing,
   type Silence,
   type View,
   wait,
@@ -33,7 +32,7 @@ export { judgeData } from "./histories.ts";
 export { isOnlyVoter, learnHistory, startsAfter } from "./holders.ts";
 export { decideEmpty, decideWithoutWal } from "./joining.ts";
 export { Journal, type JournalEntry } from "./journal.ts";
-export type { BackupState, ClusterReport, DataReport, Founder, Plan, Report } from "./report.ts";
-export { AWAY_REMOVAL_MS, AWAY_REPLACEMENT_MS, UNSTARTED_REMOVAL_MS } from "./resizing.ts";
+export type { BackupState, ClusterReport, DataReport, Plan, Report } from "./report.ts";
+export { UNSTARTED_REMOVAL_MS } from "./resizing.ts";
 export { isParked } from "./roster.ts";
-export { decideMember, LEADER_SETTLING_MS } from "./steering.ts";
+export { decideMember } from "./steering.ts";

@@ -1,4 +1,4 @@
-import { concatBytes, utf8 } from "../../base/bytes.ts";
+import { concatBytes, uint64Bytes, utf8 } from "../../base/bytes.ts";
 import { idFromValue, jsonString, jsonStrings, parseWithIds } from "./json.ts";
 
 export interface ClusterMember {
@@ -21,7 +21,7 @@ export function bootstrapMemberId(peerUrls: readonly string[], clusterToken: str
 /** The id of a cluster: a hash of the ids of the members that bootstrap it (etcd's derivation, frozen). */
 export function bootstrapClusterId(memberIds: readonly bigint[], sha1: Sha1): bigint {
   const sorted = [...memberIds].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  return firstUint64(sha1(concatBytes(sorted.map(bigEndianUint64))));
+  return firstUint64(sha1(concatBytes(sorted.map(uint64Bytes))));
 }
 
 /** The member as etcd writes it into conf change entries and its `members` bucket (frozen). */
@@ -119,10 +119,4 @@ export function idFromText(text: string): bigint | undefined {
 
 function firstUint64(digest: Uint8Array): bigint {
   return new DataView(digest.buffer, digest.byteOffset).getBigUint64(0);
-}
-
-function bigEndianUint64(value: bigint): Uint8Array {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, value);
-  return bytes;
 }

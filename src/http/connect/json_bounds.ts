@@ -1,6 +1,7 @@
 /** What a request in JSON may hold. The library reads it in one turn, so it is refused before if that would take long. */
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { Code as ConnectCode, ConnectError } from "@connectrpc/connect";
+import { parseJson } from "../../base/text/json_text.ts";
 import { JSON_AT_ONCE_SIZE } from "./limits.ts";
 import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
 
@@ -46,13 +47,8 @@ export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, value
   let count = 0;
   for (let i = 0; i < json.length; i++) if (json[i] === COMMA || json[i] === BRACKET || json[i] === BRACE) count++;
   if (count > valuesMax) throw new ConnectError(tooManyValues(valuesMax).message, ConnectCode.ResourceExhausted);
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(decoder.decode(json));
-  } catch {
-    return;
-  }
-  checkNumbers(descriptor, parsed);
+  const parsed = parseJson(decoder.decode(json));
+  if (parsed !== undefined) checkNumbers(descriptor, parsed);
 }
 
 /** The library takes 0.3 s to find that two million digits are no 64-bit integer. */

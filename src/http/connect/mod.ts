@@ -18,7 +18,7 @@
 
 export { type ConnectHandler, createConnectHandler, type HandlerInfo, type HandlerRequest } from "./router.ts";
 export { pacedJson, responseStream } from "./response_stream.ts";
-export { type JsonLimits, jsonLimits, tooManyValues } from "./json_bounds.ts";
+export { jsonLimits, tooManyValues } from "./json_bounds.ts";
 export { htmlEscaped, jsonPieces } from "./json_writer.ts";
 export { WHOLE_RESPONSE_SIZE_MAX } from "./adapter.ts";
 export { CANCELED, ConversionRoom, RequestRoom } from "./room.ts";

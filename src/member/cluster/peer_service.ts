@@ -21,7 +21,7 @@ import {
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { idFromText, type Membership, membersJson } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
-import type { KvHashSettle, RepairResponse } from "../integrity/mod.ts";
+import type { KvHashSettle, OriginReport, RepairResponse, StatePosition } from "../integrity/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { MEMBER_ERROR_TEXTS, type Read } from "../core/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
@@ -45,7 +45,6 @@ import {
   STATE_PATH,
   textResponse,
 } from "./peer_texts.ts";
-import type { OriginReport, StatePosition } from "../integrity/mod.ts";
 
 /** Body of a request about a lease (etcd's limit); a larger one is rejected with 413. */
 const LEASE_REQUEST_SIZE_MAX = 64 * 1024;
@@ -92,75 +91,52 @@ export interface PeerServiceParts {
 
 const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };
 
-/** The handler of one path. */
-interface Endpoint {
-  readonly method: PeerRequest["method"];
-  readonly respond: (request: PeerRequest) => PeerResponse | Promise<PeerResponse>;
-}
+type Handler = (request: PeerRequest) => PeerResponse | Promise<PeerResponse>;
+type Endpoint = readonly [method: PeerRequest["method"], handler: Handler];
 
 export class PeerService {
   readonly #parts: PeerServiceParts;
   readonly #endpoints: ReadonlyMap<string, Endpoint>;
-  readonly #promotion: Endpoint;
   /** Number of requests in progress whose work grows with the size of the store. */
   #longCount = 0;
 
   constructor(parts: PeerServiceParts) {
     this.#parts = parts;
-    this.#promotion = { method: "POST", respond: (request) => this.#promote(request) };
+    const position = async () => jsonResponse(JSON.stringify(await parts.position()));
     this.#endpoints = new Map<string, Endpoint>([
-      ["/members", { method: "GET", respond: () => this.#members() }],
-      ["/version", { method: "GET", respond: () => this.#version() }],
-      ["/downgrade/enabled", { method: "GET", respond: () => this.#downgradeEnabled() }],
-      [HASH_KV_PATH, {
-        method: "GET",
-        respond: (request) => this.#ofData(() => serveHashKv(request, parts.hashKv)),
-      }],
-      [ROWS_HASH_PATH, {
-        method: "GET",
-        respond: (request) => this.#ofData(() => serveHashKv(request, parts.hashRows)),
-      }],
-      [POSITION_PATH, {
-        method: "GET",
-        respond: () => this.#ofData(async () => jsonResponse(JSON.stringify(await parts.position()))),
-      }],
-      [ORIGIN_PATH, {
-        method: "POST",
-        respond: ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body))))),
-      }],
+      ["/members", ["GET", () => jsonResponse(`${membersJson(parts.membership.list())}\n`)]],
+      ["/version", ["GET", () => this.#version()]],
+      ["/downgrade/enabled", ["GET", () => this.#downgradeEnabled()]],
+      [PROMOTE_PATH, ["POST", (request) => this.#promote(request)]],
+      [HASH_KV_PATH, ["GET", (request) => this.#ofData(() => serveHashKv(request, parts.hashKv))]],
+      [ROWS_HASH_PATH, ["GET", (request) => this.#ofData(() => serveHashKv(request, parts.hashRows))]],
+      [POSITION_PATH, ["GET", () => this.#ofData(position)]],
+      [ORIGIN_PATH, ["POST", ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body)))))]],
       // All who ask share one comparison, so there may be any number of them.
-      [REPAIR_PATH, { method: "POST", respond: () => this.#repair() }],
-      [DATABASE_PATH, { method: "POST", respond: (request) => this.#ofData(() => this.#sendDatabase(request)) }],
-      [STATE_PATH, {
-        method: "GET",
-        respond: () => protobufResponse(toBinary(MemberStateSchema, parts.state())),
-      }],
-      [SERIES_PATH, {
-        method: "GET",
-        respond: ({ path }) => {
-          const series = create(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY)));
-          return protobufResponse(toBinary(SeriesResponseSchema, series));
-        },
-      }],
-      [REVISION_AT_PATH, {
-        method: "POST",
-        respond: (peerRequest) => {
-          const request = readRequest(RevisionAtRequestSchema, peerRequest);
-          if ("status" in request) return request;
-          return protobufResponse(toBinary(RevisionAtResponseSchema, parts.revisionAt(Number(request.timeMs))));
-        },
-      }],
-      [LEASES_PATH, { method: "POST", respond: (request) => this.#renewLease(request) }],
-      [LEASES_INTERNAL_PATH, { method: "POST", respond: (request) => this.#timeToLive(request) }],
+      [REPAIR_PATH, ["POST", () => this.#repair()]],
+      [DATABASE_PATH, ["POST", (request) => this.#ofData(() => this.#sendDatabase(request))]],
+      [STATE_PATH, ["GET", () => protobufResponse(MemberStateSchema, parts.state())]],
+      [SERIES_PATH, [
+        "GET",
+        ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
+      ]],
+      [REVISION_AT_PATH, ["POST", (request) => this.#revisionAt(request)]],
+      [LEASES_PATH, ["POST", (request) => this.#renewLease(request)]],
+      [LEASES_INTERNAL_PATH, ["POST", (request) => this.#timeToLive(request)]],
     ]);
   }
 
   async respond(request: PeerRequest): Promise<PeerResponse> {
     const path = pathOf(request);
-    const endpoint = path.startsWith(PROMOTE_PATH) ? this.#promotion : this.#endpoints.get(path);
-    if (endpoint === undefined) return textResponse(404, "404 page not found");
-    if (endpoint.method !== request.method) return textResponse(405, "Method Not Allowed");
-    return await endpoint.respond(request);
+    const [method, handle] = this.#endpoints.get(path.startsWith(PROMOTE_PATH) ? PROMOTE_PATH : path) ?? [];
+    if (handle === undefined) return textResponse(404, "404 page not found");
+    return method === request.method ? await handle(request) : textResponse(405, "Method Not Allowed");
+  }
+
+  #revisionAt(peerRequest: PeerRequest): PeerResponse {
+    const request = readRequest(RevisionAtRequestSchema, peerRequest);
+    if ("status" in request) return request;
+    return protobufResponse(RevisionAtResponseSchema, this.#parts.revisionAt(Number(request.timeMs)));
   }
 
   async #repair(): Promise<PeerResponse> {
@@ -175,10 +151,6 @@ export class PeerService {
     return index === undefined
       ? textResponse(503, "not sent; see this member's log")
       : textResponse(200, String(index));
-  }
-
-  #members(): PeerResponse {
-    return jsonResponse(`${membersJson(this.#parts.membership.list())}\n`);
   }
 
   #version(): PeerResponse {
@@ -231,8 +203,7 @@ export class PeerService {
     const ttl = await this.#parts.renewLease(request.ID);
     if (ttl === undefined) return textResponse(400, LEASE_TEXTS.NOT_PRIMARY);
     if (ttl === 0) return textResponse(404, LEASE_TEXTS.NOT_FOUND);
-    const response = create(LeaseKeepAliveResponseSchema, { ID: request.ID, TTL: BigInt(ttl) });
-    return protobufResponse(toBinary(LeaseKeepAliveResponseSchema, response));
+    return protobufResponse(LeaseKeepAliveResponseSchema, { ID: request.ID, TTL: BigInt(ttl) });
   }
 
   async #timeToLive(peerRequest: PeerRequest): Promise<PeerResponse> {
@@ -252,10 +223,9 @@ export class PeerService {
     if (status === undefined) return textResponse(404, LEASE_TEXTS.NOT_FOUND);
     if (status.ttl === undefined) return textResponse(500, LEASE_TEXTS.NOT_PRIMARY);
     const { ttl, grantedTtl } = status;
-    const response = create(LeaseInternalResponseSchema, {
+    return protobufResponse(LeaseInternalResponseSchema, {
       LeaseTimeToLiveResponse: { header: {}, ID, TTL: BigInt(ttl), grantedTTL: BigInt(grantedTtl), keys },
     });
-    return protobufResponse(toBinary(LeaseInternalResponseSchema, response));
   }
 
   /** There may be very many. */
@@ -301,8 +271,8 @@ function jsonResponse(json: string, status = 200): PeerResponse {
   return { status, contentType: JSON_TYPE, body: utf8(json) };
 }
 
-function protobufResponse(body: Uint8Array): PeerResponse {
-  return { status: 200, contentType: PROTOBUF_TYPE, body };
+function protobufResponse<Desc extends DescMessage>(schema: Desc, fields: MessageInitShape<Desc>): PeerResponse {
+  return { status: 200, contentType: PROTOBUF_TYPE, body: toBinary(schema, create(schema, fields)) };
 }
 
 function pathOf({ path }: PeerRequest): string {

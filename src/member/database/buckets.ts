@@ -17,7 +17,7 @@
  * the cursor over them reads the store, step by step, under a pin.
  */
 
-import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { EMPTY_BYTES, uint64Bytes, utf8 } from "../../base/bytes.ts";
 import { encodeAlarm, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { LeaseSnapshot } from "../../state/lease/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
@@ -110,8 +110,8 @@ export function metaRows(state: CapturedState, finishedCompactRevision: number):
   const rows: BoltRow[] = [row(MetaKey.CONF_STATE, confStateJson(confState))];
   // etcd takes an index of zero for one that it has not read yet.
   if (index > 0) {
-    rows.push({ key: utf8(MetaKey.CONSISTENT_INDEX), value: bigEndian(index) });
-    rows.push({ key: utf8(MetaKey.TERM), value: bigEndian(term) });
+    rows.push({ key: utf8(MetaKey.CONSISTENT_INDEX), value: uint64Bytes(index) });
+    rows.push({ key: utf8(MetaKey.TERM), value: uint64Bytes(term) });
   }
   if (storageVersion !== "") rows.push(row(MetaKey.STORAGE_VERSION, storageVersion));
   // Revision 0 can be compacted too. That removes nothing, but shows in HashKV, and a second attempt fails.
@@ -206,10 +206,4 @@ function confStateJson({ voters, learners, votersOutgoing, learnersNext, autoLea
   for (const [name, ids] of Object.entries(lists)) if (ids.length > 0) parts.push(`"${name}":[${ids.join(",")}]`);
   parts.push(`"auto_leave":${autoLeave}`);
   return `{${parts.join(",")}}`;
-}
-
-function bigEndian(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, BigInt(value));
-  return bytes;
 }

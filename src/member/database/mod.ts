@@ -37,7 +37,7 @@ export { LeaseRows } from "./lease_rows.ts";
 export { loadBeside, type LoadedState, yieldToOthers } from "./load_beside.ts";
 export { openNameless } from "./offline/value_file.ts";
 export { OfflineState, type StateDigest } from "./offline/state.ts";
-export { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
+export { readMeta } from "./restore.ts";
 export { heldValueFile } from "./eviction.ts";
 export { encodeV2Store } from "./v2_store.ts";
 export { assembleDatabase, type DatabaseSubsystem } from "./assemble.ts";

@@ -10,7 +10,7 @@
 
 export { shownToken } from "./callers.ts";
 export { bestRecords } from "./cluster_times.ts";
-export type { LoginError, LoginResult } from "./logins.ts";
+export type { LoginError } from "./logins.ts";
 export { newestRevisionTime, type RevisionTime } from "./revision_times.ts";
 export { StateFacade } from "./state_facade.ts";
 export type { ReadError } from "./state_reads.ts";

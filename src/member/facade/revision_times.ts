@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
@@ -90,14 +91,7 @@ export class RevisionTimes {
   timeOf(revision: number): number {
     // A change is often looked at before its second is over.
     if (revision > (this.#notes.at(-1)?.revision ?? Infinity)) return Math.round(this.#parts.clock.wallMs());
-    let low = 0;
-    let high = this.#notes.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#notes[middle].revision < revision) low = middle + 1;
-      else high = middle;
-    }
-    return this.#notes[low]?.ms ?? UNKNOWN;
+    return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
   }
 
   around(ms: number): RevisionsAround {

@@ -11,8 +11,6 @@
  *
  * Read: spans, reader, folder, changes, search (needle), space, inspection.
  */
-export type { KeyChange, KeyChanges } from "./changes.ts";
-export type { FolderItem, FolderPage } from "./folder.ts";
 export { Inspection } from "./inspection.ts";
 export { InspectionError, type KeyHead } from "./reader.ts";
 export type { SearchProgress } from "./search.ts";

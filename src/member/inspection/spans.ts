@@ -1,4 +1,5 @@
 /** Spans of keys: what a caller may read, cut to what it asks for. */
+import { partitionPoint } from "../../base/binary_search.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
 import { compareBytes, isFromKey, prefixEnd } from "../../base/bytes.ts";
 
@@ -43,13 +44,5 @@ export function includes(spans: readonly KeySpan[], key: Uint8Array): boolean {
 
 /** The first span that holds a key from `key` on. */
 function firstReaching(spans: readonly KeySpan[], key: Uint8Array): number {
-  let low = 0;
-  let high = spans.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const { end } = spans[middle];
-    if (end === undefined || compareBytes(end, key) > 0) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+  return partitionPoint(spans, ({ end }) => end !== undefined && compareBytes(end, key) <= 0);
 }

@@ -5,4 +5,4 @@
  * It knows nothing of callers and permissions.
  */
 
-export { LeaseDuties, type RenewalSettle } from "./lease_duties.ts";
+export { LeaseDuties } from "./lease_duties.ts";

@@ -2,7 +2,7 @@ import { formatDuration } from "../../base/text/duration.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
-import { PacedCompaction } from "./paced_compaction.ts";
+import { pacedCompaction } from "./paced_compaction.ts";
 import type { Job } from "../../base/steps.ts";
 import { type DatabaseSizes, sizeFields, type Statistics } from "../core/mod.ts";
 
@@ -24,45 +24,40 @@ export interface CompactionQueueParts {
 /** Executes, in the background, the deletions of compactions that the log has scheduled. */
 export class CompactionQueue {
   readonly #parts: CompactionQueueParts;
-  readonly #running = new Map<CompactionJob, PacedCompaction>();
+  /** The callbacks that wait for each. */
+  readonly #running = new Map<CompactionJob, (() => void)[]>();
 
   constructor(parts: CompactionQueueParts) {
     this.#parts = parts;
   }
 
   start(job: CompactionJob): void {
-    const { clock, statistics, compactionBatchLimit, compactionSleepMs, runJob, retryJobs } = this.#parts;
-    let longestMs = 0;
-    const paced = new PacedCompaction(job, {
-      clock,
-      batchLimit: compactionBatchLimit,
-      sleepMs: compactionSleepMs,
-      onStep: (durationMs) => {
-        statistics.compactionPauseMs.observe(durationMs);
-        longestMs = Math.max(longestMs, durationMs);
-      },
-      wake: retryJobs,
-    });
-    this.#running.set(job, paced);
+    const { clock, statistics, compactionBatchLimit: batchLimit, compactionSleepMs: sleepMs, runJob, retryJobs } =
+      this.#parts;
     const startMs = clock.monotonicMs();
-    paced.whenDone(() => {
-      statistics.compactionLongestPauseMs.observe(longestMs);
-      this.#finish(job, clock.monotonicMs() - startMs);
-    });
-    runJob(paced);
+    let longestMs = 0;
+    const onStep = (durationMs: number, isLast: boolean): void => {
+      statistics.compactionPauseMs.observe(durationMs);
+      longestMs = Math.max(longestMs, durationMs);
+      if (isLast) this.#finish(job, clock.monotonicMs() - startMs, longestMs);
+    };
+    this.#running.set(job, []);
+    runJob(pacedCompaction(job, { clock, batchLimit, sleepMs, onStep, wake: retryJobs }));
   }
 
   /** Calls back when the deletions of a compaction have been executed. */
   whenDone(job: CompactionJob, callback: () => void): void {
-    const paced = this.#running.get(job);
-    if (paced === undefined) return callback();
-    paced.whenDone(callback);
+    const callbacks = this.#running.get(job);
+    if (callbacks === undefined) return callback();
+    callbacks.push(callback);
     this.#parts.onAwaited();
   }
 
-  #finish(job: CompactionJob, tookMs: number): void {
+  #finish(job: CompactionJob, tookMs: number, longestMs: number): void {
     const { clock, log, statistics, databaseSizes } = this.#parts;
+    const callbacks = this.#running.get(job) ?? [];
     this.#running.delete(job);
+    statistics.compactionLongestPauseMs.observe(longestMs);
     statistics.compactionTotalMs.observe(tookMs);
     statistics.compactedCount += job.removedCount;
     statistics.lastCompactionMs = clock.wallMs();
@@ -73,5 +68,6 @@ export class CompactionQueue {
       hash: job.hash,
       ...sizeFields(databaseSizes()),
     });
+    for (const callback of callbacks) callback();
   }
 }

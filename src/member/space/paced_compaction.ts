@@ -11,52 +11,31 @@ export interface CompactionPacing {
   readonly sleepMs: number;
   readonly wake: () => void;
   /** How long a step took, in milliseconds. */
-  readonly onStep: (durationMs: number) => void;
+  readonly onStep: (durationMs: number, isLast: boolean) => void;
 }
 
 /**
  * The deletions of one compaction. A step ends after about a millisecond of work, whatever the sizes of keys and values, and
  * a pause follows in which requests have the CPU to themselves.
  */
-export class PacedCompaction implements Job {
-  readonly #job: CompactionJob;
-  readonly #pace: CompactionPacing;
-  #resumeMs = 0;
-  /** When to look again at the responses that it waits for. */
-  #nextLookMs = 0;
-  #callbacks: (() => void)[] | undefined = [];
-
-  constructor(job: CompactionJob, pace: CompactionPacing) {
-    this.#job = job;
-    this.#pace = pace;
-  }
-
-  whenDone(callback: () => void): void {
-    if (this.#callbacks === undefined) callback();
-    else this.#callbacks.push(callback);
-  }
-
-  step(): JobState {
-    const { clock, batchLimit, sleepMs, onStep } = this.#pace;
+export function pacedCompaction(job: CompactionJob, pacing: CompactionPacing): Job {
+  const { clock, batchLimit, sleepMs, wake, onStep } = pacing;
+  let resumeMs = 0;
+  // When to look again at the responses that it waits for.
+  let nextLookMs = 0;
+  const step = (): JobState => {
     const startMs = clock.monotonicMs();
-    if (sleepMs > 0 && startMs < this.#resumeMs) return "waiting";
-    const state = this.#job.step(JOB_STEP_BUDGET, batchLimit > 0 ? batchLimit : Infinity);
-    onStep(clock.monotonicMs() - startMs);
-    if (state === "waiting" && startMs >= this.#nextLookMs) {
-      this.#job.breakIdlePins();
-      this.#nextLookMs = startMs + PIN_LOOK_INTERVAL_MS;
+    if (sleepMs > 0 && startMs < resumeMs) return "waiting";
+    const state = job.step(JOB_STEP_BUDGET, batchLimit > 0 ? batchLimit : Infinity);
+    onStep(clock.monotonicMs() - startMs, state === "done");
+    if (state === "waiting" && startMs >= nextLookMs) {
+      job.breakIdlePins();
+      nextLookMs = startMs + PIN_LOOK_INTERVAL_MS;
     }
-    if (state === "done") {
-      const callbacks = this.#callbacks ?? [];
-      this.#callbacks = undefined;
-      for (const callback of callbacks) callback();
-      return state;
-    }
-    if (sleepMs > 0) {
-      this.#resumeMs = clock.monotonicMs() + sleepMs;
-      clock.after(sleepMs, this.#pace.wake);
-      return "waiting";
-    }
-    return state;
-  }
+    if (state === "done" || sleepMs <= 0) return state;
+    resumeMs = clock.monotonicMs() + sleepMs;
+    clock.after(sleepMs, wake);
+    return "waiting";
+  };
+  return { step };
 }

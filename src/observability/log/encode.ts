@@ -1,5 +1,7 @@
 /** Values of log fields as JSON, in the forms that etcd's logger gives them. */
 
+import { base64 } from "../../base/bytes.ts";
+
 /**
  * `spaced` puts a space after colons and commas. Never throws: what has no JSON form becomes a text, and what contains
  * itself is cut at MAX_DEPTH.
@@ -40,10 +42,4 @@ export function encodeFields(fields: Iterable<[string, unknown]>, spaced = false
     if (value !== undefined) parts.push(JSON.stringify(name) + colon + encodeValue(value, spaced, depth));
   }
   return `{${parts.join(spaced ? ", " : ",")}}`;
-}
-
-function base64(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return btoa(text);
 }

@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, equalBytes, isFromKey, successor } from "../../base/bytes.ts";
 import { goSort } from "./go_sort.ts";
 
@@ -65,12 +66,5 @@ function isOfRange(permission: Permission, key: Uint8Array, rangeEnd: Uint8Array
 }
 
 function lowerBound(permissions: readonly Permission[], key: Uint8Array): number {
-  let low = 0;
-  let high = permissions.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareBytes(permissions[middle].key, key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(permissions, (permission) => compareBytes(permission.key, key) < 0);
 }

@@ -1,4 +1,5 @@
-import { compareBytes, latin1, type Pair, utf8 } from "../../base/bytes.ts";
+import { partitionPoint } from "../../base/binary_search.ts";
+import { compareBytes, latin1, type Pair, uint64Bytes, utf8 } from "../../base/bytes.ts";
 import { WireError } from "../../base/varint.ts";
 import { type AuthError, AuthRecordError } from "./errors.ts";
 import { type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
@@ -304,7 +305,7 @@ export class AuthStore {
   // --- on disk
 
   records(): AuthRecords {
-    const auth: Pair[] = [[utf8("authRevision"), bigEndian(this.#revision)]];
+    const auth: Pair[] = [[utf8("authRevision"), uint64Bytes(this.#revision)]];
     if (this.#saysEnabled) auth.unshift([utf8("authEnabled"), Uint8Array.of(this.#isEnabled ? 1 : 0)]);
     return { auth, authUsers: pairs(this.#users), authRoles: pairs(this.#roles) };
   }
@@ -405,14 +406,7 @@ function passwordHash({ plain, hashed }: Password): Uint8Array | AuthError {
 
 /** By etcd's binary search, which may miss a role only in a list that is not sorted. */
 function hasRole({ roles }: User, role: string): boolean {
-  let low = 0;
-  let high = roles.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareNames(roles[middle], role) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low < roles.length && roles[low] === role;
+  return roles[partitionPoint(roles, (name) => compareNames(name, role) < 0)] === role;
 }
 
 /** The order of their UTF-8, which is not that of JavaScript's strings. */
@@ -453,10 +447,4 @@ function readValue<T extends { readonly name: string }>(
   }
   if (compareBytes(utf8(value.name), key) === 0) return value;
   throw new AuthRecordError(bucket, latin1(key), `it is called ${JSON.stringify(value.name)} there`);
-}
-
-function bigEndian(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, BigInt(value));
-  return bytes;
 }

@@ -93,3 +93,7 @@ export interface Command {
   /** Returns the exit code, or throws a CommandError. Absent: the command only has subcommands. */
   run?(invocation: Invocation): Promise<number>;
 }
+
+export function badArguments(message: string): CommandError {
+  return new CommandError(ExitCode.BAD_ARGUMENTS, message);
+}

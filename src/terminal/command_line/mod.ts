@@ -11,7 +11,15 @@
  * Read in this order: flag, flag_values, command, parse, usage, execute.
  */
 
-export { type Command, CommandError, type CommandLog, type Console, ExitCode, type Invocation } from "./command.ts";
+export {
+  badArguments,
+  type Command,
+  CommandError,
+  type CommandLog,
+  type Console,
+  ExitCode,
+  type Invocation,
+} from "./command.ts";
 export { execute, namesNear } from "./execute.ts";
 export { type Completed, type Flag, FlagError, readFlagValue } from "./flag.ts";
 export { FlagValues } from "./flag_values.ts";

@@ -1,5 +1,6 @@
 /** `--write-out=json`: messages as Go writes them, numbers of 64 bits included, and what is zero left out. */
 
+import { base64 } from "../../base/bytes.ts";
 import * as messages from "../../client/messages/mod.ts";
 import type { Schema } from "../../client/messages/mod.ts";
 import { jsonText } from "./go_text.ts";
@@ -31,10 +32,6 @@ function json(schema: Schema<unknown>, message: unknown): string {
 function isEmpty(value: unknown): boolean {
   return value === undefined || value === 0 || value === 0n || value === false || value === "" ||
     (value instanceof Uint8Array && value.length === 0);
-}
-
-function base64(bytes: Uint8Array): string {
-  return (bytes as Uint8Array & { toBase64(): string }).toBase64();
 }
 
 function list<Item>(items: readonly Item[], one: (item: Item) => string): string {

@@ -1,6 +1,7 @@
 /** `--write-out=simple`: lines for people, and for the scripts that have learned them by heart. */
 
 import { bytesFromLatin1, latin1, utf8Text } from "../../base/bytes.ts";
+import { escaped } from "../../base/text/key_text.ts";
 import type { KeyValue, Permission } from "../../client/messages/mod.ts";
 import { prefixEnd } from "../../client/mod.ts";
 import { leaseIdText } from "./go_text.ts";
@@ -21,11 +22,6 @@ function entry({ key, value }: KeyValue, { isHex, decode }: FormatOptions, isVal
 
 function oneLine(key: Uint8Array): Uint8Array {
   return key.includes(0x0a) ? bytesFromLatin1(latin1(key).replaceAll("\n", "\\x0a")) : key;
-}
-
-/** Each byte as \x61. */
-function escaped(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
 }
 
 /** Go's %16x: without zeros in front. */

@@ -1,6 +1,6 @@
 /** Keys and ranges of a request as JSON: readable, and never longer than the log has space for. */
 
-import { utf8Text } from "../../../base/bytes.ts";
+import { base64, utf8Text } from "../../../base/bytes.ts";
 
 /** Characters or bytes of one name or key that are written; the rest is left out, and the size told. */
 export const AUDIT_NAME_SIZE_MAX = 1024;
@@ -53,9 +53,4 @@ function bytesField(name: string, bytes: Uint8Array): string {
   // What stands for invalid bytes: a decoder that throws instead takes ten times as long where it does.
   if (text.includes("\uFFFD")) return `"${name}64":"${base64(shown)}"${size}`;
   return `"${name}":${JSON.stringify(text)}${size}`;
-}
-
-/** Both runtimes have it, and the compiler's library does not yet. */
-function base64(bytes: Uint8Array): string {
-  return (bytes as Uint8Array & { toBase64(): string }).toBase64();
 }

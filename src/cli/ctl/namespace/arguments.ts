@@ -4,8 +4,8 @@ import { keyBytes } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { parseSize } from "../../../base/text/size.ts";
 import type { NamespaceLimits } from "../../../client/messages/mod.ts";
-import type { FlagValues, Invocation } from "../../../terminal/command_line/mod.ts";
-import { badArguments, expectArguments } from "../numbers.ts";
+import { badArguments, type FlagValues, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { expectArguments } from "../numbers.ts";
 
 export function readName(invocation: Invocation, command: string): Uint8Array {
   const [name] = expectArguments(invocation, 1, `namespace ${command} requires the namespace's name as its argument`);

@@ -11,9 +11,14 @@ import {
   Namespaces,
 } from "../../../client/messages/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  CommandError,
+  type Console,
+  ExitCode,
+  type Invocation,
+} from "../../../terminal/command_line/mod.ts";
 import { readLines } from "../input.ts";
-import { badArguments } from "../numbers.ts";
 import { isJson } from "../../overview/mod.ts";
 import { prefixNote } from "../../prefix_note.ts";
 import { readBytes, readLimits, readName } from "./arguments.ts";

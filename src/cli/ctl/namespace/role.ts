@@ -4,8 +4,7 @@ import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
 import { shellWord } from "../../../base/text/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
-import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
-import { badArguments } from "../numbers.ts";
+import { badArguments, CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
 
 /** Permission.Type of authpb. */
 const READ_WRITE = 2;

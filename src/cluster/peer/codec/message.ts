@@ -12,7 +12,7 @@
  * out. Fields 13 (vote) and 14 (responses) are for a member's own storage: passed over, as unknown fields are.
  */
 
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import {
@@ -24,12 +24,7 @@ import {
   writeVarint,
   writeVarint64,
 } from "../../../base/varint.ts";
-import {
-  ConfStateSchema,
-  type Snapshot as ProtoSnapshot,
-  SnapshotMetadataSchema,
-  SnapshotSchema,
-} from "../../../gen/raftpb/raft_pb.ts";
+import { type ConfStateSchema, type Snapshot as ProtoSnapshot, SnapshotSchema } from "../../../gen/raftpb/raft_pb.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -132,17 +127,11 @@ function putId(bytes: Uint8Array, at: number, tag: number, id: bigint): number {
 
 /** Snapshots are rare, so generated code writes and reads them. It also handles lists of ids in both encodings. */
 function encodeSnapshot({ index, term, confState, data }: Snapshot): Uint8Array {
-  const metadata = create(SnapshotMetadataSchema, {
-    confState: create(ConfStateSchema, {
-      voters: [...confState.voters],
-      learners: [...confState.learners],
-      votersOutgoing: [...confState.votersOutgoing],
-      learnersNext: [...confState.learnersNext],
-      autoLeave: confState.autoLeave,
-    }),
+  const metadata = {
+    confState: confState as MessageInitShape<typeof ConfStateSchema>,
     index: BigInt(index),
     term: BigInt(term),
-  });
+  };
   const snapshot = create(SnapshotSchema, { metadata });
   if (data.length > 0) snapshot.data = data;
   return toBinary(SnapshotSchema, snapshot);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { COMPACTION_PAUSE_MS } from "../../../src/config/flags/table.ts";
-import { PacedCompaction } from "../../../src/member/space/paced_compaction.ts";
+import { pacedCompaction } from "../../../src/member/space/paced_compaction.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { Store } from "../../../src/state/mvcc/mod.ts";
 
@@ -20,7 +20,7 @@ async function compact(valueSize: number, batchLimit: number, sleepMs: number) {
   const clock = new SimulatedClock();
   const startMs = clock.nowMs;
   let steps = 0;
-  const paced = new PacedCompaction(job, { clock, batchLimit, sleepMs, wake: () => {}, onStep: () => steps++ });
+  const paced = pacedCompaction(job, { clock, batchLimit, sleepMs, wake: () => {}, onStep: () => steps++ });
   while (paced.step() !== "done") await clock.advance(sleepMs);
   expect(job.removedCount).toBe(count / 2);
   return { steps, pausedMs: clock.nowMs - startMs };
