@@ -1,16 +1,11 @@
 import { applyConfChange } from "../../state/apply/mod.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
-import type { Logger } from "../../io/log.ts";
-import { idText, type Membership } from "../../cluster/membership/mod.ts";
-import type { ConfChange, ConfState, Entry, Raft } from "../../cluster/raft/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { ConfChange, ConfState, Entry } from "../../cluster/raft/mod.ts";
+import type { Core } from "../core/mod.ts";
 import type { Peers } from "./peers.ts";
 import type { Reconfiguration } from "./reconfiguration.ts";
 
-export interface OwnMembershipParts {
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly raft: Raft;
-  readonly membership: Membership;
+export interface OwnMembershipParts extends Pick<Core, "tasks" | "log" | "raft" | "membership"> {
   readonly peers: Peers;
   readonly reconfiguration: Reconfiguration;
   /** A change is in force. */

@@ -18,12 +18,10 @@ import {
   RevisionAtResponseSchema,
   SeriesResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { idFromText, type Membership, membersJson } from "../../cluster/membership/mod.ts";
+import { idFromText, membersJson } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHashSettle, OriginReport, RepairResponse, StatePosition } from "../integrity/mod.ts";
-import type { Job } from "../../base/steps.ts";
-import { MEMBER_ERROR_TEXTS, type Read } from "../core/mod.ts";
+import { type Core, MEMBER_ERROR_TEXTS } from "../core/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import { HASH_KV_PATH, serveHashKv } from "./peer_hash.ts";
 import {
@@ -56,7 +54,8 @@ export const LONG_REQUESTS_MAX = 16;
 /** Keys of a lease copied into a response in one step. */
 export const LEASE_KEYS_PER_STEP = 2048;
 
-export interface PeerServiceParts {
+export interface PeerServiceParts
+  extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs"> {
   /** Renews a lease in the name of another member: its TTL, 0 where there is no such lease; undefined: not the leader. */
   readonly renewLease: (id: bigint) => Promise<number | undefined>;
   /** Settles once the state holds what is committed by now, or with false where that takes too long. */
@@ -76,17 +75,12 @@ export interface PeerServiceParts {
   readonly sendDatabase: (to: bigint) => Promise<number | undefined>;
   /** This member's data is known to be wrong: it says nothing of it. */
   readonly isInQuarantine: () => boolean;
-  readonly linearizableRead: (read: Read) => void;
-  readonly runJob: (job: Job) => void;
   /** Empty as long as it is not known. */
   readonly storageVersion: () => string;
   /** This member as people are shown it. */
   readonly state: () => MessageShape<typeof MemberStateSchema>;
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
-  readonly membership: Membership;
-  readonly keyspace: Keyspace;
-  readonly nowMs: () => number;
 }
 
 const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };

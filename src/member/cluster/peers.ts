@@ -1,30 +1,24 @@
-import type { Logger } from "../../io/log.ts";
-import { type ClusterMember, idText, isMemberId, type Membership, quorumOf } from "../../cluster/membership/mod.ts";
+import { type ClusterMember, idText, isMemberId, quorumOf } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse, Transport, TransportHandler } from "../../cluster/peer/mod.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
-import type { Job } from "../../base/steps.ts";
-import type { Inbox, Statistics } from "../core/mod.ts";
+import type { Core } from "../core/mod.ts";
 import { type LogHold, LogHolds, type LogHoldsParts } from "./log_holds.ts";
 import { textResponse } from "./peer_texts.ts";
 import { ProposalChecks } from "./proposal_checks.ts";
 import { SnapshotReceiver } from "./snapshot_receiver.ts";
 import { SnapshotSender } from "./snapshot_sender.ts";
 
-export interface PeersParts extends LogHoldsParts {
-  readonly log: Logger;
+export interface PeersParts
+  extends LogHoldsParts, Pick<Core, "log" | "memberId" | "membership" | "inbox" | "statistics" | "wake" | "runJob"> {
   /** Undefined for a member that is alone. */
   readonly transport: Transport | undefined;
-  readonly memberId: bigint;
-  readonly membership: Membership;
-  readonly inbox: Inbox;
   /** Index of the last entry in this member's log. */
   readonly lastIndex: () => number;
   /** This member's current term. */
   readonly term: () => number;
   readonly snapshots: SnapshotDirectory;
-  readonly statistics: Statistics;
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
   /** A peer told this member that it was removed. */
   readonly onRemoved: () => void;
@@ -34,9 +28,6 @@ export interface PeersParts extends LogHoldsParts {
   readonly onGone: (id: bigint) => void;
   /** See TransportHandler. */
   readonly respond: (request: PeerRequest) => Promise<PeerResponse>;
-  /** Asks for a turn. */
-  readonly wake: () => void;
-  readonly runJob: (job: Job) => void;
 }
 
 /** The other members: what goes to them and comes from them, and who they are. */

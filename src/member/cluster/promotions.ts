@@ -1,13 +1,10 @@
-import type { TaskGroup } from "../../io/tasks.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import type { PromotionResponse } from "./peer_client.ts";
 import { PROMOTION_TEXTS } from "./peer_texts.ts";
-import type { Statistics } from "../core/mod.ts";
+import type { Core } from "../core/mod.ts";
 
-export interface PromotionParts {
-  readonly tasks: TaskGroup;
-  readonly memberId: bigint;
+export interface PromotionParts extends Pick<Core, "tasks" | "memberId" | "timeoutMs" | "statistics"> {
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
   /** Promotes as the leader: "not_leader" where this member is none. */
@@ -19,8 +16,6 @@ export interface PromotionParts {
     token: string | undefined,
     timeoutMs: number,
   ) => Promise<PromotionResponse | undefined>;
-  readonly timeoutMs: number;
-  readonly statistics: Statistics;
 }
 
 /** A leader that gave no response is asked again after this. (etcd asks again at once.) */

@@ -1,21 +1,15 @@
 import { type Job, jobOf, type Steps } from "../../base/steps.ts";
 import { checkConfChange, checkProposal } from "../../state/apply/mod.ts";
-import type { Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/log.ts";
-import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
+import type { Core } from "../core/mod.ts";
 
 /** Bytes of other members' proposals that wait to be checked in steps, beyond which further ones are lost. */
 export const LONG_PROPOSALS_SIZE_MAX = 128 * 1024 * 1024;
 /** Milliseconds for which a proposal that cannot be executed is refused without a line in the log, after one with. */
 const PROPOSAL_COMPLAINT_MS = 60_000;
 
-export interface ProposalChecksParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly membership: Membership;
-  readonly runJob: (job: Job) => void;
-}
+export type ProposalChecksParts = Pick<Core, "clock" | "log" | "membership" | "runJob">;
 
 /** Looks at proposals that other members pass on. An entry that no member can apply would end all of them. */
 export class ProposalChecks {

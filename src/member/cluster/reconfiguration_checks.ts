@@ -6,11 +6,11 @@ import {
   type ChangeError,
   ChangeType,
   type ClusterMember,
-  type Membership,
   type MembershipChange,
   quorumOf,
   votersOf,
 } from "../../cluster/membership/mod.ts";
+import type { Core } from "../core/mod.ts";
 
 /** Why a change is not made, besides what may befall any request. */
 export type ReconfigurationError =
@@ -31,12 +31,9 @@ export type ReconfigurationError =
 /** How far the log of a learner is: the part of the leader's, or why it is not known. */
 export type LearnerProgress = number | "not_leader" | "member_not_found";
 
-export interface ReconfigurationChecksParts {
-  readonly memberId: bigint;
-  readonly membership: Membership;
+export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "membership" | "nowMs"> {
   /** Refuse what might cost the cluster its quorum. */
   readonly isStrict: boolean;
-  readonly nowMs: () => number;
   /** Another member can be reached, and could without a break since before `sinceMs`; Infinity: since whenever. */
   readonly isActiveSince: (id: bigint, sinceMs: number) => boolean;
   readonly learnerProgress: (id: bigint) => LearnerProgress;

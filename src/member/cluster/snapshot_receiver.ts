@@ -1,15 +1,13 @@
 import { equalBytes, utf8 } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
-import type { Clock } from "../../io/clock.ts";
 import type { File } from "../../io/disk.ts";
-import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { Message } from "../../cluster/raft/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { isDiskFull } from "../../storage/free_space.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readMeta } from "../database/mod.ts";
-import { ProgressLog, type Statistics } from "../core/mod.ts";
+import { type Core, ProgressLog } from "../core/mod.ts";
 
 /** Snapshots being received at once; another one is refused, and its sender tries again. */
 const SNAPSHOT_RECEIVES_MAX = 2;
@@ -17,11 +15,8 @@ const SNAPSHOT_RECEIVES_MAX = 2;
 /** What the message says that brings a database for which this member has asked: raft must not hear of it (frozen). */
 export const REPAIR_CONTEXT = utf8("keelson repair");
 
-export interface SnapshotReceiverParts {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface SnapshotReceiverParts extends Pick<Core, "clock" | "log" | "statistics"> {
   readonly snapshots: SnapshotDirectory;
-  readonly statistics: Statistics;
   /** Takes in the message, once its database is safe. */
   readonly receive: (message: Message) => void;
 }

@@ -8,23 +8,17 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { ClusterVersionSetRequestSchema, DowngradeInfoSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
-import type { Logger } from "../../io/log.ts";
 import { compareVersions, idText, type Membership, parseVersion, type Version } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { MemberError, Read, Settle } from "../core/mod.ts";
+import type { Core, MemberError } from "../core/mod.ts";
 
-export interface VersionsParts {
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly membership: Membership;
-  readonly clusterId: bigint;
-  readonly memberId: bigint;
-  readonly isLeader: () => boolean;
+export interface VersionsParts extends
+  Pick<
+    Core,
+    "tasks" | "log" | "membership" | "clusterId" | "memberId" | "isLeader" | "linearizableRead" | "propose"
+  > {
   /** The versions that all members report, such as "3.7.1"; undefined for a member that cannot be asked now. */
   readonly memberVersions: () => readonly (string | undefined)[];
-  readonly linearizableRead: (read: Read) => void;
-  readonly propose: (operation: number, body: Uint8Array, settle: Settle) => void;
   /** Brings the state as it is now, and so the version of its schema, into the database file. */
   readonly saveState: () => Promise<void>;
   /** Time between looks at a running downgrade; 0: it is never looked at, and so never ends by itself. */

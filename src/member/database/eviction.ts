@@ -9,8 +9,8 @@ import {
 } from "../../state/mvcc/mod.ts";
 import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
-import type { Job, JobState } from "../../base/steps.ts";
-import { cacheSizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
+import type { JobState } from "../../base/steps.ts";
+import { cacheSizeMax, type Core, type MemberOptions } from "../core/mod.ts";
 import { damagedValueText, LOST_VALUE_ADVICE } from "./damaged_value.ts";
 
 /** The database's present file as a value file; undefined where all values are to stay in memory. */
@@ -53,11 +53,8 @@ function errorOf(size: number | undefined, target: Uint8Array): Error | undefine
   return size < target.length ? new Error("the file ends too early") : undefined;
 }
 
-export interface EvictionParts {
-  readonly options: MemberOptions;
+export interface EvictionParts extends Pick<Core, "options" | "replica" | "runJob"> {
   readonly database: Database;
-  readonly replica: Replica;
-  readonly runJob: (job: Job) => void;
 }
 
 export class Eviction {

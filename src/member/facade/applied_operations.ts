@@ -6,17 +6,13 @@ import {
   LeaseGrantRequestSchema,
   LeaseRevokeRequestSchema,
 } from "../../gen/etcdserverpb/lease_pb.ts";
-import type { Logger } from "../../io/log.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { LeaseDuties } from "../leases/mod.ts";
 import type { NamespaceGate } from "../namespaces/mod.ts";
-import { logPassedOver, type Replica, type Statistics } from "../core/mod.ts";
+import { type Core, logPassedOver } from "../core/mod.ts";
 import type { Versions } from "../cluster/mod.ts";
 
-export interface AppliedOperationsParts {
-  readonly log: Logger;
-  readonly replica: Replica;
-  readonly statistics: Statistics;
+export interface AppliedOperationsParts extends Pick<Core, "log" | "replica" | "statistics"> {
   readonly duties: LeaseDuties;
   readonly versions: Versions;
   readonly namespaces: NamespaceGate;

@@ -1,23 +1,9 @@
 import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
-import type { Clock } from "../../io/clock.ts";
 import type { Call } from "../../transport/rpc/call/mod.ts";
-import type { Logger } from "../../io/log.ts";
 import type { Person, TokenClaims } from "../../io/tokens.ts";
-import {
-  type AccessOptions,
-  ANONYMOUS,
-  type AppliedWaits,
-  type Caller,
-  type Proof,
-  type Replica,
-} from "../core/mod.ts";
+import { type AccessOptions, ANONYMOUS, type Caller, type Core, type Proof } from "../core/mod.ts";
 
-export interface CallersParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly replica: Replica;
-  readonly tokenWaits: AppliedWaits;
-  readonly wake: () => void;
+export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "tokenWaits" | "wake"> {
   readonly access: AccessOptions;
 }
 

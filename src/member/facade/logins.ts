@@ -5,23 +5,18 @@ import { concatBytes, EMPTY_BYTES, latin1, utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
-import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { Entropy } from "../../io/entropy.ts";
-import type { Logger } from "../../io/log.ts";
 import { PASSWORD_SIZE_MAX, PasswordsBusyError } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { AccessOptions, MemberError, Replica } from "../core/mod.ts";
+import type { AccessOptions, Core, MemberError } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";
 
-export interface LoginsParts {
-  readonly clock: Clock;
+export interface LoginsParts extends Pick<Core, "clock" | "log" | "replica"> {
   readonly crypto: Crypto;
   readonly entropy: Entropy;
-  readonly log: Logger;
-  readonly replica: Replica;
   readonly requests: Requests;
   readonly access: AccessOptions;
 }

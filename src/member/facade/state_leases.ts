@@ -1,26 +1,20 @@
-import type { TimeAccount } from "../../transport/admission/mod.ts";
-import { type Job, jobOf, type Steps } from "../../base/steps.ts";
+import { jobOf, type Steps } from "../../base/steps.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
-import type { Clock } from "../../io/clock.ts";
-import type { Caller, MemberError, Replica, RequestIds } from "../core/mod.ts";
+import type { Caller, Core, MemberError } from "../core/mod.ts";
 import type { LeaseDuties } from "../leases/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** Leases written into a response in one step. */
 export const LEASES_PER_STEP = 4096;
 
-export interface StateLeasesParts {
-  readonly clock: Clock;
-  readonly replica: Replica;
+export interface StateLeasesParts extends Pick<Core, "clock" | "replica" | "ids" | "runJob"> {
   readonly requests: Requests;
   readonly duties: LeaseDuties;
-  readonly ids: RequestIds;
   readonly hasLeader: () => boolean;
-  readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
 
 /** Gets what is known of a lease, undefined where there is none; or why that is not known. */

@@ -1,4 +1,4 @@
-import { beginJob, type Job, jobOf, type JobState, type Steps } from "../../base/steps.ts";
+import { beginJob, jobOf, type JobState, type Steps } from "../../base/steps.ts";
 import {
   type ApplyError,
   checkAccess,
@@ -13,29 +13,23 @@ import {
   type SmallRange,
 } from "../../state/apply/mod.ts";
 import type { Requester } from "../../state/auth/mod.ts";
-import { Reservation, type TimeAccount, Use } from "../../transport/admission/mod.ts";
-import type { Clock } from "../../io/clock.ts";
+import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { retryWithRoom } from "../../transport/rpc/call/mod.ts";
 import type { RangeJob } from "../../state/mvcc/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
 import {
   type Caller,
+  type Core,
   type EntryTimeline,
   type MemberError,
   READ_ONLY_TXN,
-  type Replica,
-  type Statistics,
   type WaitingCall,
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
-export interface StateReadsParts {
-  readonly clock: Clock;
-  readonly statistics: Statistics;
-  readonly replica: Replica;
+export interface StateReadsParts extends Pick<Core, "clock" | "statistics" | "replica" | "runJob"> {
   readonly requests: Requests;
   readonly timeline: () => EntryTimeline;
-  readonly runJob: (job: Job, account?: TimeAccount) => void;
 }
 
 /** "response_too_large": there is no space for the result. A range waits for space, so it fails only if there can be none. */

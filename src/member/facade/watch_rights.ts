@@ -1,8 +1,8 @@
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
-import { type Job, jobOf } from "../../base/steps.ts";
-import type { AccessOptions, Caller, Replica } from "../core/mod.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import { jobOf } from "../../base/steps.ts";
+import type { AccessOptions, Caller, Core } from "../core/mod.ts";
+import type { Timer } from "../../io/clock.ts";
 
 /**
  * How long a watcher waits for its permission to come back. Provisioning tools revoke and grant again, or delete a user and
@@ -10,10 +10,7 @@ import type { Clock, Timer } from "../../io/clock.ts";
  */
 export const WATCH_SUSPENSION_MS = 60_000;
 
-export interface WatchRightsParts {
-  readonly clock: Clock;
-  readonly replica: Replica;
-  readonly runJob: (job: Job) => void;
+export interface WatchRightsParts extends Pick<Core, "clock" | "replica" | "runJob"> {
   readonly access: AccessOptions;
 }
 

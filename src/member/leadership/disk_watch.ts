@@ -1,8 +1,7 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { ProgressTracker } from "../../cluster/raft/mod.ts";
-import type { Statistics } from "../core/mod.ts";
+import type { Core } from "../core/mod.ts";
 import { successorOf } from "./successor.ts";
 
 /** The parts of raft that the watch reads. */
@@ -13,11 +12,8 @@ export interface WatchedRaft {
   readonly progress: ProgressTracker;
 }
 
-export interface DiskWatchParts {
-  readonly log: Logger;
+export interface DiskWatchParts extends Pick<Core, "log" | "statistics" | "isLeader"> {
   readonly raft: WatchedRaft;
-  readonly statistics: Statistics;
-  readonly isLeader: () => boolean;
   /** How many appends to the log were begun so far, and whether the last of them is still under way. */
   readonly appendCount: () => number;
   readonly isAppending: () => boolean;

@@ -1,20 +1,14 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
-import type { Logger } from "../../io/log.ts";
-import { idText, type Membership } from "../../cluster/membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
+import type { Core } from "../core/mod.ts";
 
-export interface LeaderTransferParts {
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly membership: Membership;
-  readonly memberId: bigint;
+export interface LeaderTransferParts extends Pick<Core, "tasks" | "log" | "membership" | "memberId" | "timeoutMs"> {
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
   /** Asks raft, which may fail silently. */
   readonly transfer: (target: bigint) => void;
   /** Time between looks at whether it has come about. */
   readonly tickMs: number;
-  readonly timeoutMs: number;
 }
 
 export type TransferError = "not_leader" | "bad_leader_transferee" | "leader_transfer_timeout";

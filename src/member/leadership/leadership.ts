@@ -1,18 +1,11 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import type { Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/log.ts";
-import { type ConfState, type Entry, NO_MEMBER, type Raft, type SoftState } from "../../cluster/raft/mod.ts";
+import { type ConfState, type Entry, NO_MEMBER, type SoftState } from "../../cluster/raft/mod.ts";
 import { ElectionLog } from "./election_log.ts";
 import { LeaderLoss } from "./leader_loss.ts";
-import type { MemberError, Replica, Statistics } from "../core/mod.ts";
+import type { Core, MemberError } from "../core/mod.ts";
 import type { LearnerProgress } from "../cluster/mod.ts";
 
-export interface LeadershipParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly raft: Raft;
-  readonly replica: Replica;
-  readonly statistics: Statistics;
+export interface LeadershipParts extends Pick<Core, "clock" | "log" | "raft" | "replica" | "statistics"> {
   readonly tickMs: number;
   readonly electionTicks: number;
   /** This member has been in touch with another one since before `sinceMs`, without a break. */

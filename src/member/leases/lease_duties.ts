@@ -1,19 +1,14 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Timer } from "../../io/clock.ts";
 import { LeaseCheckpointRequestSchema, LeaseRevokeRequestSchema } from "../../gen/etcdserverpb/lease_pb.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
 import { LEASE_CHECKPOINTS_MAX, LEASE_EXPIRED_MAX, type LeaseCheckpoint } from "../../state/lease/mod.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { MemberError, Statistics } from "../core/mod.ts";
+import type { Core, MemberError } from "../core/mod.ts";
 
 /** Leases whose waiting renewals are looked at again in one round; the others follow in the next one, half a second later. */
 const LEASES_RETRIED_MAX = 4096;
 
-export interface LeaseDutiesParts {
-  readonly clock: Clock;
-  readonly tasks: TaskGroup;
-  readonly keyspace: Keyspace;
+export interface LeaseDutiesParts extends Pick<Core, "clock" | "tasks" | "keyspace" | "timeoutMs" | "statistics"> {
   /** This member leads, and its state holds all that was committed before. */
   readonly isLeader: () => boolean;
   /** Raft drops proposals meanwhile. If the handover fails, a dropped revocation would be repeated only after 7 s. */
@@ -32,8 +27,6 @@ export interface LeaseDutiesParts {
   /** Asks the leader; undefined: there is none, or no response. */
   readonly askLeaderToRenew: (id: bigint) => Promise<number | undefined>;
   readonly askLeaderForTtl: (id: bigint) => Promise<number | undefined>;
-  readonly timeoutMs: number;
-  readonly statistics: Statistics;
 }
 
 /** The lease's TTL in seconds, 0 where there is no such lease; or why that is not known. */

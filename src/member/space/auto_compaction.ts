@@ -5,18 +5,13 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { formatDuration } from "../../base/text/duration.ts";
 import { CompactionRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
-import type { LogFields, Logger } from "../../io/log.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
+import type { LogFields } from "../../io/log.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { CompactionRetention, Settle } from "../core/mod.ts";
+import type { CompactionRetention, Core } from "../core/mod.ts";
 
-export interface AutoCompactionParts {
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly isLeader: () => boolean;
+export interface AutoCompactionParts extends Pick<Core, "tasks" | "log" | "isLeader" | "propose"> {
   /** The store's revision. */
   readonly revision: () => number;
-  readonly propose: (operation: number, body: Uint8Array, settle: Settle) => void;
 }
 
 export interface AutoCompaction {

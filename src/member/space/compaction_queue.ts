@@ -1,20 +1,13 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import type { Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/log.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { pacedCompaction } from "./paced_compaction.ts";
-import type { Job } from "../../base/steps.ts";
-import { type DatabaseSizes, sizeFields, type Statistics } from "../core/mod.ts";
+import { type Core, type DatabaseSizes, sizeFields } from "../core/mod.ts";
 
-export interface CompactionQueueParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly statistics: Statistics;
+export interface CompactionQueueParts extends Pick<Core, "clock" | "log" | "statistics" | "runJob"> {
   /** As MemberOptions. */
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;
   readonly databaseSizes: () => DatabaseSizes;
-  readonly runJob: (job: Job) => void;
   /** Looks again at jobs that wait. */
   readonly retryJobs: () => void;
   /** A caller waits for a compaction. */

@@ -13,9 +13,8 @@ import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 import { QUOTA_COMPATIBLE_RATIO } from "../../base/thresholds.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { NO_ROW, type Store } from "../../state/mvcc/mod.ts";
-import type { MemoryBudget } from "../core/mod.ts";
+import type { Core } from "../core/mod.ts";
 import { type AutoCompactionParts, compact } from "./auto_compaction.ts";
 
 /** The share of the allowed history that a compaction keeps. The rest is what can be written until the next one. */
@@ -27,11 +26,7 @@ const THRESHOLD_AGE_MS_MAX = 60_000;
 const RETRY_MS = 1000;
 const ROWS_PER_STEP = JOB_STEP_BUDGET / 2;
 
-export interface QuotaCompactionParts extends AutoCompactionParts {
-  readonly keyspace: Keyspace;
-  readonly memory: MemoryBudget;
-  readonly runJob: (job: Job) => void;
-}
+export type QuotaCompactionParts = AutoCompactionParts & Pick<Core, "keyspace" | "memory" | "runJob">;
 
 export class QuotaCompaction {
   readonly #parts: QuotaCompactionParts;

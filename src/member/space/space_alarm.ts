@@ -5,17 +5,11 @@ import {
   AlarmRequestSchema,
   AlarmType as AlarmTypeProto,
 } from "../../gen/etcdserverpb/maintenance_pb.ts";
-import type { Logger } from "../../io/log.ts";
-import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
+import { AlarmType } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Settle } from "../core/mod.ts";
+import type { Core } from "../core/mod.ts";
 
-export interface SpaceAlarmParts {
-  readonly log: Logger;
-  readonly keyspace: Keyspace;
-  readonly memberId: bigint;
-  readonly propose: (operation: number, body: Uint8Array, settle: Settle) => void;
-}
+export type SpaceAlarmParts = Pick<Core, "log" | "keyspace" | "memberId" | "propose">;
 
 /** This member's NOSPACE alarm, raised and cleared through the log like any other change. */
 export class SpaceAlarm {

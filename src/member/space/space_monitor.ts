@@ -1,23 +1,17 @@
 import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { formatSize } from "../../base/text/size.ts";
-import type { Logger } from "../../io/log.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
-import type { Job, JobState } from "../../base/steps.ts";
+import type { JobState } from "../../base/steps.ts";
+import type { Core } from "../core/mod.ts";
 import { type PrefixSize, PrefixSurvey } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";
 
 /** The largest of them that are named, in the log and as metrics. */
 const SURVEY_NAMED_MAX = 5;
 
-export interface SpaceMonitorParts {
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly keyspace: Keyspace;
+export interface SpaceMonitorParts extends Pick<Core, "tasks" | "log" | "keyspace" | "runJob"> {
   readonly alarm: SpaceAlarm;
   /** Whether the alarm is cleared once there is space again. */
   readonly quotaAlarmAutoDisarm: boolean;
-  readonly runJob: (job: Job) => void;
 }
 
 const CHECK_INTERVAL_MS = 1000;

@@ -1,13 +1,9 @@
-import type { Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
+import type { Core } from "../core/mod.ts";
 import type { Loop } from "../loop/mod.ts";
 import type { Peers } from "../cluster/mod.ts";
 
-export interface InitialElectionParts {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly memberId: bigint;
+export interface InitialElectionParts extends Pick<Core, "clock" | "log" | "memberId"> {
   readonly electionTicks: number;
   readonly peers: Peers;
   readonly loop: Loop;

@@ -1,17 +1,10 @@
 /** What a member's data shows of its history and its log, from before it contacts a peer until it stops. */
 import { hex } from "../../base/bytes.ts";
-import {
-  idFromText,
-  idText,
-  type LogPosition,
-  type Membership,
-  type OpenedData,
-} from "../../cluster/membership/mod.ts";
-import { type Entry, EntryType, type Raft, type RaftLog } from "../../cluster/raft/mod.ts";
+import { idFromText, idText, type LogPosition, type OpenedData } from "../../cluster/membership/mod.ts";
+import { type Entry, EntryType, type RaftLog } from "../../cluster/raft/mod.ts";
 import { readEntry } from "../../state/apply/mod.ts";
-import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { MemberOptions } from "../core/mod.ts";
+import type { Core, MemberOptions } from "../core/mod.ts";
 import { HistoryFile } from "./history_file.ts";
 
 const MARK_SIZE = 8;
@@ -26,13 +19,9 @@ const UPKEEP: ReadonlySet<number> = new Set([
   RaftOperation.CLUSTER_MEMBER_ATTR_SET,
 ]);
 
-export interface OpenedDataParts {
+export interface OpenedDataParts extends Pick<Core, "clusterId" | "raft" | "keyspace" | "membership"> {
   readonly dataDirectory: string;
-  readonly clusterId: bigint;
   readonly isRestart: boolean;
-  readonly raft: Raft;
-  readonly keyspace: Keyspace;
-  readonly membership: Membership;
 }
 
 /** An initial member draws its mark here, whichever program has founded or restored it. Rejects with DiskError. */

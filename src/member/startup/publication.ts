@@ -2,25 +2,18 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { formatDuration } from "../../base/text/duration.ts";
 import { Repeats } from "../../base/repeats.ts";
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
-import type { Logger } from "../../io/log.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { MemberError } from "../core/mod.ts";
+import type { Core, MemberError } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** A proposal may be refused at once, for as long as a snapshot is being installed and the entries behind it applied. */
 const RETRY_MS = 250;
 
-export interface PublicationParts {
-  readonly tasks: TaskGroup;
-  readonly log: Logger;
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
+export interface PublicationParts extends Pick<Core, "tasks" | "log" | "memberId" | "clusterId" | "timeoutMs"> {
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly requests: Requests;
-  readonly timeoutMs: number;
 }
 
 /** Tells the cluster, and so the log, this member's name and client URLs. */

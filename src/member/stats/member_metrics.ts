@@ -3,21 +3,15 @@ import { SERIES_HOUR_STEP_MS } from "./limits.ts";
 import { RecentQuantiles } from "../../base/histogram.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../gen/keelson/v1/inspect_pb.ts";
-import type { TaskGroup } from "../../io/tasks.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
-import type { Membership } from "../../cluster/membership/mod.ts";
-import type { ProcessStatistics } from "../core/mod.ts";
+import type { Core, ProcessStatistics } from "../core/mod.ts";
 import { READING_NAMES, Readings, type Sources } from "./readings.ts";
 import { Series } from "./series.ts";
 
-export interface MemberMetricsParts {
+export interface MemberMetricsParts extends Pick<Core, "tasks" | "raft" | "memberId" | "membership"> {
   /** See Member.hasKnownDamage. */
   readonly isDamaged: () => boolean;
   readonly diskError: () => string;
-  readonly tasks: TaskGroup;
-  readonly raft: Raft;
-  readonly memberId: bigint;
-  readonly membership: Membership;
   readonly host: () => ProcessStatistics;
   readonly sources: () => Omit<Sources, "host">;
 }

@@ -5,9 +5,8 @@
 
 import { formatSize } from "../../../base/text/size.ts";
 import { DISK_FULL_TEXT, DISK_LOW_TEXT, DISK_SPACE_REMEDY } from "../../../cluster/membership/mod.ts";
-import type { DataDirectory } from "../../../storage/data_directory.ts";
 import { freeSpace } from "../../../storage/free_space.ts";
-import type { MemberOptions, Replica } from "../../core/mod.ts";
+import type { Core } from "../../core/mod.ts";
 import type { CheckpointFile } from "./file.ts";
 import { type FileSizes, isFull, MARGIN, neededCapacity } from "./policy.ts";
 
@@ -22,10 +21,7 @@ export interface DiskUse {
   readonly isFull: boolean;
 }
 
-export interface DatabaseSpaceParts {
-  readonly options: MemberOptions;
-  readonly replica: Replica;
-  readonly directory: DataDirectory;
+export interface DatabaseSpaceParts extends Pick<Core, "options" | "replica" | "directory"> {
   readonly file: CheckpointFile;
   /** Removes released WAL segments beyond this count. Never rejects. */
   readonly purge: (countMax: number) => Promise<void>;

@@ -1,12 +1,10 @@
 /** Chooses how a checkpoint gets into the database file: appended, appended after sealing, or by a rewrite. */
 
 import { formatDuration } from "../../../base/text/duration.ts";
-import type { TaskGroup } from "../../../io/tasks.ts";
-import type { DataDirectory } from "../../../storage/data_directory.ts";
 import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
-import { type MemberOptions, ProgressLog, type Replica, StateBroken, StateReplaced } from "../../core/mod.ts";
+import { type Core, ProgressLog, StateBroken, StateReplaced } from "../../core/mod.ts";
 import { IndexWriter } from "../index_writer.ts";
 import type { DatabaseSpace } from "./space.ts";
 import type { Capture, CheckpointFile } from "./file.ts";
@@ -35,11 +33,7 @@ export interface RewriteLinks {
   catchUp(): Promise<Capture>;
 }
 
-export interface CheckpointWriterParts {
-  readonly options: MemberOptions;
-  readonly tasks: TaskGroup;
-  readonly replica: Replica;
-  readonly directory: DataDirectory;
+export interface CheckpointWriterParts extends Pick<Core, "options" | "tasks" | "replica" | "directory"> {
   readonly file: CheckpointFile;
   readonly space: DatabaseSpace;
   readonly pressure: WritePressure;
