@@ -4,13 +4,13 @@
  */
 
 import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { join, relative, resolve } from "node:path";
 import process from "node:process";
 import { gzipSync } from "node:zlib";
 import { buildTypes } from "./types.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-const OUTPUT = process.argv[2] ?? join(ROOT, "dist/client");
+const OUTPUT = resolve(process.argv[2] ?? join(ROOT, "dist/client"));
 const SOURCES = join(ROOT, "src/client");
 /** Modules of the client, by what stands behind the package's name where they are imported. */
 const ENTRIES: Readonly<Record<string, string>> = { ".": "mod", "./grpc": "grpc/mod", "./messages": "messages/mod" };

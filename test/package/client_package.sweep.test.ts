@@ -2,7 +2,7 @@
 
 import { $ } from "bun";
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeClientPackage } from "../../src/build/release/npm.ts";
@@ -15,7 +15,12 @@ const keelson = [process.execPath, join(root, "src/main.ts")];
 const directory = mkdtempSync(join(tmpdir(), "keelson-client-"));
 const shell = new $.Shell().cwd(directory);
 
-await makeClientPackage(directory, "0.1.0", new Date(0));
+// The release passes a relative path.
+mkdirSync(".cache", { recursive: true });
+const output = mkdtempSync(".cache/client-package-");
+await makeClientPackage(output, "0.1.0", new Date(0));
+cpSync(output, directory, { recursive: true });
+rmSync(output, { recursive: true });
 writeFileSync(join(directory, "package.json"), '{ "type": "module" }');
 await shell`npm install --silent --offline --no-audit ./keelson-client-0.1.0.tgz`;
 await shell`${keelson} secret new > secret && ${keelson} cert issue root --secret-file secret --out certs`.quiet();
