@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
+import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import type { Case } from "../context.ts";
 import { IdentityProvider } from "../identity_provider.ts";
@@ -55,10 +56,8 @@ export const identity: Case = {
     await provider.stop();
     await provider.start("second");
     const bob = [...endpoint, "--auth-jwt-token", await provider.tokenFor("bob")];
-    const endMs = performance.now() + ROTATION_MS_MAX;
-    while ((await execute(programPath("etcdctl"), [...bob, "get", "b"])).code !== 0) {
-      if (performance.now() > endMs) throw new Error("the provider's new key does not count");
-    }
+    const isServed = async () => (await execute(programPath("etcdctl"), [...bob, "get", "b"])).code === 0;
+    await until(isServed, "the provider's new key is accepted", { timeoutMs: ROTATION_MS_MAX });
     await provider.stop();
     await expectAnswer("b\nb\n", ...bob, "get", "b");
     await expectAnswer(DENIED, ...bob, "put", "b", "1");

@@ -2,9 +2,9 @@
 import { until, type Waiting } from "../../harness/until.ts";
 import { initialCluster, ProcessCluster } from "../../processes/cluster.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
+import { gateway } from "../../processes/gateway.ts";
 import type { Context } from "../context.ts";
 import { programPath } from "../tools.ts";
-import { gateway } from "../../processes/gateway.ts";
 import { type Kind, Member } from "./member.ts";
 
 const WAIT_MS = 30_000;
@@ -92,16 +92,12 @@ export class Cluster extends ProcessCluster<Member> {
 
   /** Until the member, a learner perhaps, has a leader and has applied all that the leader has. */
   async caughtUp(member: Member): Promise<void> {
-    await until(
-      async () => {
-        const leader = await this.leader();
-        const { raftAppliedIndex: head } = await this.status(leader);
-        const own = await this.status(member);
-        return own.leader !== undefined && own.leader !== "0" && Number(own.raftAppliedIndex ?? 0) >= Number(head);
-      },
-      `${member} has caught up`,
-      SETTLING,
-    );
+    const hasCaughtUp = async () => {
+      const { raftAppliedIndex: head } = await this.status(await this.leader());
+      const own = await this.status(member);
+      return own.leader !== undefined && own.leader !== "0" && Number(own.raftAppliedIndex ?? 0) >= Number(head);
+    };
+    await until(hasCaughtUp, `${member} has caught up`, SETTLING);
   }
 
   async idOf(member: Member): Promise<string> {
@@ -110,19 +106,13 @@ export class Cluster extends ProcessCluster<Member> {
 
   /** Hands leadership over as `etcdctl move-leader` does, and waits until the member leads. */
   async moveLeader(to: Member): Promise<void> {
-    await until(
-      async () => {
-        const leader = await this.leader();
-        if (leader === to) return true;
-        const request = { targetID: await this.idOf(to) };
-        await gateway(leader.url, "maintenance/transfer-leadership", request, this.token).catch(
-          () => undefined, // Another election may be under way.
-        );
-        return false;
-      },
-      `${to} leads`,
-      SETTLING,
-    );
+    const transfer = async () => {
+      const leader = await this.leader();
+      if (leader === to) return true;
+      await gateway(leader.url, "maintenance/transfer-leadership", { targetID: await this.idOf(to) }, this.token);
+      return false;
+    };
+    await until(transfer, `${to} leads`, SETTLING);
   }
 
   /** The list as one of the running members has it, asked linearizably. */
@@ -130,26 +120,20 @@ export class Cluster extends ProcessCluster<Member> {
     return (await this.ask<{ members: MemberInfo[] }>("cluster/member/list", { linearizable: true })).members;
   }
 
-  /** Asks any running member, and another one if that cannot answer. */
-  async ask<Answer>(path: string, request: unknown): Promise<Answer> {
-    let answer: Answer | undefined, failure: unknown;
-    await until(
-      async () => {
-        for (const member of this.members) {
-          if (!member.isRunning) continue;
-          try {
-            answer = await gateway<Answer>(member.url, path, request, this.token);
-            return true;
-          } catch (error) {
-            failure = error;
-          }
+  /** Calls the running members in turn, until one succeeds. */
+  ask<Result>(path: string, request: unknown): Promise<Result> {
+    let failure: unknown;
+    const callEach = async () => {
+      for (const member of this.members.filter(({ isRunning }) => isRunning)) {
+        try {
+          return await gateway<Result>(member.url, path, request, this.token);
+        } catch (error) {
+          failure = error;
         }
-        return false;
-      },
-      () => `${path}\n${String(failure)}`,
-      SETTLING,
-    );
-    return answer!;
+      }
+      return undefined;
+    };
+    return until<Result>(callEach, () => `${path}\n${failure}`, SETTLING);
   }
 
   /** Adds an empty member of this kind, as a learner or not, and starts it; it may not have caught up yet. */

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { delay } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client } from "../../processes/client.ts";
 import { type Case, check, type Context } from "../context.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
@@ -45,11 +45,8 @@ async function withFullDisk(context: Context, name: string, flags: readonly stri
     for (let i = 0; i < PUTS; i++) await put(client).then((isServed) => isServed ? served++ : refused++);
   };
   const isFailing = async (expected: number) => {
-    const endMs = performance.now() + WAIT_MS_MAX;
-    while ((await server.metrics())["keelson_audit_failing"] !== expected) {
-      check(performance.now() < endMs, `the metric of a failing audit log is not ${expected}`);
-      await delay(20);
-    }
+    const isSet = async () => (await server.metrics())["keelson_audit_failing"] === expected;
+    await until(isSet, `keelson_audit_failing is ${expected}`, { timeoutMs: WAIT_MS_MAX });
   };
   await putAll();
   check(refused === 0, `${refused} puts were refused before the disk was full`);

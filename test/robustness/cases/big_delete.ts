@@ -2,7 +2,7 @@
  * One DeleteRange of very many keys. While it is applied, step by step, puts wait their turn behind it, and reads at the
  * revision before it, or at the newest complete one, are answered as ever. Killed in the middle, it is there or not.
  */
-import { delay, within } from "../../harness/until.ts";
+import { delay, until } from "../../harness/until.ts";
 import { bytes, CallError, Client, encode, pathOf, prefixEnd } from "../../processes/client.ts";
 import { Connection } from "../../processes/connection.ts";
 import { type Case, check, type Context } from "../context.ts";
@@ -191,10 +191,8 @@ class DeletionWatcher {
 
   /** Milliseconds until all were told. */
   async complete(keys: number): Promise<number> {
-    const poll = async () => {
-      while (this.#count < keys && !this.#connection.isClosed) await delay(10);
-    };
-    await within(WATCH_MS_MAX, poll()).catch(() => {});
+    const isOver = () => this.#count >= keys || this.#connection.isClosed;
+    await until(isOver, "the events", { timeoutMs: WATCH_MS_MAX, pollMs: 10 }).catch(() => {});
     check(this.#count === keys, `${this.#count} of ${keys} deletions were told to a watcher`);
     this.#connection.close();
     return performance.now() - this.#beganMs;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { KV, Lease } from "../../../src/client/messages/mod.ts";
-import { delay, within } from "../../harness/until.ts";
+import { delay, until, within } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
 import { Cluster, CLUSTER_SIZE } from "../cluster/cluster.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
@@ -98,9 +98,7 @@ async function loseMajority(cluster: Cluster, client: Client): Promise<void> {
 
 async function lifeOf(client: Client, key: string): Promise<number> {
   const beganMs = performance.now();
-  while (await client.get(key) !== undefined) {
-    check(performance.now() - beganMs < ENDS_WITHIN_MS, `${key} is still there after ${ENDS_WITHIN_MS} ms`);
-    await delay(50);
-  }
+  const isGone = async () => await client.get(key) === undefined;
+  await until(isGone, `${key} is deleted`, { timeoutMs: ENDS_WITHIN_MS, pollMs: 50 });
   return Math.round(performance.now() - beganMs);
 }

@@ -1,5 +1,5 @@
 /** The quota used up under load and a kill in the midst of it: nothing is lost, and room made is room had. */
-import { delay } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client, prefixEnd, text } from "../../processes/client.ts";
 import { type Case, check } from "../context.ts";
 import type { Server } from "../server.ts";
@@ -35,10 +35,7 @@ export const outOfSpace: Case = {
     const { header } = await client.call(KV.method.deleteRange, { key: bytes("w"), rangeEnd: prefixEnd("w") });
     await client.call(KV.method.compact, { revision: header!.revision, physical: true });
     const beganMs = performance.now();
-    while (await hasAlarm(server)) {
-      check(performance.now() - beganMs < ALARM_TIMEOUT_MS, "there is room, and the alarm stays");
-      await delay(100);
-    }
+    await until(async () => !await hasAlarm(server), "the alarm clears", { timeoutMs: ALARM_TIMEOUT_MS, pollMs: 100 });
     await client.call(KV.method.put, { key: bytes("again"), value: bytes(VALUE) });
     client.close();
     const clearedAfter = ((performance.now() - beganMs) / 1000).toFixed(1);

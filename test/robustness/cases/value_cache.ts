@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { delay } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { bytes, Client } from "../../processes/client.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
 import type { Server } from "../server.ts";
@@ -73,13 +73,15 @@ async function exercise(context: Context, keyCount: number, cacheSize: number, m
 }
 
 /** The metrics, once all values are checkpointed and the cache has space again. */
-async function settled(server: Server, cacheSize: number): Promise<Record<string, number>> {
-  for (const endMs = performance.now() + WAIT_MS_MAX;; await delay(100)) {
+function settled(server: Server, cacheSize: number): Promise<Record<string, number>> {
+  let sizes = "";
+  const look = async () => {
     const metrics = await server.metrics();
-    const { keelson_value_uncheckpointed_bytes: unplaced, keelson_value_cache_bytes: cached } = metrics;
-    if (unplaced === 0 && cached <= cacheSize * 15 / 16) return metrics;
-    check(performance.now() < endMs, `${megabytes(cached)} are cached, and ${megabytes(unplaced)} not checkpointed`);
-  }
+    const { keelson_value_uncheckpointed_bytes: unwritten, keelson_value_cache_bytes: cached } = metrics;
+    sizes = `${megabytes(cached)} are cached, and ${megabytes(unwritten)} not checkpointed`;
+    return unwritten === 0 && cached <= cacheSize * 15 / 16 && metrics;
+  };
+  return until(look, () => `the cache settles: ${sizes}`, { timeoutMs: WAIT_MS_MAX, pollMs: 100 });
 }
 
 function keyOf(index: number): Uint8Array {

@@ -2,7 +2,7 @@
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Inspect } from "../../../../src/client/messages/mod.ts";
-import { delay } from "../../../harness/until.ts";
+import { delay, until } from "../../../harness/until.ts";
 import { ROOT_USER } from "../../../runner/mod.ts";
 import { type Case, check } from "../../context.ts";
 import { BACKUP_URL, Deployment } from "../../pods/deployment.ts";
@@ -116,14 +116,10 @@ export const autopilotKills: Case = {
     const deployment = await Deployment.create(context, { peers: "list", flags: ["--election-timeout=500"] });
     /** Kills the first member that logs the step. */
     const killAt = async (step: RegExp, starts: readonly number[]) => {
-      const deadlineMs = performance.now() + STEP_MS_MAX;
-      for (; performance.now() < deadlineMs; await delay(KILL_POLL_MS)) {
-        const index = [0, 1, 2].find((index) => step.test(deployment.pod(index).log().slice(starts[index])));
-        if (index === undefined) continue;
-        await deployment.pod(index).stop("SIGKILL");
-        return void deployment.run(index);
-      }
-      throw new Error(`no member has logged ${step}`);
+      const find = () => [0, 1, 2].find((index) => step.test(deployment.pod(index).log().slice(starts[index])));
+      const index = await until(find, `a member logs ${step}`, { timeoutMs: STEP_MS_MAX, pollMs: KILL_POLL_MS });
+      await deployment.pod(index).stop("SIGKILL");
+      void deployment.run(index);
     };
     const ids = new Set<bigint>();
     for (const step of FOUNDING_STEPS) {
