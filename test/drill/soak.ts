@@ -1,12 +1,13 @@
 /**
- * One self-managing cluster with everything on, under steady load. Its wall clock runs past the renewal of certificates,
- * and the intervals of the backup and the scrub are short. Nothing may keep growing after the first quarter.
+ * One self-managing cluster with everything on, under steady load. In the first eighth its wall clock runs past the
+ * renewal of certificates. The intervals of the backup and the scrub are short. Nothing may keep growing after the first quarter.
  */
 import { existsSync, readdirSync, realpathSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { delay } from "../harness/until.ts";
 import { fromDebian, SetupFailure } from "../runner/mod.ts";
 import { found } from "./founding.ts";
+import { heal } from "./invariants/healing.ts";
 import { usageOf, watchResources } from "./invariants/resources.ts";
 import type { Life } from "./life.ts";
 import { type Feature, MIB, type Setup, setupOf } from "./setup.ts";
@@ -21,7 +22,7 @@ export const SOAK_SETUP: Setup = setupOf(new Set(FEATURES), 3, 0.5);
 
 /** Certificates are renewed after 8 hours and expire after 24. */
 const CLOCK_HOURS = 36;
-const SAMPLE_COUNT = 360;
+const SAMPLE_COUNT = 360, HASTENED_SAMPLE_COUNT = SAMPLE_COUNT / 8;
 const FAKETIME = fromDebian("faketime");
 
 /** By how much the median of the last quarter may exceed that of the second: a factor, and an amount for noise. */
@@ -64,10 +65,12 @@ export async function soak(life: Life, minutes: number): Promise<void> {
     FAKETIME_FORCE_MONOTONIC_FIX: "0",
     NO_FAKE_STAT: "1",
   };
-  const often = `${Math.ceil(minutes * 60 / 40)}s`;
+  const partOfRun = (divisor: number) => `${Math.ceil(minutes * 60 / divisor)}s`, often = partOfRun(40);
   site.extraFlags = [
-    ...["--backup-base-interval=1h", "--backup-retention=3h", `--scrub-interval=${often}`],
-    ...[`--corrupt-check-time=${often}`, "--max-wals=2", "--snapshot-count=1000"],
+    `--scrub-interval=${often}`,
+    `--corrupt-check-time=${often}`,
+    "--max-wals=2",
+    "--snapshot-count=1000",
   ];
   watchResources(life);
   await found(life);
@@ -75,12 +78,23 @@ export async function soak(life: Life, minutes: number): Promise<void> {
   const samples: Sample[] = [];
   while (samples.length < SAMPLE_COUNT) {
     await delay(minutes * 60_000 / SAMPLE_COUNT);
-    setClock(CLOCK_HOURS * 3600 * (samples.length + 1) / SAMPLE_COUNT);
+    setClock(CLOCK_HOURS * 3600 * Math.min(1, (samples.length + 1) / HASTENED_SAMPLE_COUNT));
     samples.push(await sampleOf(life));
+    if (samples.length !== HASTENED_SAMPLE_COUNT) continue;
+    // The first certificates have expired, and JSON watchers and writes make new connections.
+    await life.verify();
+    // An archiver does not trust a clock that has jumped since its start, and would remove nothing.
+    site.extraFlags = [...site.extraFlags, `--backup-base-interval=${often}`, `--backup-retention=${partOfRun(12)}`];
+    for (const machine of site.members) {
+      await machine.stop("SIGTERM");
+      await machine.start();
+      await heal(life);
+    }
   }
-  // New connections show that the certificates were renewed: the first ones have expired.
   await life.verify();
-  for (const { label, run } of site.members) if (run > 1) story.violate(3, "a member exits under steady load", label);
+  for (const { label, exits } of site.members) {
+    if (exits.length > 0) story.violate(3, "a member exits under steady load", label);
+  }
   for (const { measure, early, late, hasGrown } of trendsOf(samples)) {
     const text = `${measure}: ${early} in the second quarter, ${late} in the last`;
     console.log(`     ${text}`);
