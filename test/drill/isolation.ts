@@ -8,12 +8,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryCgroup } from "../bench/memory_cgroup.ts";
-import { delay } from "../harness/until.ts";
+import { until } from "../harness/until.ts";
 import { cgroupNameOf } from "./site/machine.ts";
 import { CLONE_INDEX } from "./site/site.ts";
 import type { Story } from "./story.ts";
-
-const EXIT_MS = 1000;
 
 export interface Order {
   readonly subject: readonly string[];
@@ -67,12 +65,22 @@ export class Isolation {
       const [status] = await once(child, "exit") as [number | null];
       if (status === 0) return JSON.parse(readFileSync(outcomePath, "utf8")) as Outcome;
       // Only cgroups outlive the namespaces.
-      await delay(EXIT_MS);
-      for (let index = 0; index <= CLONE_INDEX; index++) MemoryCgroup.remove(cgroupNameOf(child.pid!, index));
+      await until(() => removeCgroups(child.pid!), "the processes of a life to end");
       return undefined;
     } finally {
       this.#children.delete(child);
       rmSync(directory, { recursive: true });
     }
+  }
+}
+
+/** Returns false while one still has a process. */
+function removeCgroups(id: number): boolean {
+  try {
+    for (let index = 0; index <= CLONE_INDEX; index++) MemoryCgroup.remove(cgroupNameOf(id, index));
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EBUSY") return false;
+    throw error;
   }
 }
