@@ -155,6 +155,8 @@ export class WireReader {
       return first;
     }
     this.#readVarint();
+    // The sum below is a double to the engine, and would make one of every offset and index that derives from it.
+    if (this.#high === 0) return this.#low;
     return this.#high > 0x1fffff ? CLAMP_MAX : this.#high * TWO_32 + this.#low;
   }
 
@@ -167,6 +169,7 @@ export class WireReader {
     }
     this.#readVarint();
     const high = this.#high | 0;
+    if (high === 0) return this.#low;
     if (high > 0x1fffff) return CLAMP_MAX;
     if (high < -0x200000 || (high === -0x200000 && this.#low === 0)) return -CLAMP_MAX;
     return high * TWO_32 + this.#low;

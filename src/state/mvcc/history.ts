@@ -98,7 +98,8 @@ export class History {
     const number = (row / HISTORY_CHUNK_ROWS) | 0;
     const chunk = this.#chunks[number - this.#dropped];
     if (chunk === undefined) return -1;
-    const offset = row - number * HISTORY_CHUNK_ROWS;
+    // A row from a Float64Array is a double to the engine, and its position would be one too.
+    const offset = (row - number * HISTORY_CHUNK_ROWS) | 0;
     if (chunk.offsets === undefined) {
       if (offset >= chunk.count || (chunk.flagsAt(offset) & REMOVED) !== 0) return -1;
       this.chunk = chunk;

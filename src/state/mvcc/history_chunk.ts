@@ -207,7 +207,7 @@ export class HistoryChunk {
 export function firstRows(chunk: HistoryChunk, offset: number, previous: number): number {
   const before = previous - chunk.firstRow;
   if (previous === 0 || before < 0) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | (offset << CHUNK_FIRST_SHIFT);
-  const names = chunk.flagsAt(before) & NAMES_MASK;
+  const names = chunk.flagsAt(before | 0) & NAMES_MASK;
   const firstInChunk = names >>> CHUNK_FIRST_SHIFT << CHUNK_FIRST_SHIFT;
   if (offset - offset % BLOCK_ROWS > before) return (offset % BLOCK_ROWS << BLOCK_FIRST_SHIFT) | firstInChunk;
   return (names >>> BLOCK_FIRST_SHIFT) << BLOCK_FIRST_SHIFT;
