@@ -17,6 +17,7 @@
  * - A snapshot that does not list its receiver is not sent.
  * - A removed member votes for the last voter even if its own log is longer.
  * - A request for votes leaves only after the candidate's own vote is durable.
+ * - Consecutive proposals of a follower share a message.
  * - A leader sends entries that have left memory from the WAL (`OlderLog`) instead of a snapshot.
  *
  * Absent: storage (the driver keeps it and reports when entries are durable), retries (heartbeats find out that a

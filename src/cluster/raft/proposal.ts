@@ -5,7 +5,11 @@ import { decodeConfChange, isLeaveJoint } from "./conf_change/mod.ts";
 import { dataSize } from "./entry.ts";
 import type { StepOutcome } from "./outcome.ts";
 import type { State } from "./state.ts";
-import { type Entry, EntryType, type Message, NO_MEMBER } from "./types.ts";
+import { type Entry, EntryType, type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
+
+/** Limits for proposals that share a message, which then has at most 1 MiB. A larger one may take the leader long to check. */
+const SHARED_ENTRY_SIZE_MAX = 16 * 1024;
+const SHARED_ENTRIES_MAX = 64;
 
 /** PROPOSAL at the leader. Terms and indexes of the proposed entries are given here. */
 export function appendProposal(state: State, { entries }: Message): StepOutcome {
@@ -25,6 +29,28 @@ export function appendOwnProposal(state: State, data: Uint8Array, type: EntryTyp
 export function forwardProposal(state: State, message: Message): StepOutcome {
   if (state.leader === NO_MEMBER || !state.settings.forwardsProposals) return "proposal dropped";
   state.forward(message, state.leader);
+  return "accepted";
+}
+
+/** This member's own proposal, while it does not lead. Small consecutive ones share a message. */
+export function forwardOwnProposal(state: State, entry: Entry): StepOutcome {
+  if (state.role !== "follower" || state.leader === NO_MEMBER || !state.settings.forwardsProposals) {
+    return "proposal dropped";
+  }
+  const { messages, openProposal: open } = state;
+  const mayShare = entry.type === EntryType.NORMAL && entry.data.length <= SHARED_ENTRY_SIZE_MAX;
+  if (
+    mayShare && open !== undefined && open.message === messages[messages.length - 1] &&
+    open.entries.length < SHARED_ENTRIES_MAX
+  ) {
+    open.entries.push(entry);
+    return "accepted";
+  }
+  const message = newMessage(MessageType.PROPOSAL, state.leader), entries = [entry];
+  message.from = state.id;
+  message.entries = entries;
+  messages.push(message);
+  state.openProposal = mayShare ? { message, entries } : undefined;
   return "accepted";
 }
 

@@ -5,7 +5,7 @@ import type { RaftLog } from "./log.ts";
 import type { OlderLog } from "./older_log.ts";
 import { completeOptions, type RaftOptions } from "./options.ts";
 import type { StepOutcome } from "./outcome.ts";
-import { appendOwnProposal } from "./proposal.ts";
+import { appendOwnProposal, forwardOwnProposal } from "./proposal.ts";
 import { Outbox } from "./ready.ts";
 import { onOlderLogRead, onSnapshotStatus, onUnreachable } from "./replication.ts";
 import { becomeFollower } from "./roles.ts";
@@ -128,10 +128,7 @@ export class Raft {
    */
   propose(data: Uint8Array, type: EntryType = EntryType.NORMAL): boolean {
     if (this.#state.role === "leader") return appendOwnProposal(this.#state, data, type) === "accepted";
-    const message = newMessage(MessageType.PROPOSAL, NO_MEMBER);
-    message.from = this.id;
-    message.entries = [{ term: 0, index: 0, type, data }];
-    return this.step(message) === "accepted";
+    return forwardOwnProposal(this.#state, { term: 0, index: 0, type, data }) === "accepted";
   }
 
   /**

@@ -10,6 +10,7 @@ import { ProgressTracker } from "./tracker/mod.ts";
 import {
   type ConfState,
   type Draft,
+  type Entry,
   type HardState,
   type Message,
   NO_MEMBER,
@@ -65,6 +66,8 @@ export class State {
   /** Messages that must wait until everything before them is durable here, such as votes and acknowledgements. */
   appendResponses: Message[] = [];
   readStates: ReadState[] = [];
+  /** The last forwarded proposal. It takes further entries while it is the last of `messages`. */
+  openProposal: { readonly message: Message; readonly entries: Entry[] } | undefined = undefined;
 
   constructor(settings: Settings) {
     const { log, hardState, applied } = settings;

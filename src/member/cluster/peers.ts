@@ -163,7 +163,7 @@ export class Peers implements TransportHandler {
     if (isSnapshot(message) || !this.#isForThisMember(message) || this.#isFromTheFuture(message)) return;
     // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
     if (this.#isBehindHeartbeats && asksForVote(message)) return;
-    if (message.type === MessageType.PROPOSAL) this.#proposalChecks.check(message, () => this.#take(message));
+    if (message.type === MessageType.PROPOSAL) this.#proposalChecks.check(message, (sound) => this.#take(sound));
     else this.#take(message);
   }
 

@@ -24,47 +24,51 @@ export class ProposalChecks {
     this.#parts = parts;
   }
 
-  /** Calls back if the message may be taken, nearly always at once. Only transactions of many operations take several turns. */
-  check(message: Message, take: () => void): void {
+  /** Calls back with the entries that may be taken, nearly always at once. Only transactions of many operations take several turns. */
+  check(message: Message, take: (sound: Message) => void): void {
+    const takeSound = (entries: readonly Entry[]): void => {
+      if (entries.length > 0) take(entries.length === message.entries.length ? message : { ...message, entries });
+    };
     const steps = this.#steps(message);
-    const { done, value: isSound } = steps.next();
-    if (done === true) return isSound ? take() : undefined;
+    const { done, value: sound } = steps.next();
+    if (done === true) return takeSound(sound);
     const size = message.entries.reduce((sum, { data }) => sum + data.length, 0);
     // As if it had been lost on its way: its client gets a timeout.
     if (this.#waitingSize >= LONG_PROPOSALS_SIZE_MAX) return;
     this.#waitingSize += size;
-    const job = jobOf(steps, (isSound) => {
+    const job = jobOf(steps, (sound) => {
       this.#waitingSize -= size;
       this.#waiting.shift();
       if (this.#waiting.length > 0) this.#parts.runJob(this.#waiting[0]);
-      if (isSound) take();
+      takeSound(sound);
     });
     if (this.#waiting.push(job) === 1) this.#parts.runJob(job);
   }
 
-  *#steps({ from, entries }: Message): Steps<boolean> {
-    try {
-      for (let i = 0; i < entries.length; i++) yield* this.#checkEntry(entries[i]);
-      return true;
-    } catch (error) {
-      const { clock, log } = this.#parts;
-      const nowMs = clock.monotonicMs();
-      if (nowMs - this.#complainedMs >= PROPOSAL_COMPLAINT_MS) {
-        this.#complainedMs = nowMs;
-        log.error(
-          "rejected an invalid proposal: a program is impersonating a member, or " +
-            "a member is of a version that this one does not know",
-          { "from": idText(from), "error": (error as Error).message },
-        );
+  *#steps({ from, entries }: Message): Steps<readonly Entry[]> {
+    const sound: Entry[] = [];
+    for (const entry of entries) {
+      try {
+        if (entry.type === EntryType.NORMAL) yield* checkProposal(this.#parts.membership, entry.data);
+        else if (entry.type === EntryType.CONF_CHANGE) checkConfChange(entry.data);
+        else throw new Error(`entries of type ${entry.type} are not proposed`);
+        sound.push(entry);
+      } catch (error) {
+        this.#complain(from, error as Error);
       }
-      return false;
     }
+    return sound;
   }
 
-  /** Throws why it cannot be executed. */
-  *#checkEntry({ type, data }: Entry): Steps<void> {
-    if (type === EntryType.NORMAL) yield* checkProposal(this.#parts.membership, data);
-    else if (type === EntryType.CONF_CHANGE) checkConfChange(data);
-    else throw new Error(`entries of type ${type} are not proposed`);
+  #complain(from: bigint, error: Error): void {
+    const { clock, log } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#complainedMs < PROPOSAL_COMPLAINT_MS) return;
+    this.#complainedMs = nowMs;
+    log.error(
+      "rejected an invalid proposal: a program is impersonating a member, or " +
+        "a member is of a version that this one does not know",
+      { "from": idText(from), "error": error.message },
+    );
   }
 }

@@ -1,5 +1,4 @@
 import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX } from "../core/mod.ts";
-import { EntryType, type Message, MessageType } from "../../cluster/raft/mod.ts";
 
 interface Held {
   readonly data: Uint8Array;
@@ -16,16 +15,12 @@ export class LeaderlessQueue {
   #held: Held[] = [];
   #size = 0;
 
-  /** Keeps the message if it is a proposal. Returns false if it is something else, or there is no space. */
-  hold({ type, entries }: Message, nowMs: number): boolean {
-    if (type !== MessageType.PROPOSAL || entries.some((entry) => entry.type !== EntryType.NORMAL)) return false;
+  /** Keeps a proposal, if there is space. */
+  hold(data: Uint8Array, nowMs: number): void {
     this.#dropStale(nowMs);
-    if (this.#held.length >= FORWARDED_HELD_MAX || this.#size >= FORWARDED_HELD_SIZE_MAX) return false;
-    for (const { data } of entries) {
-      this.#held.push({ data, sinceMs: nowMs });
-      this.#size += data.length;
-    }
-    return true;
+    if (this.#held.length >= FORWARDED_HELD_MAX || this.#size >= FORWARDED_HELD_SIZE_MAX) return;
+    this.#held.push({ data, sinceMs: nowMs });
+    this.#size += data.length;
   }
 
   /** Hands out what is there, in its order; not what no caller waits for any more. */

@@ -37,9 +37,13 @@ export class Proposer {
     // The proposal is forwarded to the leader.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
-    const isRefused = message.type === MessageType.PROPOSAL && pressure.holdsProposal(message);
-    // A refused one that cannot be held is dropped, and its client times out.
-    return ((isRefused || !hasLeader) && this.#forwarded.hold(message, nowMs)) || isRefused;
+    if (message.type !== MessageType.PROPOSAL || (hasLeader && !pressure.isLimited)) return false;
+    // A delete may share its message with puts. What cannot be held is dropped, and its client times out.
+    for (const entry of message.entries) {
+      if (hasLeader && !pressure.holdsProposal(entry)) raft.propose(entry.data);
+      else this.#forwarded.hold(entry.data, nowMs);
+    }
+    return true;
   }
 
   /**

@@ -3,6 +3,8 @@ import {
   ConfChangeType,
   EMPTY_CONF_STATE,
   type Message,
+  MessageType,
+  newMessage,
   Raft,
   RaftLog,
   type RaftOptions,
@@ -164,4 +166,15 @@ describe("configuration changes", () => {
     expect(raft.applyConfChange({ type: ConfChangeType.ADD_NODE, memberId: 0n }).voters).toEqual([7n]);
     expect(raft.applyConfChange({ type: ConfChangeType.UPDATE_NODE, memberId: 7n }).voters).toEqual([7n]);
   });
+});
+
+test("a follower forwards consecutive small proposals in one message, and never adds to one that has left", () => {
+  const raft = singleVoter({ confState: { ...EMPTY_CONF_STATE, voters: [ID, 8n] } });
+  raft.step({ ...newMessage(MessageType.HEARTBEAT, ID), from: 8n, term: 1 });
+  raft.ready();
+  const sizesOf = (ready: Ready) => ready.messages.map(({ entries }) => entries.map(({ data }) => data.length));
+  for (const size of [1, 2, 20_000, 3, 4]) expect(raft.propose(new Uint8Array(size))).toBe(true);
+  const first = raft.ready();
+  raft.propose(new Uint8Array(5));
+  expect([sizesOf(first), sizesOf(raft.ready())]).toEqual([[[1, 2], [20_000], [3, 4]], [[5]]]);
 });

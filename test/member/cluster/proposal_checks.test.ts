@@ -49,3 +49,11 @@ test("a transaction of many operations that another member passes on is looked a
   expect(taken).toEqual(["short", "long", "large"]);
   expect(log.with("rejected an invalid proposal").length).toBe(1);
 });
+
+test("an invalid entry does not take the others of its message with it", () => {
+  const parts = { clock: new SimulatedClock(), log: new RecordingLog(), membership: new Membership(), runJob() {} };
+  const entries = [["a"], ["b", "b"], ["c"]].map((keys) => proposal(keys).entries[0]);
+  const taken: Message[] = [];
+  new ProposalChecks(parts).check({ ...proposal([]), entries }, (message) => void taken.push(message));
+  expect(taken.map((message) => message.entries)).toEqual([[entries[0], entries[2]]]);
+});

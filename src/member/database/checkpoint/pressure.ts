@@ -85,8 +85,8 @@ export class WritePressure {
     return isDiskFull ? "disk_full" : "too_many_requests";
   }
 
-  holdsProposal({ entries }: Message): boolean {
-    return this.isLimited && entries.some(entryAddsValues);
+  holdsProposal(entry: Entry): boolean {
+    return this.isLimited && entryAddsValues(entry);
   }
 
   dropsAppend({ entries }: Message): boolean {
