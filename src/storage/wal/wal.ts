@@ -43,13 +43,13 @@ const WAL_BUFFER_SIZE = 1 << 20;
 const WAL_UNSYNCED_SIZE_MAX = 128 << 10;
 
 /**
- * A write that reaches a preallocated block for the first time makes the file system sync its own metadata too. With entries
- * of kilobytes that is every append, and nearly doubles its latency on ext4. So such an append also writes this many zeros
+ * A write that reaches a preallocated block for the first time makes the file system sync its own metadata too. With appends
+ * of kilobytes that is every one, and nearly doubles its latency on ext4. So such an append also writes this many zeros
  * after its end, over the zeros that are there, and the next ones find their blocks initialized.
  */
 const ZERO_AHEAD_SIZE = 128 << 10;
-/** Small entries share blocks, and for a large append the second write of its bytes costs more than the metadata. */
-const ZERO_AHEAD_ENTRY_SIZE_MIN = 1024;
+/** Small appends share blocks, and for a large one the second write of its bytes costs more than the metadata. */
+const ZERO_AHEAD_APPEND_SIZE_MIN = 1024;
 const ZERO_AHEAD_APPEND_SIZE_MAX = 32 << 10;
 
 /** A sync that takes longer is worth a warning (etcd's threshold). */
@@ -394,7 +394,7 @@ export class Wal {
   /** How many zeros to write after the buffer. They never extend the segment. */
   #zeroAhead(entryCount: number): number {
     const { length } = this.#writer;
-    if (entryCount === 0 || length < entryCount * ZERO_AHEAD_ENTRY_SIZE_MIN) return 0;
+    if (entryCount === 0 || length < ZERO_AHEAD_APPEND_SIZE_MIN) return 0;
     const end = this.#offset + length;
     if (length > ZERO_AHEAD_APPEND_SIZE_MAX || end <= this.#zeroedOffset || end >= this.#segmentSize) return 0;
     this.#zeroedOffset = Math.min(end + ZERO_AHEAD_SIZE, this.#segmentSize);
