@@ -248,11 +248,14 @@ export class Http2Stream extends SendQueue {
     if (taken < end && !this.#isPaused) this.#deferDelivery();
   }
 
-  /** Gives what the handler has taken back to the client as window, a quarter at a time. */
+  /**
+   * Gives what the handler has taken back to the client as window, a frame at a time. That also carries TCP's
+   * acknowledgement, for which a client without TCP_NODELAY would wait 40 ms in the middle of a request.
+   */
   refillWindow(): void {
     if (this.isRemoteEnded || this.isClosed || this.#isPaused) return;
     const missing = this.#windowSize - this.receiveWindow - this.#heldSize;
-    if (missing < this.#windowSize / 4) return;
+    if (missing < HTTP2_STREAM_WINDOW_SIZE / 4) return;
     this.#table.writer.windowUpdate(this.id, missing);
     this.receiveWindow += missing;
   }

@@ -142,3 +142,12 @@ test("a client that ignores the narrow window is refused in the way that lets it
   expect(budget.peak).toBeLessThan(budget.limit);
   peer.stream.listener!.onClose();
 });
+
+test("each frame of a large request is acknowledged, so a client with Nagle's algorithm never waits", async () => {
+  const { peer } = start();
+  const framed = message(new Uint8Array(90_000)), id = peer.open(PATH);
+  for (let at = 0; at + 16_384 < framed.length; at += 16_384) {
+    peer.data(id, framed.subarray(at, at + 16_384));
+    expect((await peer.settled()).some((one) => one.type === FrameType.WINDOW_UPDATE && one.id === id)).toBe(true);
+  }
+});
