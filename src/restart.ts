@@ -12,11 +12,11 @@ import { readFileSync } from "node:fs";
  */
 export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   /**
-   * A function runs three times as long as by default before the slowest and best compiler works on it. With the default a
-   * member that has just started spends more CPU time on compiling than the compiled code saves in its first 180,000
-   * puts, and restarts happen when a cluster is in trouble. Longer still, and those after the first 40,000 suffer.
+   * A function runs thirty times as long as by default before the slowest and best compiler works on it. That compiler
+   * takes about 2 s for the path of a put and saves 9 µs of each, so it pays off after 200,000 puts. Any earlier, it takes
+   * a quarter of the CPU time of a member that has just started, and restarts happen when a cluster is in trouble.
    */
-  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "200000",
+  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000",
   /**
    * On a machine with much memory the heap would grow to three times what lives in it before anything is collected. With
    * these it grows by half: 40,000 puts then take 118 MB instead of 138, at the same CPU time.
