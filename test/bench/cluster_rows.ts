@@ -15,24 +15,30 @@ import {
   type Scale,
   throughput,
 } from "./definitions.ts";
-import { benchmark, type Figures, load, memory, type Target, withCpu } from "./measure.ts";
+import { benchmark, type Figures, load, memory, type Target, threadMicroseconds, withCpu } from "./measure.ts";
 import { BURST_CLIENTS, watchDelivery } from "./member_rows.ts";
 
 const totalCpu = (bar?: Bar): FigureDefinition => ({ ...cpu(bar), title: "CPU of all three per request" });
 const megabytes = (title: string): FigureDefinition => ({ title, unit: "MB", digits: 0 });
+const FRESH_FIGURES = {
+  throughput: throughput(atLeast(1.8)),
+  cpu: totalCpu(atMost(0.5)),
+  p99: latency("p99", atMost(1)),
+};
 
 export const CLUSTER_ROWS: Row[] = [
   {
-    name: "cluster-fresh",
-    title: "3 fresh members: their first 15,000 puts",
-    figures: { throughput: throughput(atLeast(1)), cpu: totalCpu(), p99: latency("p99") },
+    name: "cluster-idle",
+    title: "3 idle members, after a load",
+    figures: { cpu: { title: "CPU of all three per second", unit: "ms", digits: 1, bar: atMost(1) } },
   },
+  { name: "cluster-fresh", title: "3 fresh members: their first 20,000 puts", figures: FRESH_FIGURES },
   {
     name: "cluster-put",
     title: "3 members: put, 256 B, 100 clients on all of them",
     figures: {
-      throughput: throughput(atLeast(1.5)),
-      cpu: totalCpu(atMost(0.5)),
+      throughput: throughput(atLeast(2.8)),
+      cpu: totalCpu(atMost(0.28)),
       p99: latency("p99"),
       leader: megabytes("RSS of the leader"),
       follower: megabytes("RSS of the larger follower"),
@@ -52,8 +58,9 @@ export const CLUSTER_ROWS: Row[] = [
   {
     name: "cluster-range",
     title: "3 members: linearizable range, 100 clients on all",
-    figures: { throughput: throughput(atLeast(1.3)), cpu: totalCpu(), p99: latency("p99") },
+    figures: { throughput: throughput(atLeast(2)), cpu: totalCpu(atMost(0.25)), p99: latency("p99") },
   },
+  { name: "cluster-tls-fresh", title: "3 fresh members, mTLS: their first 20,000 puts", figures: FRESH_FIGURES },
   {
     name: "cluster-tls-put",
     title: "3 members, mTLS: put, 256 B, 100 clients on all",
@@ -121,25 +128,22 @@ const PUT_SHAPE = [
 
 export const CLUSTER_GROUPS: ClusterGroup[] = [
   {
-    rows: ["cluster-fresh"],
-    rounds: (scale) => scale.rounds,
-    runOnCluster: async (cluster) => ({ "cluster-fresh": await firstPuts(cluster) }),
-  },
-  {
     rows: [
       "cluster-put",
+      "cluster-fresh",
       "cluster-put-leader",
       "cluster-put-one",
       "cluster-range",
       "cluster-txn",
       "cluster-burst",
       "cluster-watch",
+      "cluster-idle",
     ],
     rounds: (scale) => scale.rounds,
     runOnCluster: underLoad,
   },
   {
-    rows: ["cluster-tls-put", "cluster-tls-put-one", "cluster-tls-range"],
+    rows: ["cluster-tls-put", "cluster-tls-fresh", "cluster-tls-put-one", "cluster-tls-range"],
     isSecure: true,
     rounds: (scale) => scale.rounds,
     runOnCluster: underSecureLoad,
@@ -160,14 +164,13 @@ export const CLUSTER_GROUPS: ClusterGroup[] = [
   },
 ];
 
-/** What a cluster serves in its first seconds. */
-const FRESH_TOTAL = 15_000;
-
-/** Nothing warms the members up: restarts and new leaders come when a cluster is in trouble. */
-function firstPuts(cluster: Cluster): Promise<Figures> {
-  const endpoint = cluster.members.map((member) => member.endpoint).join(",");
-  const puts = [...CLIENTS, ...PUT_SHAPE, "--total", String(FRESH_TOTAL)];
-  return withCpu(cluster.members, FRESH_TOTAL, () => benchmark({ endpoint }, puts));
+/** In a fresh member the JIT compiler works on the idle path for the first minute. */
+async function idle({ members }: Cluster, { watchSeconds }: Scale): Promise<Figures> {
+  const used = () => members.reduce((sum, { pid }) => sum + threadMicroseconds(pid), 0);
+  await delay(SETTLE_MS);
+  const before = used();
+  await delay(watchSeconds * 1000);
+  return { cpu: (used() - before) / 1000 / watchSeconds };
 }
 
 async function underLoad(
@@ -182,7 +185,7 @@ async function underLoad(
   const all: Target = { endpoint: [leader, ...followers].map((member) => member.endpoint).join(",") };
   const measured = (target: Target, count: number, args: string[]) =>
     withCpu(cluster.members, count, () => benchmark(target, [...args, "--total", String(count)]));
-  await benchmark(all, [...CLIENTS, ...PUT_SHAPE, "--total", String(scale.warmUpTotal)]);
+  figures["cluster-fresh"] = await measured(all, scale.warmUpTotal, [...CLIENTS, ...PUT_SHAPE]);
   if (wanted("cluster-put")) {
     const before = await sentBytes(cluster);
     const puts = await measured(all, scale.putTotal, [...CLIENTS, ...PUT_SHAPE]);
@@ -216,6 +219,7 @@ async function underLoad(
     figures["cluster-burst"] = await measured(leader, scale.putTotal, [...BURST_CLIENTS, ...PUT_SHAPE]);
   }
   if (wanted("cluster-watch")) figures["cluster-watch"] = await watchDelivery(followers[0]!, cluster.members, scale);
+  if (wanted("cluster-idle")) figures["cluster-idle"] = await idle(cluster, scale);
   if (await cluster.leader() !== leader) throw new Error("the leader changed while the cluster was measured");
   return figures;
 }
@@ -228,8 +232,8 @@ async function underSecureLoad(cluster: Cluster, scale: Scale): Promise<Record<s
     const flags = [...cluster.clientTlsFlags, ...args, "--total", String(count)];
     return withCpu(cluster.members, count, () => benchmark({ endpoint }, flags));
   };
-  await measured(all, scale.warmUpTotal, [...CLIENTS, ...PUT_SHAPE]);
   return {
+    "cluster-tls-fresh": await measured(all, scale.warmUpTotal, [...CLIENTS, ...PUT_SHAPE]),
     "cluster-tls-put": await measured(all, scale.putTotal, [...CLIENTS, ...PUT_SHAPE]),
     "cluster-tls-put-one": await measured([leader], scale.singleTotal, [...ONE_CLIENT, ...PUT_SHAPE]),
     "cluster-tls-range": await measured(all, scale.rangeTotal, await rangeOfOneKey(leader)),

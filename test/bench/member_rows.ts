@@ -31,6 +31,11 @@ export const MEMBER_ROWS: Row[] = [
     },
   },
   {
+    name: "put-fresh",
+    title: "the first 10,000 of them after a start",
+    figures: { throughput: throughput(), cpu: cpu(atMost(0.45)), p99: latency("p99") },
+  },
+  {
     name: "put-deadline",
     title: "the same with a 5 s deadline on every call",
     figures: { throughput: throughput(atLeast(1.7)), cpu: cpu(atMost(0.45)), p99: latency("p99", atMost(1)) },
@@ -115,13 +120,16 @@ const KEY_SPACE = 100_000;
 
 export const MEMBER_GROUPS: Group[] = [
   {
-    rows: ["put", "put-deadline", "put-one", "range", "txn", "burst"],
+    rows: ["put", "put-fresh", "put-deadline", "put-one", "range", "txn", "burst"],
     once: false,
     async run(server, scale, wanted) {
       const figures: Record<string, Figures> = {};
       const shape = ["--val-size", String(VALUE_SIZE), "--key-space-size", String(KEY_SPACE)];
       const total = ["--total", String(scale.putTotal)];
-      await benchmark(server, [...CLIENTS, "put", ...shape, "--total", String(scale.warmUpTotal)]);
+      const half = scale.warmUpTotal / 2;
+      const warmUp = () => benchmark(server, [...CLIENTS, "put", ...shape, "--total", String(half)]);
+      figures["put-fresh"] = await withCpu(server, half, warmUp);
+      await warmUp();
       if (wanted("put")) {
         figures["put"] = await withCpu(
           server,
