@@ -374,10 +374,6 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
     "A member running another program committed an unhashed password.",
     "Nothing was changed; please report it.",
   ],
-  "keelson: the proxy's buffer limit is exceeded; retry later, or request less data": [
-    "Responses have filled the gRPC proxy's buffers.",
-    "Read large ranges in pages, with a limit.",
-  ],
   "keelson: this client's buffer limit in the proxy is exceeded; read pending responses, then watch again": [
     "A client of the gRPC proxy reads its events too slowly.",
     "Watch again from the revision after the last event.",
