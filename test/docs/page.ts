@@ -31,6 +31,8 @@ export interface PageOptions {
   readonly before?: string;
   /** How many of its blocks can be run here. Default: all. */
   readonly blockCount?: number;
+  /** The heading from which nothing is run or expected, if the page has it. */
+  readonly endHeading?: string;
   /** The page ends by then, with all that it has started. */
   readonly timeoutMs: number;
 }
@@ -50,7 +52,10 @@ function fencedBlocks(text: string): { language: string; code: string }[] {
 /** Throws, with all that was printed, where a command fails or prints something else than the page says. */
 export async function runPage(page: string, options: PageOptions): Promise<void> {
   const text = withPorts(readFileSync(join(ROOT, page), "utf8"), options);
-  const { commands, output } = readPage(text, options.blockCount);
+  const { commands, output } = readPage(
+    options.endHeading ? text.split(options.endHeading)[0]! : text,
+    options.blockCount,
+  );
   if (commands.length === 0) throw new Error(`${page} has no commands`);
   const directory = mkdtempSync(join(tmpdir(), "keelson-page-"));
   try {

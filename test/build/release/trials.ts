@@ -101,7 +101,11 @@ export async function findTrials(folder: string): Promise<Trial[]> {
     {
       name: "image: the commands of the pages",
       run: async () =>
-        await walkPages({ command: `sh ${SCRIPTS}/enter.sh ${(await image()).root} /usr/local/bin/keelson` }),
+        await walkPages({
+          command: `sh ${SCRIPTS}/enter.sh ${(await image()).root} /usr/local/bin/keelson`,
+          // They run a shell and `echo`, which the image does not have.
+          endHeading: "## Patterns",
+        }),
     },
   ];
 }
@@ -197,7 +201,7 @@ async function startImage({ root, args }: Image): Promise<void> {
 }
 
 /** What somebody does who begins with the first page and ends with a cluster of three. */
-async function walkPages(options: Pick<PageOptions, "command" | "shell">): Promise<void> {
+async function walkPages(options: Pick<PageOptions, "command" | "shell" | "endHeading">): Promise<void> {
   for (const page of ["docs/start.md", "docs/clustering.md"]) {
     await runPage(page, { ...options, clientPort: CLIENT_PORT, peerPort: CLIENT_PORT + 1, timeoutMs: 180_000 });
   }
