@@ -124,12 +124,9 @@ export const MAINTENANCE_METADATA = "keelson-maintenance";
 /** Maintenance may fill the cluster's quota up to this fraction. */
 export const MAINTENANCE_QUOTA_RATIO = 1.1;
 
-/** From this fraction of the cluster's quota on, the tenant furthest beyond its share is refused. */
+/** Below this fraction of the cluster's quota, no tenant is refused for its share. */
+export const SHARE_RESERVE_RATIO = 0.5;
+/** From this fraction on, the tenant furthest beyond its share is refused. */
 export const SHARE_START_RATIO = 0.85;
 /** From this fraction on, every tenant is refused. The rest is for root, and for keys outside all namespaces. */
 export const SHARE_END_RATIO = 0.97;
-
-/** Between those fractions: whether a tenant is refused that is `excess` bytes beyond its share, and none more than `excessMax`. */
-export function isExcessRefused(excess: number, excessMax: number, usedRatio: number): boolean {
-  return excess > 0 && excess >= excessMax * (SHARE_END_RATIO - usedRatio) / (SHARE_END_RATIO - SHARE_START_RATIO);
-}

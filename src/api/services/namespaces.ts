@@ -53,7 +53,7 @@ export function fromRefusal({ cause, text, waitMs }: NamespaceRefusal): RpcError
   if (cause === "share") {
     return new RpcError(
       Code.RESOURCE_EXHAUSTED,
-      `keelson: namespace share exceeded: the cluster is nearly full, and ${text}`,
+      `keelson: namespace share exceeded: the cluster is running out of space, and ${text}`,
     );
   }
   return new RpcError(Code.RESOURCE_EXHAUSTED, `keelson: namespace quota exceeded: ${text}`);
@@ -183,7 +183,7 @@ function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof Na
 /** The sum over `tenants`, with the share of `sharer`. */
 function usageOf(
   tenants: readonly Tenant[],
-  { nowMs, shareOf }: Measures,
+  { nowMs, shareOf, isShareExceeded }: Measures,
   sharer: Tenant | undefined,
 ): MessageInitShape<typeof NamespaceUsageSchema> {
   const sum = (valueOf: (tenant: Tenant) => number): bigint =>
@@ -198,6 +198,7 @@ function usageOf(
     requestsPerSecond: sum((tenant) => tenant.rate(nowMs)),
     storedBytes: sum(({ storedSize }) => storedSize),
     shareBytes: BigInt(share === Infinity ? 0 : share),
+    isShareExceeded: sharer !== undefined && isShareExceeded(sharer),
   };
 }
 

@@ -1,6 +1,6 @@
 /** The usage of namespaces, for `status` and `doctor`. */
 
-import { SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { SHARE_RESERVE_RATIO } from "../../base/namespace_limits.ts";
 import { Namespaces } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { readTenants } from "../../client/rollback/mod.ts";
@@ -12,7 +12,7 @@ export async function withTenants(seen: Survey, settings: ClientSettings): Promi
   const endpoints = seen.members.flatMap(({ response, measured }) => {
     if (response === undefined || measured?.namespaces === "unsupported") return [];
     const [used, quota] = [response.status.dbSizeInUse, response.status.dbSizeQuota].map(Number);
-    return quota > 0 && used >= SHARE_START_RATIO * quota ? [response.endpoint] : [];
+    return quota > 0 && used >= SHARE_RESERVE_RATIO * quota ? [response.endpoint] : [];
   });
   if (endpoints.length === 0) return seen;
   const caller = openCaller({ ...settings, endpoints, dialTimeoutMs: 0 });

@@ -1,7 +1,6 @@
 /** The namespaces whose writes are refused for their share of the cluster's quota. */
 
 import { equalBytes } from "../../base/bytes.ts";
-import { isExcessRefused, SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { NamespaceChild } from "../../client/messages/mod.ts";
@@ -12,20 +11,15 @@ const LISTED_COUNT_MAX = 3;
 const REMEDY = "delete keys, revoke leases and run `compaction`, or raise --quota-backend-bytes";
 
 /** At most one finding: about the namespace with `name`, or about all. */
-export function shareFindings({ tenants, space, mayMaintain }: Tenants, name?: Uint8Array): Finding[] {
-  const ratio = space.limit === 0 ? 0 : space.used / space.limit;
-  if (ratio < SHARE_START_RATIO) return [];
-  const sorted = tenants.toSorted((a, b) => excessOf(b) - excessOf(a));
-  const refused = sorted.filter((tenant) =>
-    (name === undefined || equalBytes(tenant.name, name)) &&
-    (ratio >= SHARE_END_RATIO || isExcessRefused(excessOf(tenant), excessOf(sorted[0]), ratio))
-  );
+export function shareFindings({ tenants, space }: Tenants, name?: Uint8Array): Finding[] {
+  const refused = tenants
+    .filter((tenant) => tenant.usage!.is_share_exceeded && (name === undefined || equalBytes(tenant.name, name)))
+    .sort((a, b) => excessOf(b) - excessOf(a));
   if (refused.length === 0) return [];
   const listed = refused.slice(0, LISTED_COUNT_MAX).map(tenantText);
   if (refused.length > listed.length) listed.push(`and ${refused.length - listed.length} more`);
-  // Only root sees all tenants, and so the largest excess.
-  const text = `writes ${mayMaintain ? "are" : "may be"} refused for the share of the cluster's quota, ` +
-    `which is ${Math.floor(ratio * 100)} % used: ${listed.join("; ")}`;
+  const text = "writes are refused for the share of the cluster's quota, " +
+    `which is ${Math.floor(100 * space.used / space.limit)} % used: ${listed.join("; ")}`;
   return [{ severity: "warning", about: "namespaces", text, remedy: REMEDY }];
 }
 

@@ -884,6 +884,7 @@ export const NamespaceUsage = schema("NamespaceUsage", () => ({
   requests_per_second: uint64(6),
   stored_bytes: uint64(7),
   share_bytes: uint64(8),
+  is_share_exceeded: bool(9),
 }));
 export type NamespaceUsage = Of<typeof NamespaceUsage>;
 

@@ -102,8 +102,8 @@ function tenantObstacles(tenants: TenantLoads, total: Load, space: Space, known:
     const size = after(usage?.live_bytes, load.size), keyCount = after(usage?.keys, load.keyCount);
     const history = after(usage?.history_bytes, load.historySize);
     const isLimited = !known!.mayMaintain, puts = isLimited && load.putCount > 0;
-    const isBeyondShare = ratio >= SHARE_START_RATIO &&
-      after(usage?.stored_bytes, load.cost) > (usage?.share_bytes ?? 0);
+    const isBeyondShare = usage?.is_share_exceeded === true ||
+      (ratio >= SHARE_START_RATIO && after(usage?.stored_bytes, load.cost) > (usage?.share_bytes ?? 0));
     const problems: readonly (readonly [isPresent: boolean, text: () => string])[] = [
       [
         load.grows && exceeds(size, limits!.bytes),

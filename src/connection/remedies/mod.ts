@@ -302,8 +302,8 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
     "The request would take a namespace over its limit of bytes, keys, history, leases or watchers.",
     "Free some (`namespace usage` shows them), or have root raise the limit with `namespace update`.",
   ],
-  "keelson: namespace share exceeded: the cluster is nearly full, and #": [
-    "The cluster's quota is nearly used, so the namespaces that are furthest beyond their share of it are refused.",
+  "keelson: namespace share exceeded: the cluster is running out of space, and #": [
+    "The other tenants need the rest of the cluster's quota, so those furthest beyond their share of it are refused.",
     "Delete keys and revoke leases, and have root compact the history or raise --quota-backend-bytes.",
   ],
   "keelson: write refused: #": [

@@ -16,7 +16,7 @@ import { type Begin, type Caller, type MemoryBudget, type Settle, SharedWork, ty
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";
-import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
+import { NamespaceAdministration, NamespaceGate, type NamespaceGateParts } from "../namespaces/mod.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
 import { ResultSizes } from "./result_sizes.ts";
 import { StateAccess } from "./state_access.ts";
@@ -34,6 +34,7 @@ import { type GuardedWatch, WatchRights } from "./watch_rights.ts";
 
 export interface StateFacadeParts extends StateReadsParts, StateLeasesParts, CallersParts, LoginsParts {
   readonly clock: Clock;
+  readonly options: NamespaceGateParts["options"];
   readonly entropy: Entropy;
   readonly headers: ResponseHeaders;
   readonly compactions: CompactionQueue;

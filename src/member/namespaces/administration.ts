@@ -70,6 +70,7 @@ export interface Changed {
 export interface Measures {
   readonly nowMs: number;
   readonly shareOf: (tenant: Tenant) => number;
+  readonly isShareExceeded: (tenant: Tenant) => boolean;
 }
 
 type Operation = MessageInitShape<typeof RequestOpSchema>;
@@ -115,8 +116,12 @@ export class NamespaceAdministration {
 
   measures(): Measures {
     const { gate, keyspace, clock } = this.#parts;
-    const survey = new Survey(gate.directory.namespaces, keyspace.quota);
-    return { nowMs: clock.monotonicMs(), shareOf: (tenant) => survey.shareOf(tenant) };
+    const nowMs = clock.monotonicMs(), survey = new Survey(gate.directory.namespaces, keyspace.quota, nowMs);
+    return {
+      nowMs,
+      shareOf: (tenant) => survey.shareOf(tenant),
+      isShareExceeded: (tenant) => gate.isShareExceeded(tenant, nowMs),
+    };
   }
 
   async create(changer: Changer, definition: NamespaceDefinition): Promise<Changed> {

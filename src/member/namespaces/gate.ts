@@ -5,7 +5,7 @@ import { putCost } from "../../state/apply/mod.ts";
 import { type Keyspace, LEASE_COST } from "../../state/keyspace/mod.ts";
 import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport/wire/mod.ts";
-import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
+import type { Caller, MemberOptions, Replica, WaitingCall } from "../core/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { LeaseOwners } from "./holdings.ts";
 import { Permissions } from "./permissions.ts";
@@ -19,6 +19,7 @@ import { deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn
 export interface NamespaceGateParts extends DirectoryParts {
   readonly clock: Clock;
   readonly replica: Replica;
+  readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
 /** A write in flight. It counts against its tenants until `end`, which is called once. */
@@ -82,7 +83,7 @@ export class NamespaceGate {
   constructor(parts: NamespaceGateParts) {
     this.#parts = parts;
     this.#keyspace = parts.replica.keyspace;
-    this.#shares = new Shares(this.#keyspace);
+    this.#shares = new Shares(this.#keyspace, parts.options.quotaAutoCompaction === true);
     this.permissions = new Permissions(this.#keyspace);
   }
 
@@ -94,6 +95,11 @@ export class NamespaceGate {
 
   report(): NamespaceReport {
     return reportOf(this.directory, this.#keyspace.quota);
+  }
+
+  /** Whether the tenant's next put would be refused for its share. */
+  isShareExceeded(tenant: Tenant, nowMs: number): boolean {
+    return this.#shares.refuses(this.directory.namespaces, tenant, 0, nowMs);
   }
 
   /** An entry was applied completely, or a snapshot was installed. */
@@ -297,7 +303,7 @@ export class NamespaceGate {
     if (!this.#shares.refuses(this.directory.namespaces, tenant, cost, nowMs)) return undefined;
     if (nowMs - this.#shareWarnedMs >= SHARE_WARNING_MS) {
       this.#shareWarnedMs = nowMs;
-      this.#parts.log.warn("the cluster's quota is nearly used; refusing a tenant's puts and lease grants", {
+      this.#parts.log.warn("the cluster's quota is running out; refusing a tenant's puts and lease grants", {
         tenant: tenantText(tenant),
         "history-bytes": tenant.historySize,
         "stored-bytes": tenant.storedSize,

@@ -20,7 +20,7 @@ export {
   NamespaceError,
   type NamespaceProblem,
 } from "./administration.ts";
-export { type AdmittedWrite, NamespaceGate } from "./gate.ts";
+export { type AdmittedWrite, NamespaceGate, type NamespaceGateParts } from "./gate.ts";
 export { TenantWatchers } from "./holdings.ts";
 export type { Namespace } from "./namespace.ts";
 export { NamespaceRefusal } from "./refusal.ts";

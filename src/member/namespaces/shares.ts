@@ -1,19 +1,25 @@
 /**
  * Each tenant's share of the cluster's quota, which keeps one tenant from raising the alarm that stops all.
  *
- *     0                          SHARE_START_RATIO        SHARE_END_RATIO    1
- *     | no tenant is refused     | the largest excess,    | every tenant     | NOSPACE
- *     |                          | then ever smaller ones | is refused       |
+ *     0        SHARE_RESERVE_RATIO   SHARE_START_RATIO      ALL_EXCESS_RATIO     SHARE_END_RATIO   1
+ *     | nobody | see below           | the largest excess,  | every tenant       | every tenant    | NOSPACE
+ *     |        |                     | then smaller ones    | beyond its share   |                 |
  *
  * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
+ *
+ * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So for a tenant whose
+ * history and leases alone exceed its share, the space that the others will need until then counts as used.
  */
-import { isExcessRefused, SHARE_END_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
+import { SHARE_END_RATIO, SHARE_RESERVE_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { Namespace } from "./namespace.ts";
 import type { Tenant } from "./tenant.ts";
 
 /** The part of the space that byte limits can claim. The rest is divided equally, so a small tenant has a history too. */
 const CLAIMED_RATIO_MAX = 0.9;
+const ALL_EXCESS_RATIO = (SHARE_START_RATIO + SHARE_END_RATIO) / 2;
+/** The history that space is reserved for. Kubernetes compacts every five minutes, up to the previous compaction. */
+const RESERVED_HISTORY_MS = 600_000;
 /** The shares are computed again when the usage has changed by this part of the quota, or after this time. */
 const SURVEY_CHANGE_RATIO = 0.001;
 const SURVEY_MS_MAX = 1000;
@@ -22,12 +28,14 @@ const SURVEY_MS_MAX = 1000;
 export class Survey {
   /** The most by which a tenant exceeds its share. */
   readonly excessMax: number = 0;
+  /** What tenants will add within their shares, at their recent rates, until they hold RESERVED_HISTORY_MS of history. */
+  readonly reservedSize: number = 0;
   readonly #space: number;
   readonly #count: number;
   readonly #claimFactor: number;
   readonly #equalPart: number;
 
-  constructor(namespaces: readonly Namespace[], { used, limit }: Keyspace["quota"]) {
+  constructor(namespaces: readonly Namespace[], { used, limit }: Keyspace["quota"], nowMs: number) {
     const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()].filter((one) => one.storedSize > 0));
     const sum = (valueOf: (tenant: Tenant) => number): number => tenants.reduce((sum, one) => sum + valueOf(one), 0);
     const outside = Math.max(0, used - sum(({ storedSize }) => storedSize));
@@ -37,7 +45,14 @@ export class Survey {
     const claimed = sum((tenant) => this.#claimOf(tenant));
     this.#claimFactor = claimed === 0 ? 1 : Math.min(1, CLAIMED_RATIO_MAX * this.#space / claimed);
     this.#equalPart = (this.#space - claimed * this.#claimFactor) / this.#count;
-    for (const tenant of tenants) this.excessMax = Math.max(this.excessMax, tenant.storedSize - this.shareOf(tenant));
+    // While a namespace is counted, its size grows without any write.
+    const isCounting = namespaces.some((namespace) => namespace.isCounting);
+    for (const tenant of tenants) {
+      const excess = tenant.storedSize - this.shareOf(tenant);
+      const expected = isCounting ? 0 : tenant.growthRate.sample(tenant.storedSize, nowMs) * RESERVED_HISTORY_MS;
+      this.excessMax = Math.max(this.excessMax, excess);
+      this.reservedSize += Math.max(0, Math.min(-excess, expected - tenant.transientSize));
+    }
   }
 
   /** Bytes; Infinity if the cluster has no quota. */
@@ -55,9 +70,12 @@ export class Shares {
   /** Of all tenants' writes in flight. */
   pendingCost = 0;
   readonly #keyspace: Keyspace;
+  /** `--quota-auto-compaction` takes space back when it is needed, so none is reserved. */
+  readonly #reserveRatio: number;
   #last: { survey: Survey; namespaces: readonly Namespace[]; used: number; atMs: number } | undefined = undefined;
 
-  constructor(keyspace: Keyspace) {
+  constructor(keyspace: Keyspace, compactsForSpace: boolean) {
+    this.#reserveRatio = compactsForSpace ? SHARE_START_RATIO : SHARE_RESERVE_RATIO;
     this.#keyspace = keyspace;
   }
 
@@ -65,24 +83,30 @@ export class Shares {
   refuses(namespaces: readonly Namespace[], tenant: Tenant, cost: number, nowMs: number): boolean {
     const { quota, alarms } = this.#keyspace;
     if (quota.limit === Infinity) return false;
-    // Unlike `used`, this never counts rows that a running compaction is about to remove.
-    const isPastStart = !quota.hasRoomFor(this.pendingCost + (1 - SHARE_START_RATIO) * quota.limit);
-    const isPastEnd = !quota.hasRoomFor(this.pendingCost + cost + (1 - SHARE_END_RATIO) * quota.limit);
-    if (!(isPastStart || isPastEnd) || alarms.isRaised(AlarmType.NOSPACE)) return false;
+    const isPastEnd = this.#isPast(SHARE_END_RATIO, cost);
+    if (!(isPastEnd || this.#isPast(this.#reserveRatio, 0)) || alarms.isRaised(AlarmType.NOSPACE)) return false;
     if (isPastEnd) return true;
-    const ratio = (quota.used + this.pendingCost) / quota.limit;
-    const survey = this.#survey(namespaces, nowMs);
-    const excess = tenant.storedSize + tenant.pendingCost - survey.shareOf(tenant);
-    return isExcessRefused(excess, survey.excessMax, ratio);
+    const survey = this.#recentSurvey(namespaces, nowMs), share = survey.shareOf(tenant);
+    const excess = tenant.storedSize + tenant.pendingCost - share;
+    const reserved = tenant.transientSize > share ? survey.reservedSize : 0;
+    if (excess <= 0 || !this.#isPast(SHARE_START_RATIO, reserved)) return false;
+    const ratio = (quota.used + this.pendingCost + reserved) / quota.limit;
+    return excess >= survey.excessMax * (ALL_EXCESS_RATIO - ratio) / (ALL_EXCESS_RATIO - SHARE_START_RATIO);
   }
 
-  /** A recent one: it takes a pass over all tenants. */
-  #survey(namespaces: readonly Namespace[], nowMs: number): Survey {
+  /** Unlike `quota.used`, this never counts rows that a running compaction is about to remove. */
+  #isPast(ratio: number, cost: number): boolean {
+    const { quota } = this.#keyspace;
+    return !quota.hasRoomFor(this.pendingCost + cost + (1 - ratio) * quota.limit);
+  }
+
+  /** A survey takes a pass over all tenants. */
+  #recentSurvey(namespaces: readonly Namespace[], nowMs: number): Survey {
     const { quota } = this.#keyspace, last = this.#last;
     const isRecent = last?.namespaces === namespaces && nowMs - last.atMs < SURVEY_MS_MAX &&
       Math.abs(quota.used - last.used) < SURVEY_CHANGE_RATIO * quota.limit;
     if (isRecent) return last.survey;
-    this.#last = { survey: new Survey(namespaces, quota), namespaces, used: quota.used, atMs: nowMs };
+    this.#last = { survey: new Survey(namespaces, quota, nowMs), namespaces, used: quota.used, atMs: nowMs };
     return this.#last.survey;
   }
 }

@@ -1,6 +1,7 @@
 import { latin1 } from "../../base/bytes.ts";
 import { type LimitName, type Limits, NO_LIMITS } from "../../base/namespace_limits.ts";
 import { LEASE_COST } from "../../state/keyspace/mod.ts";
+import { GrowthRate } from "./growth_rate.ts";
 
 /** The request rate is averaged over this time. */
 const RATE_WINDOW_MS = 5000;
@@ -58,6 +59,8 @@ export class Tenant {
   /** Those created through this member since it loaded its state. */
   leaseCount = 0;
   watcherCount = 0;
+  /** Of `storedSize`, sampled by each survey of the shares. */
+  readonly growthRate: GrowthRate = new GrowthRate();
 
   /** Writes that this member has admitted and not completed, and the most that they add. */
   pendingCount = 0;
@@ -102,6 +105,11 @@ export class Tenant {
   /** Its part of what the cluster's quota counts. */
   get storedSize(): number {
     return this.rowsSize + this.leaseCount * LEASE_COST;
+  }
+
+  /** What a compaction and the end of its leases would free, at least. */
+  get transientSize(): number {
+    return this.historySize + this.leaseCount * LEASE_COST;
   }
 
   /** Milliseconds until the next request is within the rate limit; 0: it is now. */

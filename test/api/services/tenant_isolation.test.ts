@@ -73,6 +73,34 @@ test.each(["put", "txn"] as const)(
   },
 );
 
+test("tenants that fill the history leave the others room to write for ten minutes", async () => {
+  const { member, put, usage } = await start({}, 1_000_000);
+  const quiet = Array.from({ length: 6 }, (_, number) => `/t/quiet-${number}/key`), errors = new Set<string>();
+  // The quiet tenants write 30 % of the quota in all, and the others could fill it in three minutes.
+  for (let seconds = 0; seconds < 600; seconds += 10) {
+    for (const key of quiet) errors.add(await put(key, 780));
+    await put("/t/fast/key", 35_000);
+    await put("/t/slow/key", 10_000);
+    await member.clock.advance(10_000);
+  }
+  expect(errors).toEqual(new Set([OK]));
+  expect((await usage()).filter(({ usage }) => usage!.isShareExceeded).map(({ prefix }) => utf8Text(prefix)))
+    .toEqual(["/t/fast/"]);
+});
+
+test("nothing is reserved against live keys, or for idle tenants", async () => {
+  const { member, facade, put } = await start({}, 1_000_000);
+  for (const tenant of ["a", "b", "c", "d"]) await put(`/t/${tenant}/key`);
+  for (let count = 0; count < 60; count++) {
+    expect([await put(`/t/large/${count}`, 10_000), await put("/t/a/key", 1500)]).toEqual([OK, OK]);
+    await member.clock.advance(1000);
+  }
+  await member.clock.advance(60_000);
+  await member.call(KV.method.deleteRange, { key: utf8("/t/large/"), rangeEnd: utf8("/t/large0") });
+  expect(await untilRefused(() => put("/t/large/key", 10_000))).toStartWith(SHARE);
+  expect(facade.usage.quotaUsed / 1_000_000).toBeWithin(0.85, 0.88);
+});
+
 test("a large tenant within its quota writes on while a smaller one is refused for its history", async () => {
   const { member, put } = await start({ bytes: 2000n });
   const update = { name, newBytes: { case: "bytes", value: 70_000n } } as const;
