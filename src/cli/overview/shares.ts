@@ -8,7 +8,7 @@ import type { Tenants } from "../../client/rollback/mod.ts";
 import type { Finding } from "../../cluster/membership/mod.ts";
 
 const LISTED_COUNT_MAX = 3;
-const REMEDY = "delete keys, revoke leases and run `compaction`, or raise --quota-backend-bytes";
+const REMEDY = "delete keys, revoke leases and run `compaction REVISION`, or raise --quota-backend-bytes";
 
 /** At most one finding: about the namespace with `name`, or about all. */
 export function shareFindings({ tenants, space }: Tenants, name?: Uint8Array): Finding[] {

@@ -101,7 +101,6 @@ export class StateFacade {
       gate: this.namespaces,
       requests: parts.requests,
       keyspace: this.#keyspace,
-      clock: parts.clock,
       propose: (caller, txn, settle) => this.maintenance.propose(caller, RaftOperation.TXN, txn, settle),
     });
     this.#callers = new Callers(parts);

@@ -2,7 +2,6 @@ import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import type { ApplyError } from "../../state/apply/mod.ts";
 import { concatBytes, equalBytes, latin1, prefixEnd, startsWith } from "../../base/bytes.ts";
 import type { Limits } from "../../base/namespace_limits.ts";
-import type { Clock } from "../../io/clock.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import {
   Compare_CompareResult as CompareResult,
@@ -24,10 +23,9 @@ import {
   SLASH,
 } from "./definition.ts";
 import { type Directory, NAMESPACES_MAX, type StoredDefinition } from "./directory.ts";
-import type { NamespaceGate } from "./gate.ts";
+import type { Measures, NamespaceGate } from "./gate.ts";
 import type { Namespace } from "./namespace.ts";
 import { overlap, spanReachesInto } from "./ranges.ts";
-import { Survey } from "./shares.ts";
 import type { Tenant } from "./tenant.ts";
 import { commitmentWarnings, reuseWarnings } from "./warnings.ts";
 
@@ -38,7 +36,6 @@ export interface NamespaceAdministrationParts {
   readonly gate: NamespaceGate;
   readonly requests: Pick<Requests, "linearizableRead">;
   readonly keyspace: Keyspace;
-  readonly clock: Clock;
   /** Proposes a transaction, also under NOSPACE. */
   readonly propose: (caller: Caller, txn: Uint8Array, settle: Settle) => void;
 }
@@ -64,13 +61,6 @@ export interface Changer {
 export interface Changed {
   readonly namespace: Namespace;
   readonly warnings: string[];
-}
-
-/** What a tenant's usage needs besides its own counts. */
-export interface Measures {
-  readonly nowMs: number;
-  readonly shareOf: (tenant: Tenant) => number;
-  readonly isShareExceeded: (tenant: Tenant) => boolean;
 }
 
 type Operation = MessageInitShape<typeof RequestOpSchema>;
@@ -115,13 +105,7 @@ export class NamespaceAdministration {
   }
 
   measures(): Measures {
-    const { gate, keyspace, clock } = this.#parts;
-    const nowMs = clock.monotonicMs(), survey = new Survey(gate.directory.namespaces, keyspace.quota, nowMs);
-    return {
-      nowMs,
-      shareOf: (tenant) => survey.shareOf(tenant),
-      isShareExceeded: (tenant) => gate.isShareExceeded(tenant, nowMs),
-    };
+    return this.#parts.gate.measures();
   }
 
   async create(changer: Changer, definition: NamespaceDefinition): Promise<Changed> {

@@ -22,6 +22,13 @@ export interface NamespaceGateParts extends DirectoryParts {
   readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
+/** What a tenant's usage needs besides its own counts. */
+export interface Measures {
+  readonly nowMs: number;
+  readonly shareOf: (tenant: Tenant) => number;
+  readonly isShareExceeded: (tenant: Tenant) => boolean;
+}
+
 /** A write in flight. It counts against its tenants until `end`, which is called once. */
 export class AdmittedWrite {
   readonly #shares: Shares;
@@ -97,9 +104,14 @@ export class NamespaceGate {
     return reportOf(this.directory, this.#keyspace.quota);
   }
 
-  /** Whether the tenant's next put would be refused for its share. */
-  isShareExceeded(tenant: Tenant, nowMs: number): boolean {
-    return this.#shares.refuses(this.directory.namespaces, tenant, 0, nowMs);
+  measures(): Measures {
+    const { namespaces } = this.directory, nowMs = this.#parts.clock.monotonicMs();
+    const survey = this.#shares.survey(namespaces, nowMs);
+    return {
+      nowMs,
+      shareOf: (tenant) => survey.shareOf(tenant),
+      isShareExceeded: (tenant) => this.#shares.isExceeded(namespaces, tenant, nowMs),
+    };
   }
 
   /** An entry was applied completely, or a snapshot was installed. */

@@ -13,14 +13,8 @@
  * Read: definition, tenant, namespace, directory, shares, gate, administration.
  */
 
-export {
-  type Changed,
-  type Measures,
-  NamespaceAdministration,
-  NamespaceError,
-  type NamespaceProblem,
-} from "./administration.ts";
-export { type AdmittedWrite, NamespaceGate, type NamespaceGateParts } from "./gate.ts";
+export { type Changed, NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";
+export { type AdmittedWrite, type Measures, NamespaceGate, type NamespaceGateParts } from "./gate.ts";
 export { TenantWatchers } from "./holdings.ts";
 export type { Namespace } from "./namespace.ts";
 export { NamespaceRefusal } from "./refusal.ts";

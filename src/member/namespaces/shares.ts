@@ -7,19 +7,21 @@
  *
  * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
  *
- * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So for a tenant whose
- * history and leases alone exceed its share, the space that the others will need until then counts as used.
+ * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So the space that the
+ * others will need until then is reserved against history and leases:
+ * - For a tenant whose history and leases alone exceed its share, that space counts as used.
+ * - If too much has been lent to leave all tenants what they will need, the rest is divided in proportion to their shares.
  */
 import { SHARE_END_RATIO, SHARE_RESERVE_RATIO, SHARE_START_RATIO } from "../../base/namespace_limits.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
+import { CompactionPace } from "./compaction_pace.ts";
 import type { Namespace } from "./namespace.ts";
 import type { Tenant } from "./tenant.ts";
 
 /** The part of the space that byte limits can claim. The rest is divided equally, so a small tenant has a history too. */
 const CLAIMED_RATIO_MAX = 0.9;
 const ALL_EXCESS_RATIO = (SHARE_START_RATIO + SHARE_END_RATIO) / 2;
-/** The history that space is reserved for. Kubernetes compacts every five minutes, up to the previous compaction. */
-const RESERVED_HISTORY_MS = 600_000;
+const LEVEL_PRECISION = 0.001;
 /** The shares are computed again when the usage has changed by this part of the quota, or after this time. */
 const SURVEY_CHANGE_RATIO = 0.001;
 const SURVEY_MS_MAX = 1000;
@@ -28,14 +30,16 @@ const SURVEY_MS_MAX = 1000;
 export class Survey {
   /** The most by which a tenant exceeds its share. */
   readonly excessMax: number = 0;
-  /** What tenants will add within their shares, at their recent rates, until they hold RESERVED_HISTORY_MS of history. */
+  /** What tenants will add within their shares, at their recent rates, until they hold `historyMs` of history. */
   readonly reservedSize: number = 0;
+  /** The part of its share up to which a tenant may add history and leases. Infinity if there is space for all needs. */
+  readonly level: number = Infinity;
   readonly #space: number;
   readonly #count: number;
   readonly #claimFactor: number;
   readonly #equalPart: number;
 
-  constructor(namespaces: readonly Namespace[], { used, limit }: Keyspace["quota"], nowMs: number) {
+  constructor(namespaces: readonly Namespace[], { used, limit }: Keyspace["quota"], nowMs: number, historyMs: number) {
     const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()].filter((one) => one.storedSize > 0));
     const sum = (valueOf: (tenant: Tenant) => number): number => tenants.reduce((sum, one) => sum + valueOf(one), 0);
     const outside = Math.max(0, used - sum(({ storedSize }) => storedSize));
@@ -47,12 +51,18 @@ export class Survey {
     this.#equalPart = (this.#space - claimed * this.#claimFactor) / this.#count;
     // While a namespace is counted, its size grows without any write.
     const isCounting = namespaces.some((namespace) => namespace.isCounting);
+    const needs: Need[] = [];
     for (const tenant of tenants) {
-      const excess = tenant.storedSize - this.shareOf(tenant);
-      const expected = isCounting ? 0 : tenant.growthRate.sample(tenant.storedSize, nowMs) * RESERVED_HISTORY_MS;
-      this.excessMax = Math.max(this.excessMax, excess);
-      this.reservedSize += Math.max(0, Math.min(-excess, expected - tenant.transientSize));
+      const { storedSize: stored, transientSize } = tenant, share = this.shareOf(tenant);
+      const history = isCounting ? 0 : tenant.growthRate.sample(stored, nowMs) * historyMs;
+      const size = Math.min(share - stored, history - transientSize);
+      this.excessMax = Math.max(this.excessMax, stored - share);
+      if (size <= 0) continue;
+      needs.push({ stored, share, size });
+      this.reservedSize += size;
     }
+    const free = SHARE_END_RATIO * limit - used;
+    if (this.reservedSize > free) this.level = levelOf(needs, free);
   }
 
   /** Bytes; Infinity if the cluster has no quota. */
@@ -66,12 +76,33 @@ export class Survey {
   }
 }
 
+/** What a tenant will add within its share. */
+interface Need {
+  readonly stored: number;
+  readonly share: number;
+  readonly size: number;
+}
+
+/** Max-min fairness: the part of their shares up to which all needs together take `free` bytes. */
+function levelOf(needs: readonly Need[], free: number): number {
+  let low = 0, high = 1;
+  while (high - low > LEVEL_PRECISION) {
+    const level = (low + high) / 2;
+    let taken = 0;
+    for (const { stored, share, size } of needs) taken += Math.max(0, Math.min(size, level * share - stored));
+    if (taken > free) high = level;
+    else low = level;
+  }
+  return high;
+}
+
 export class Shares {
   /** Of all tenants' writes in flight. */
   pendingCost = 0;
   readonly #keyspace: Keyspace;
   /** `--quota-auto-compaction` takes space back when it is needed, so none is reserved. */
   readonly #reserveRatio: number;
+  readonly #pace = new CompactionPace();
   #last: { survey: Survey; namespaces: readonly Namespace[]; used: number; atMs: number } | undefined = undefined;
 
   constructor(keyspace: Keyspace, compactsForSpace: boolean) {
@@ -81,17 +112,29 @@ export class Shares {
 
   /** Whether a write of this cost has to be refused. Under the alarm none is: its client gets etcd's error. */
   refuses(namespaces: readonly Namespace[], tenant: Tenant, cost: number, nowMs: number): boolean {
-    const { quota, alarms } = this.#keyspace;
+    const { quota, alarms, store } = this.#keyspace;
     if (quota.limit === Infinity) return false;
+    this.#pace.observe(store.compactRevision, nowMs);
     const isPastEnd = this.#isPast(SHARE_END_RATIO, cost);
     if (!(isPastEnd || this.#isPast(this.#reserveRatio, 0)) || alarms.isRaised(AlarmType.NOSPACE)) return false;
     if (isPastEnd) return true;
     const survey = this.#recentSurvey(namespaces, nowMs), share = survey.shareOf(tenant);
+    if (tenant.transientSize > survey.level * share) return true;
     const excess = tenant.storedSize + tenant.pendingCost - share;
     const reserved = tenant.transientSize > share ? survey.reservedSize : 0;
     if (excess <= 0 || !this.#isPast(SHARE_START_RATIO, reserved)) return false;
     const ratio = (quota.used + this.pendingCost + reserved) / quota.limit;
     return excess >= survey.excessMax * (ALL_EXCESS_RATIO - ratio) / (ALL_EXCESS_RATIO - SHARE_START_RATIO);
+  }
+
+  /** Whether the tenant's writes are refused, but for the smallest. */
+  isExceeded(namespaces: readonly Namespace[], tenant: Tenant, nowMs: number): boolean {
+    return this.refuses(namespaces, tenant, SURVEY_CHANGE_RATIO * this.#keyspace.quota.limit, nowMs);
+  }
+
+  /** It takes a pass over all tenants. */
+  survey(namespaces: readonly Namespace[], nowMs: number): Survey {
+    return new Survey(namespaces, this.#keyspace.quota, nowMs, this.#pace.historyMs(nowMs));
   }
 
   /** Unlike `quota.used`, this never counts rows that a running compaction is about to remove. */
@@ -100,13 +143,12 @@ export class Shares {
     return !quota.hasRoomFor(this.pendingCost + cost + (1 - ratio) * quota.limit);
   }
 
-  /** A survey takes a pass over all tenants. */
   #recentSurvey(namespaces: readonly Namespace[], nowMs: number): Survey {
     const { quota } = this.#keyspace, last = this.#last;
     const isRecent = last?.namespaces === namespaces && nowMs - last.atMs < SURVEY_MS_MAX &&
       Math.abs(quota.used - last.used) < SURVEY_CHANGE_RATIO * quota.limit;
     if (isRecent) return last.survey;
-    this.#last = { survey: new Survey(namespaces, quota, nowMs), namespaces, used: quota.used, atMs: nowMs };
+    this.#last = { survey: this.survey(namespaces, nowMs), namespaces, used: quota.used, atMs: nowMs };
     return this.#last.survey;
   }
 }

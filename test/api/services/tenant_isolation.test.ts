@@ -88,6 +88,29 @@ test("tenants that fill the history leave the others room to write for ten minut
     .toEqual(["/t/fast/"]);
 });
 
+test("a second tenant cannot take that room by filling its own share", async () => {
+  const { member, put } = await start({}, 1_000_000);
+  const errors = new Set<string>();
+  for (let seconds = 0; seconds < 540; seconds += 2) {
+    for (const tenant of ["c", "d", "e"]) errors.add(await put(`/t/${tenant}/key`, 250));
+    if (seconds < 120) await put("/t/first/key", 25_000);
+    await put("/t/second/key", seconds < 60 ? 1 : 10_000);
+    await member.clock.advance(2000);
+  }
+  expect(errors).toEqual(new Set([OK]));
+});
+
+test("with frequent compactions little is reserved", async () => {
+  const { member, put, compact } = await start({}, 1_000_000);
+  await put("outside", 500_000);
+  for (let seconds = 0; seconds < 60; seconds++) {
+    for (const tenant of ["a", "b", "c"]) expect(await put(`/t/${tenant}/key`, 2000)).toBe(OK);
+    if (seconds > 20) expect(await put("/t/busy/key", 20_000)).toBe(OK);
+    if (seconds % 8 === 0) await compact();
+    await member.clock.advance(1000);
+  }
+});
+
 test("nothing is reserved against live keys, or for idle tenants", async () => {
   const { member, facade, put } = await start({}, 1_000_000);
   for (const tenant of ["a", "b", "c", "d"]) await put(`/t/${tenant}/key`);

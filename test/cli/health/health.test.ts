@@ -74,7 +74,8 @@ test("status, doctor and namespace get name the namespace that is refused for it
     while (refusal === "") refusal = (await fill(count++)).error;
     expect(refusal).toContain("namespace share exceeded");
 
-    const said = /writes are refused for the share of the cluster's quota.*: big \(\/big\/\) stores [^;]*`compaction`/;
+    const said =
+      /writes are refused for the share of the cluster's quota.*: big \(\/big\/\) stores [^;]*`compaction REVISION`/;
     expect((await run("namespace", "get", "big")).error).toMatch(said);
     expect((await run("status")).out).toMatch(said);
     expect((await run("doctor", "--data-dir", directory)).out).toMatch(said);

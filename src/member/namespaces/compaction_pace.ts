@@ -1,0 +1,21 @@
+/** Kubernetes compacts every five minutes, up to the previous compaction. */
+const HISTORY_MS_MAX = 600_000;
+
+/** How much history tenants must expect to hold, judging by the compactions that this member has seen. */
+export class CompactionPace {
+  #revision: number | undefined = undefined;
+  #seenMs = -Infinity;
+  #intervalMs = Infinity;
+
+  observe(compactRevision: number, nowMs: number): void {
+    if (compactRevision === (this.#revision ??= compactRevision)) return;
+    this.#revision = compactRevision;
+    this.#intervalMs = nowMs - this.#seenMs;
+    this.#seenMs = nowMs;
+  }
+
+  /** Two intervals, in milliseconds. */
+  historyMs(nowMs: number): number {
+    return Math.min(HISTORY_MS_MAX, 2 * Math.max(this.#intervalMs, nowMs - this.#seenMs));
+  }
+}
