@@ -53,6 +53,12 @@ export const KEPT: readonly Kept[] = [
     steps: { 1: "backup restore", 4: "returning disks" },
     about: "status waited for its whole timeout for a member that had said why it does not serve",
   },
+  {
+    tier: "nightly",
+    seed: 5000,
+    steps: { 13: "export and import", 17: "greedy tenant", 20: "offline defragmentation" },
+    about: "an imported copy keeps a value that is compacted under its first key",
+  },
 ];
 
 export function planOfKept({ seed, steps }: Kept): Plan {

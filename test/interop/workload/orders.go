@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -317,13 +318,20 @@ func (t *tenant) burst(count int) {
 	group.Wait()
 }
 
+// keyToValueSizeMax bounds a row's key and the fields between it and the value.
+const keyToValueSizeMax = 64
+
 // countCompacted counts the values in a file that a compaction at this revision has removed.
 func (w *workload) countCompacted(path string, revision int64) (count int, err error) {
 	data, err := os.ReadFile(path)
-	for _, match := range headerPattern.FindAllSubmatch(data, -1) {
-		stamp, _ := strconv.ParseInt(string(match[1]), 16, 64)
-		number, _ := strconv.ParseInt(string(match[2]), 16, 64)
-		if w.isCompacted(int(number), stamp, revision) {
+	for _, at := range headerPattern.FindAllSubmatchIndex(data, -1) {
+		stamp, _ := strconv.ParseInt(string(data[at[2]:at[3]]), 16, 64)
+		number, _ := strconv.ParseInt(string(data[at[4]:at[5]]), 16, 64)
+		if !w.isCompacted(int(number), stamp, revision) {
+			continue
+		}
+		// An import may have copied the value to another key, where it is still live.
+		if bytes.Contains(data[max(0, at[0]-keyToValueSizeMax):at[0]], []byte(w.keys[number].name)) {
 			count++
 		}
 	}
