@@ -59,6 +59,12 @@ export const KEPT: readonly Kept[] = [
     steps: { 13: "export and import", 17: "greedy tenant", 20: "offline defragmentation" },
     about: "an imported copy keeps a value that is compacted under its first key",
   },
+  {
+    tier: "nightly",
+    seed: 5717,
+    steps: { 9: "returning disks", 11: "resize", 14: "returning disks" },
+    about: "dials to dead machines kept their sockets after the timeout",
+  },
 ];
 
 export function planOfKept({ seed, steps }: Kept): Plan {

@@ -25,14 +25,21 @@ export interface Socket {
   destroy(): void;
 }
 
+/**
+ * Sockets that were destroyed while `Bun.connect` was pending. It cannot be canceled, so each keeps its descriptor until the
+ * kernel gives up. Meanwhile connections use node:net, so that retries against a dead machine add no more of them.
+ */
+const abandoned = new Set<BunSocket>();
+
 export function openSocket(target: Target, listener: SocketListener): Socket {
-  const isPlain = target.tls === undefined;
-  return "Bun" in globalThis && isPlain ? new BunSocket(target, listener) : new NodeStreamSocket(target, listener);
+  const usesBun = "Bun" in globalThis && target.tls === undefined && abandoned.size === 0;
+  return usesBun ? new BunSocket(target, listener) : new NodeStreamSocket(target, listener);
 }
 
 class BunSocket implements Socket {
   #socket: Bun.Socket<undefined> | undefined;
   #unsent: Uint8Array[] = [];
+  #isConnecting = true;
   #isDestroyed = false;
 
   constructor(target: Target, listener: SocketListener) {
@@ -59,7 +66,10 @@ class BunSocket implements Socket {
     const connected = target.path === undefined
       ? Bun.connect({ hostname: target.host, port: target.port, socket })
       : Bun.connect({ unix: target.path, socket });
-    connected.catch(close);
+    connected.catch(close).finally(() => {
+      this.#isConnecting = false;
+      abandoned.delete(this);
+    });
   }
 
   write(bytes: Uint8Array): void {
@@ -89,6 +99,7 @@ class BunSocket implements Socket {
 
   destroy(): void {
     this.#isDestroyed = true;
+    if (this.#isConnecting) abandoned.add(this);
     this.#socket?.terminate();
   }
 }

@@ -1,6 +1,7 @@
 /** Listening sockets and connections of Bun, without node's streams around them. */
 
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
+import { withDialLimit } from "./bun_dial_limit.ts";
 import { BunStream, HANDLER, NO_OWNER, type SocketOwner } from "./bun_stream.ts";
 import { acceptTls, dialTls } from "./bun_tls.ts";
 import { connectTo, type DialTarget, formatAddress, hostOptions, listenOn, resolveAll } from "./address.ts";
@@ -36,7 +37,7 @@ export const bunNetwork: Network = {
   },
 
   connect: (to, timeoutMs, tls) =>
-    connectTo(to, timeoutMs, tls === undefined ? dial : (target, signal) => dialTls(target, signal, to, tls)),
+    connectTo(to, timeoutMs, withDialLimit(tls === undefined ? dial : (at, signal) => dialTls(at, signal, to, tls))),
   resolve: resolveAll,
 };
 

@@ -298,7 +298,8 @@ export function dialTls(
     socket: {
       ...secureHandler({ onHandshake: finish, onKey }),
       open(socket: Socket) {
-        signal.addEventListener("abort", () => socket.data instanceof BunStream || socket.terminate());
+        if (signal.aborted) socket.terminate();
+        else signal.addEventListener("abort", () => socket.data instanceof BunStream || socket.terminate());
       },
       connectError: (_socket: Socket, error: Error) => reject(error),
     },

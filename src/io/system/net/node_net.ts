@@ -43,7 +43,7 @@ function createCleartextServer(acceptor: StreamAcceptor): Server {
   });
 }
 
-function dial(to: DialTarget, signal: AbortSignal): Promise<ByteStream> {
+export function dial(to: DialTarget, signal: AbortSignal): Promise<ByteStream> {
   const target = "path" in to ? { path: to.path } : { host: to.address, port: to.port, localAddress: to.from };
   return new Promise((resolve, reject) => {
     const socket = connect({ ...target, allowHalfOpen: true, noDelay: true });

@@ -17,6 +17,7 @@ import type {
 } from "../../../../src/io/net.ts";
 import { bunNetwork, nodeNetwork } from "../../../../src/io/system/mod.ts";
 import { Authority } from "../../../harness/certificates.ts";
+import { descriptorCount, startStalledServer } from "../../../harness/stalled_server.ts";
 import { until } from "../../../harness/until.ts";
 
 const LOOPBACK = { host: "127.0.0.1", port: 0 };
@@ -578,26 +579,8 @@ describe.each(NETWORKS)("connecting with %s", (_name, network) => {
   });
 
   test("who does not answer in time is given up, and dropped if it answers later", async () => {
-    // A server that accepts nothing until it is told, and whose queue is full.
-    const script = `
-      const { createServer } = require("node:net");
-      let open = 0;
-      const server = createServer((socket) => {
-        open++;
-        socket.resume().on("error", () => {}).on("close", () => open--);
-      });
-      server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
-        setTimeout(() => {
-          require("node:fs").writeSync(1, String(server.address().port));
-          require("node:fs").readSync(0, new Uint8Array(1));
-          setTimeout(() => console.log(open), 1500);
-        }, 10);
-      });
-    `;
-    const process_ = Bun.spawn([process.execPath, "-e", script], { stdin: "pipe", stdout: "pipe" });
-    cleanups.push(() => process_.kill());
-    const lines = process_.stdout.pipeThrough(new TextDecoderStream()).getReader();
-    const port = Number((await lines.read()).value);
+    const server = await startStalledServer(), { port } = server;
+    cleanups.push(() => server.stop());
     // Connections take up the queue's room, and then there is one that nothing answers.
     let openCount = 0;
     let error: NodeJS.ErrnoException | undefined;
@@ -611,9 +594,13 @@ describe.each(NETWORKS)("connecting with %s", (_name, network) => {
       }
     }
     expect(error?.code).toBe("ETIMEDOUT");
-    process_.stdin.write("x");
-    await process_.stdin.flush();
-    expect(Number((await lines.read()).value)).toBe(openCount);
+    const countBefore = descriptorCount();
+    for (let i = 0; i < 20; i++) {
+      await expect(network.connect({ host: "127.0.0.1", port }, 5)).rejects.toMatchObject({ code: "ETIMEDOUT" });
+    }
+    expect(descriptorCount() - countBefore).toBeLessThan(5);
+    expect(await server.resume()).toBe(openCount);
+    (await network.connect({ host: "127.0.0.1", port }, 30_000)).destroy();
   });
 
   test("names stand for addresses, IPv4 first, and addresses for themselves", async () => {
