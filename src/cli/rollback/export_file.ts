@@ -27,7 +27,17 @@ export interface ExportHead {
 
 /** Whether nothing is lost but an earlier export: `path` is absent, empty or such a file. Rejects with DiskError. */
 export async function mayReplace(disk: Disk, path: string): Promise<boolean> {
-  if (((await disk.stat(path))?.size ?? 0) === 0) return true;
+  return await isEmpty(disk, path) || await isExport(disk, path);
+}
+
+/** Also true of a pipe, which must not be opened again. */
+async function isEmpty(disk: Disk, path: string): Promise<boolean> {
+  return ((await disk.stat(path))?.size ?? 0) === 0;
+}
+
+/** Whether the file begins as an export does. Rejects with DiskError. */
+export async function isExport(disk: Disk, path: string): Promise<boolean> {
+  if (await isEmpty(disk, path)) return false;
   const file = await disk.open(path);
   try {
     const start = new Uint8Array(EXPORT.name.length);

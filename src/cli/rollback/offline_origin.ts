@@ -5,12 +5,14 @@ import { successor } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
 import { RangeResponse } from "../../client/messages/mod.ts";
+import { systemDisk } from "../../io/system/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
 import type { Source } from "../../client/rollback/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";
 import { loadSnapshot } from "../utl/mod.ts";
+import { isExport } from "./export_file.ts";
 
 /** Keys that are copied out of the state at once. */
 const PAGE_KEYS = 128;
@@ -66,7 +68,10 @@ export async function snapshotOrigin(
   if (target.kind === "time") {
     throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
   }
-  const { state, close } = await loadSnapshot(path, console);
+  const { state, close } = await loadSnapshot(path, console).catch(async (error) => {
+    if (!await isExport(systemDisk, path).catch(() => false)) throw error;
+    throw badArguments(`${path} is an export file, not a snapshot\nUse \`keelson import FILE --prune\`.`);
+  });
   const revision = target.kind === "revision" ? target.revision : state.revision;
   if (revision < state.compactRevision || revision > state.revision) {
     const held = `revisions ${Math.max(1, state.compactRevision)} to ${state.revision}`;

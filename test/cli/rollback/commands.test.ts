@@ -39,6 +39,15 @@ test("an export of no keys warns, and does not replace a file", async () => {
   expect([readFileSync(path), readdirSync(directory)]).toEqual([good, ["keys.export"]]);
 });
 
+test("a rollback from an export file names the command that reads it", async () => {
+  const path = join(directory, "mistaken.export");
+  await etcd.put("/m/a", "1");
+  await run("export --prefix /m/", path);
+  const { code, error } = await run("rollback --prefix /m/ --yes --from", path);
+  expect(code).not.toBe(0);
+  expect(error).toContain("keelson import FILE --prune");
+});
+
 test("a preview points out a prefix that matches nothing, or that has no final slash", async () => {
   const revision = await etcd.put("/p/a", "1");
   const preview = (prefix: string) => run(`rollback --prefix ${prefix} --to-revision ${revision}`);
