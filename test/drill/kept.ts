@@ -65,6 +65,12 @@ export const KEPT: readonly Kept[] = [
     steps: { 9: "returning disks", 11: "resize", 14: "returning disks" },
     about: "dials to dead machines kept their sockets after the timeout",
   },
+  {
+    tier: "nightly",
+    seed: 30150,
+    steps: { 1: "kill", 2: "cloned machine", 3: "returning disks" },
+    about: "a majority returns with old disks, of which only one has writes that the recovered data lacks",
+  },
 ];
 
 export function planOfKept({ seed, steps }: Kept): Plan {

@@ -87,7 +87,9 @@ async function attend(life: Life, right: readonly OldDisk[]): Promise<void> {
     const advised = members.filter(({ name }) => names.includes(name));
     if (advised.length === 0 && !deadline.isOver) continue;
     await explain(life, defect);
-    if (advised.length > 0 && 2 * advised.length < members.length) {
+    // A member that has set its old data aside gets no advice, but it lacks the present data too.
+    const outdated = new Set([...advised, ...right.map(({ machine }) => machine)]);
+    if (advised.length > 0 && 2 * outdated.size < members.length) {
       for (const machine of advised) {
         life.story.comment(`the operator follows the advice, and empties the disk of ${machine.label}`);
         await emptyDisk(life, machine);
