@@ -15,7 +15,7 @@ import {
   type Scale,
   throughput,
 } from "./definitions.ts";
-import { benchmark, type Figures, load, memory, type Target, threadMicroseconds, withCpu } from "./measure.ts";
+import { benchmark, cpuMicroseconds, type Figures, load, memory, type Target, withCpu } from "./measure.ts";
 import { BURST_CLIENTS, watchDelivery } from "./member_rows.ts";
 
 const totalCpu = (bar?: Bar): FigureDefinition => ({ ...cpu(bar), title: "CPU of all three per request" });
@@ -164,13 +164,13 @@ export const CLUSTER_GROUPS: ClusterGroup[] = [
   },
 ];
 
-/** In a fresh member the JIT compiler works on the idle path for the first minute. */
-async function idle({ members }: Cluster, { watchSeconds }: Scale): Promise<Figures> {
-  const used = () => members.reduce((sum, { pid }) => sum + threadMicroseconds(pid), 0);
+/** Includes the full garbage collection that follows a load, and the JIT compiler's work on the idle path. */
+async function idle({ members }: Cluster, { idleSeconds }: Scale): Promise<Figures> {
+  const used = () => members.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0);
   await delay(SETTLE_MS);
   const before = used();
-  await delay(watchSeconds * 1000);
-  return { cpu: (used() - before) / 1000 / watchSeconds };
+  await delay(idleSeconds * 1000);
+  return { cpu: (used() - before) / 1000 / idleSeconds };
 }
 
 async function underLoad(

@@ -19,6 +19,8 @@ export interface Scale {
   readonly pages: number;
   readonly pageSeconds: number;
   readonly watchSeconds: number;
+  /** Long enough that clock ticks of 10 ms measure the CPU time of an idle process. */
+  readonly idleSeconds: number;
   /** Seconds of logins, and of puts beside them. */
   readonly loginSeconds: number;
   readonly largeRangeSeconds: number;
@@ -51,6 +53,7 @@ export const FULL: Scale = {
   pages: 100,
   pageSeconds: 60,
   watchSeconds: 10,
+  idleSeconds: 30,
   loginSeconds: 5,
   largeRangeSeconds: 10,
   largeRangeMegabytes: 100,
@@ -77,6 +80,7 @@ export const SMOKE: Scale = {
   pages: 20,
   pageSeconds: 3,
   watchSeconds: 3,
+  idleSeconds: 3,
   loginSeconds: 2,
   largeRangeSeconds: 3,
   largeRangeMegabytes: 100,

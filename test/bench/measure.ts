@@ -20,14 +20,9 @@ export function cpuMicroseconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND * 1e6;
 }
 
-/** The same in finer steps than clock ticks, but without the threads that have ended. */
-export function threadMicroseconds(pid: number): number {
-  return readdirSync(`/proc/${pid}/task`).reduce((sum, id) => sum + mainThreadMicroseconds(pid, id), 0);
-}
-
 /** The same of the first thread alone, for a program that does its work there: what it takes bounds how many requests it serves. */
-function mainThreadMicroseconds(pid: number, id: number | string = pid): number {
-  return Number(readFileSync(`/proc/${pid}/task/${id}/schedstat`, "utf8").split(" ", 1)[0]) / 1000;
+function mainThreadMicroseconds(pid: number): number {
+  return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ", 1)[0]) / 1000;
 }
 
 export interface Memory {
