@@ -15,7 +15,7 @@ import {
   type Scale,
   throughput,
 } from "./definitions.ts";
-import { benchmark, cpuMicroseconds, type Figures, load, memory, type Target, withCpu } from "./measure.ts";
+import { benchmark, cpuMicroseconds, type Figures, load, memory, perSecond, type Target, withCpu } from "./measure.ts";
 import { BURST_CLIENTS, watchDelivery } from "./member_rows.ts";
 
 const totalCpu = (bar?: Bar): FigureDefinition => ({ ...cpu(bar), title: "CPU of all three per request" });
@@ -168,9 +168,7 @@ export const CLUSTER_GROUPS: ClusterGroup[] = [
 async function idle({ members }: Cluster, { idleSeconds }: Scale): Promise<Figures> {
   const used = () => members.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0);
   await delay(SETTLE_MS);
-  const before = used();
-  await delay(idleSeconds * 1000);
-  return { cpu: (used() - before) / 1000 / idleSeconds };
+  return { cpu: await perSecond(used, () => delay(idleSeconds * 1000)) / 1000 };
 }
 
 async function underLoad(

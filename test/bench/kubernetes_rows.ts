@@ -14,7 +14,7 @@ import {
   type Scale,
 } from "./definitions.ts";
 import { compact, endpointStatus, etcdctl } from "./etcdctl.ts";
-import { cpuMicroseconds, type Figures, printProgress } from "./measure.ts";
+import { cpuMicroseconds, type Figures, perSecond, printProgress } from "./measure.ts";
 
 const SMALL: Profile = { nodes: 100, pods: 10_000, podSize: 10_000, podRate: 100, eventRate: 20 };
 /** Kubernetes' supported limit. */
@@ -262,14 +262,6 @@ async function quietRate(store: Store, { besideSeconds }: Scale): Promise<{ quie
 /** Updates per second: each is one revision. */
 function rateDuring(server: Server, work: () => Promise<void>): Promise<number> {
   return perSecond(async () => (await endpointStatus(server)).header.revision, work);
-}
-
-/** How fast a counter grows during some work. */
-async function perSecond(read: () => number | Promise<number>, work: () => Promise<void>): Promise<number> {
-  const before = await read();
-  const startMs = performance.now();
-  await work();
-  return (await read() - before) / ((performance.now() - startMs) / 1000);
 }
 
 async function compactAndRewrite(server: Server): Promise<void> {

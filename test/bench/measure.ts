@@ -25,6 +25,14 @@ function mainThreadMicroseconds(pid: number): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ", 1)[0]) / 1000;
 }
 
+/** How fast a counter grows during some work. */
+export async function perSecond(read: () => number | Promise<number>, work: () => Promise<void>): Promise<number> {
+  const before = await read();
+  const startMs = performance.now();
+  await work();
+  return (await read() - before) / ((performance.now() - startMs) / 1000);
+}
+
 export interface Memory {
   readonly rssMegabytes: number;
   /** Without mapped files, which the kernel can take back. */
