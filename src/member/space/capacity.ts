@@ -32,8 +32,9 @@ import {
   rewriteBacklogSize,
   SHARE_END_RATIO,
 } from "../core/mod.ts";
+import { compact } from "./auto_compaction.ts";
 import { type CapacityView, logChanges, type Refusal } from "./capacity_view.ts";
-import { growthOf, growthOfEntry } from "./growth.ts";
+import { growthOf, growthOfEntry, hasTombstones } from "./growth.ts";
 import type { Sizes } from "./history_survey.ts";
 import { PeerCapacity, type PeerCapacityParts } from "./peer_capacity.ts";
 import { type Need, Reclaimer, type ReclaimerParts } from "./reclaimer.ts";
@@ -93,6 +94,8 @@ export class Capacity {
   #progressMs = Infinity;
   #seen = { compactRevision: 0, storedSize: 0 };
   #allowanceSize = ALLOWANCE_SIZE;
+  /** The newest revision, while it is also the compact revision and its tombstones may be what keeps a quorum full. */
+  #stuckRevision: number | undefined;
   /** The end of its log when it last dropped an append for lack of space. It is behind while the log still ends there. */
   #droppedAtIndex = -1;
   readonly #behindListeners: (() => void)[] = [];
@@ -162,11 +165,16 @@ export class Capacity {
     const { refusal } = this.#view;
     if (refusal === undefined) return undefined;
     const growth = growthOf(operation, body);
-    const isAllowed = growth === "way_back" && body.length <= this.#allowanceSize;
-    if (isAllowed) this.#allowanceSize -= body.length;
     // Leases take next to nothing of the disk or the backlog.
     const isHarmless = growth === "lease" && (refusal === "disk_full" || refusal === "too_many_requests");
-    return growth === "none" || isAllowed || isHarmless ? undefined : refusal;
+    const isOnWayBack = growth === "way_back" || this.#stuckRevision !== undefined;
+    return growth === "none" || isHarmless || (isOnWayBack && this.#takeAllowance(body)) ? undefined : refusal;
+  }
+
+  #takeAllowance({ length }: Uint8Array): boolean {
+    if (length > this.#allowanceSize) return false;
+    this.#allowanceSize -= length;
+    return true;
   }
 
   /** Why puts would be refused after writes that add these sizes, less what a compaction frees meanwhile. */
@@ -192,7 +200,8 @@ export class Capacity {
   }
 
   holdsProposal(entry: Entry): boolean {
-    return this.isLimited && growthOfEntry(entry) === "values";
+    if (!this.isLimited || growthOfEntry(entry) !== "values") return false;
+    return this.#stuckRevision === undefined || !this.#takeAllowance(entry.data);
   }
 
   /**
@@ -240,6 +249,7 @@ export class Capacity {
     if (isBehind && !before.isBehind) { for (const listener of this.#behindListeners) listener(); }
     const sizeMin = Math.min(quota.limit, sizes.memory.limit, sizes.file.capacity);
     this.#assessed = { size: this.#parts.keyspace.store.storedSize, change: ASSESS_SHARE * sizeMin };
+    this.#finishCompaction();
     this.#resume();
     if (isExact && !this.#parts.replica.isBroken) this.#reclaimer?.consider(nowMs, this.#awaitedCost > 0);
   }
@@ -269,6 +279,25 @@ export class Capacity {
     const helps = hasShortage ? store.isCompacting : this.#hasManyValues;
     this.#progressMs = Math.max(hasCompacted ? nowMs : Math.min(this.#progressMs, nowMs), helps ? writtenMs() : 0);
     if (store.isCompacting && this.#waiters.length > 0) this.#parts.onAwaited();
+  }
+
+  /**
+   * As in etcd, a compaction keeps the tombstones of its own revision. If that is the newest one and puts are refused, no
+   * later compaction could free them. So small writes pass until there is a new revision, and that one is compacted too,
+   * unless it is another delete: that may be a mistake, and the operator can compact it.
+   */
+  #finishCompaction(): void {
+    const { tasks, keyspace: { store } } = this.#parts, { revision, compactRevision } = store;
+    const wasStuck = this.#stuckRevision === compactRevision, next = compactRevision + 1;
+    this.#stuckRevision = undefined;
+    // Followers with a backlog would drop the put, and every delete behind it.
+    if (this.peers.hasQuorumSpace || this.#hasBacklog) return;
+    if (revision === compactRevision && hasTombstones(store, revision)) this.#stuckRevision = revision;
+    if (!wasStuck || revision < next || hasTombstones(store, next)) return;
+    const fields = { "reason": "the last compaction kept the tombstones of its own revision" };
+    const propose = (): void =>
+      compact(this.#parts, "quota", next, fields, WAIT_MS, (isDone) => isDone || tasks.after(WAIT_MS, propose));
+    propose();
   }
 
   #resume(): void {

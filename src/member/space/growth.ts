@@ -3,6 +3,7 @@ import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { WireError } from "../../base/varint.ts";
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { readEntry, txnCost } from "../../state/apply/mod.ts";
+import type { Store } from "../../state/mvcc/mod.ts";
 import { decodeTxnRequest, RaftOperation, type RequestOp } from "../../transport/wire/mod.ts";
 
 /** Kubernetes' compactor writes this key in a transaction, and compacts only if that succeeds. */
@@ -28,6 +29,15 @@ export function growthOfEntry({ type, data }: Entry): Growth {
   if (type !== EntryType.NORMAL || data.length === 0) return "none";
   const { operation, body } = readEntry(data);
   return growthOf(operation, body);
+}
+
+/** Whether a revision that is not below the compact revision has deleted a key. */
+export function hasTombstones(store: Store, revision: number): boolean {
+  const endRow = store.rowAtOrAfter(revision + 1);
+  for (let row = store.rowAtOrAfter(revision); row < endRow; row = store.nextRow(row)) {
+    if (store.isTombstone(row)) return true;
+  }
+  return false;
 }
 
 function isOnWayBack(operation: RequestOp): boolean {

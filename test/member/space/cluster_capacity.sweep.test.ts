@@ -141,6 +141,24 @@ test.each([
   await cluster.stopAll();
 });
 
+test("full disks are freed of the tombstones of a compaction's own revision, by a put through a follower", async () => {
+  const { cluster, leader, followers: [follower] } = await start();
+  const client = new ClusterClient(cluster, follower);
+  for (let i = 0; i < 30; i++) await put(cluster, leader, `k${i}`.padEnd(20_000), "");
+  const { header } = await client.call(KV.method.deleteRange, { key: utf8("k"), rangeEnd: utf8("m") });
+  await cluster.clock.advance(4000);
+  await leaveFree(cluster, FULL, ...cluster.machines);
+  await client.call(KV.method.compact, { revision: header!.revision });
+  await cluster.clock.advance(10_000);
+  const refusals = () => cluster.machines.map(({ running }) => running.capacity.refusal);
+  expect(refusals()).toEqual(["disk_full", "disk_full", "disk_full"]);
+  expect(await put(cluster, follower, "small", "1")).toBe("done");
+  await cluster.clock.advance(4000);
+  expect(refusals()).toEqual([undefined, undefined, undefined]);
+  expect(await put(cluster, follower, "large", "v".repeat(300_000))).toBe("done");
+  await cluster.stopAll();
+});
+
 /** Members with these memory limits, the leader's first, and a history that takes three quarters of one of 6 MB. */
 async function withHistory(limits: readonly number[]) {
   const cluster = await Cluster.start(3, { quotaAutoCompaction: true, slabSize: 32_768, walSegmentSize: 1 << 19 });

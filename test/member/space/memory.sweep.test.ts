@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
-import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { AlarmRequest_AlarmAction, Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { type MemberOptions, unevictableSizeMax } from "../../../src/member/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
@@ -158,4 +158,53 @@ test("a put waits for a compaction that makes progress, and a delete does not", 
   void put.response.then(() => answeredMs = server.clock.nowMs);
   await server.clock.advance(60_000);
   expect(answeredMs - startMs).toBeGreaterThan(WAIT_MS);
+});
+
+/** Full of keys that are as large as their tombstones, all deleted in the newest revision, and compacted there. */
+async function withOnlyTombstones(member: Partial<MemberOptions> = {}) {
+  let limit = LIMIT;
+  const { server } = await start({ ...member, memoryLimit: () => limit });
+  await server.call(KV.method.put, { key: utf8("other"), value: utf8("kept") });
+  for (let count = 0; server.member.capacity.refusal === undefined; count++) {
+    await server.call(KV.method.put, { key: utf8(`k${count}`.padEnd(10_000)) });
+  }
+  limit = 0.7 * LIMIT;
+  const { revision } = (await server.call(KV.method.deleteRange, ALL)).header!;
+  await server.call(KV.method.compact, { revision, physical: true });
+  await server.clock.advance(WAIT_MS + 200);
+  expect(server.member.capacity.refusal).toBe("memory_full");
+  return { server, revision };
+}
+
+test.each([false, true])("a small put frees the tombstones that a compaction kept (flag: %p)", async (isOn) => {
+  const { server, revision } = await withOnlyTombstones({ quotaAutoCompaction: isOn });
+  await expect(write(server, 10, 3000)).rejects.toThrow(REFUSAL);
+  const { ID: lease } = await server.call(Lease.method.leaseGrant, { TTL: 60n });
+  await server.call(KV.method.put, { key: utf8("small"), lease });
+  await server.clock.advance(200);
+  expect(server.member.keyspace.store.compactRevision).toBe(Number(revision) + 1);
+  expect((await server.call(Maintenance.method.status, {})).errors).toEqual([]);
+  await write(server, 10, 3000);
+});
+
+test("a delete that follows such a compaction is not compacted with it", async () => {
+  const { server, revision } = await withOnlyTombstones();
+  await server.call(KV.method.deleteRange, { key: utf8("other") });
+  await server.clock.advance(WAIT_MS + 200);
+  expect((await server.call(KV.method.range, { key: utf8("other"), revision })).kvs).toHaveLength(1);
+  await expect(server.call(KV.method.put, { key: utf8("small") })).rejects.toThrow(REFUSAL);
+});
+
+test("those tombstones leave space in the quota, since each is smaller than the row that it ends", async () => {
+  const { server } = await start({ quotaBackendBytes: 500_000 });
+  let error = "no error";
+  for (let count = 0; error === "no error"; count++) {
+    error = await server.errorOf(KV.method.put, { key: utf8(`k${count}`.padEnd(1000)) });
+  }
+  expect(error).toContain("database space exceeded");
+  const { revision } = (await server.call(KV.method.deleteRange, ALL)).header!;
+  await server.call(KV.method.compact, { revision, physical: true });
+  const { alarms: [{ memberID, alarm }] } = await server.call(Maintenance.method.alarm, {});
+  await server.call(Maintenance.method.alarm, { action: AlarmRequest_AlarmAction.DEACTIVATE, memberID, alarm });
+  await server.call(KV.method.put, { key: utf8("small") });
 });
