@@ -109,6 +109,16 @@ export const MEMBER_ROWS: Row[] = [
       ranges: { title: "ranges", unit: "/s", digits: 1 },
     },
   },
+  {
+    name: "lists",
+    title: "10 lists of 5 MB and a watch on one connection",
+    figures: {
+      max: { ...latency("put to event, longest", bound(150)), isWorst: true },
+      p99: latency("put to event, p99", atMost(1)),
+      p50: latency("put to event, p50"),
+      lists: { title: "lists", unit: "/s", digits: 0 },
+    },
+  },
 ];
 
 const CLIENTS = ["--clients", "100", "--conns", "10"];
@@ -267,6 +277,14 @@ export const MEMBER_GROUPS: Group[] = [
       const turn = await longestTurnMs(server);
       if (turn !== undefined) figures["turn"] = turn;
       return { "large-range": figures };
+    },
+  },
+  {
+    rows: ["lists"],
+    once: false,
+    async run(server, scale) {
+      const r = await load(server, "lists", ["--duration", `${scale.largeRangeSeconds}s`]);
+      return { lists: { max: r.maxMs, p99: r.p99Ms, p50: r.p50Ms, lists: (r.extra ?? 0) / r.seconds } };
     },
   },
 ];

@@ -1,9 +1,9 @@
 // Load makes the loads that etcd's own benchmark tool cannot: calls with deadlines, compare-and-put transactions, keys
-// shaped as Kubernetes', pages out of a million keys, ten thousand watchers, a large range beside a watch, writes to those
+// shaped as Kubernetes', pages out of a million keys, ten thousand watchers, large ranges beside a watch, writes to those
 // who survive a leader, a member that catches up, new connections with certificates, logins. Each subcommand prints one line of JSON
 // with what it measured on the client's side.
 //
-// Files in reading order: main (subcommands, results), calls (put, get, list, txn), pages, watch, large_range, ready, leaderless, caught_up, connections, login, tenants.
+// Files in reading order: main (subcommands, results), calls (put, get, list, txn), pages, watch, large_range, lists, ready, leaderless, caught_up, connections, login, tenants.
 package main
 
 import (
@@ -45,6 +45,7 @@ var commands = map[string]func(arguments []string) (result, error){
 	"pages":       pagesCommand,
 	"watch":       watchCommand,
 	"large-range": largeRangeCommand,
+	"lists":       listsCommand,
 	"ready":       readyCommand,
 	"leaderless":  leaderlessCommand,
 	"caught-up":   caughtUpCommand,
@@ -57,7 +58,7 @@ var commands = map[string]func(arguments []string) (result, error){
 
 func main() {
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|pages|watch|large-range|ready|leaderless|caught-up|connections|users|login|tenants|bad-tenants --endpoint HOST:PORT [flags]")
+		fmt.Fprintln(os.Stderr, "usage: load put|get|list|txn|pages|watch|large-range|lists|ready|leaderless|caught-up|connections|users|login|tenants|bad-tenants --endpoint HOST:PORT [flags]")
 		os.Exit(2)
 	}
 	r, err := commands[os.Args[1]](os.Args[2:])

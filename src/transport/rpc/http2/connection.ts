@@ -178,6 +178,9 @@ export class Http2Connection implements ByteStreamListener {
   /** Sends what is ready, as far as windows, the socket and the client's credit allow. */
   #flush(): void {
     if (!this.#isConnected) return;
+    // Queued data must not overtake the response to a probe, or the client takes it for bandwidth and widens its windows.
+    // Large responses would then put megabytes into the socket, and every watch event would wait behind them.
+    if (this.#turns.isWaiting) this.#pings.serveProbe();
     if (this.#turns.isWaiting && !this.#isSendQueued) this.#takeTurns();
     if (this.#writer.waitingSize > 0) {
       this.#pings.serveProbe();

@@ -430,6 +430,19 @@ describe("keepalive, as grpc-go:", () => {
       expect(peer.read()).toEqual([]);
     });
 
+    test("is answered ahead of a large response that was waiting for window", async () => {
+      const { server, exchanges } = makePlain();
+      const peer = new RawPeer(server);
+      peer.request(1, requestFields("/"));
+      exchanges[0].respond(200, []);
+      exchanges[0].write(new Uint8Array(1 << 20));
+      await peer.settled();
+      peer.send(probe, windowUpdate(0, 65_535), windowUpdate(1, 65_535));
+      const [first, ...rest] = await peer.settled();
+      expect(first).toEqual(answer);
+      expect(dataOf(rest, 1).length).toBe(65_535);
+    });
+
     test("is answered alone where nothing is sent for a while, and then no timer is left", async () => {
       const { server, clock } = makePlain();
       const peers = [new RawPeer(server), new RawPeer(server)];
