@@ -1,6 +1,7 @@
 /** What a row of the table is, how much of everything is measured, and the bars that several rows share. */
 import type { Server } from "../interop/process.ts";
 import type { Program } from "../interop/tools.ts";
+import type { Requirement } from "../runner/mod.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Figures } from "./measure.ts";
 
@@ -100,6 +101,8 @@ export interface Bar {
   readonly kind: "ratio" | "value";
   readonly least?: number;
   readonly most?: number;
+  /** The run fails if it is missed. Other bars are goals. */
+  readonly isRequired?: true;
 }
 
 export interface FigureDefinition {
@@ -154,13 +157,21 @@ export interface Group {
   readonly isOursAlone?: true;
   /** Go programs besides those that all groups have. */
   readonly needs?: readonly Program[];
+  /** What else it needs from the machine. */
+  readonly requirements?: readonly Requirement[];
   /** Variables for the server. etcd ignores Keelson's own. */
   environment?(scale: Scale): Record<string, string>;
   /** The server runs in a cgroup with this memory limit in bytes, which includes its page cache. */
   readonly memoryLimit?: number;
   /** More flags for the server, whose client port is `port`; files for it go into `directory`. */
   flags?(directory: string, port: number): Promise<string[]>;
-  run(server: Server, scale: Scale, wanted: (row: string) => boolean): Promise<Record<string, Figures>>;
+  /** `reference` is the command given with --reference. */
+  run(
+    server: Server,
+    scale: Scale,
+    wanted: (row: string) => boolean,
+    reference: string | undefined,
+  ): Promise<Record<string, Figures>>;
 }
 
 /** Rows that share a cluster of three: as above. */

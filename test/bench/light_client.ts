@@ -12,7 +12,7 @@ import { CLIENT_PREFACE, Flag, FRAME_HEADER_SIZE, FrameType, Setting } from "../
 import { frame, headerBlock, requestFields, setting, uint32 } from "../processes/connection.ts";
 
 const CONNECTIONS = 8;
-/** Calls that each connection keeps open. */
+/** Calls that each connection keeps open, by default. */
 const CALLS = 64;
 /** Puts of a watched key at once. The next ones follow when all watchers have their events. */
 const WATCHED_PUTS = 4;
@@ -36,15 +36,31 @@ export interface LightTarget {
 const keys = Array.from({ length: KEYS }, (_, i) => utf8(`key${String(i * 7919 % KEYS).padStart(5, "0")}`));
 const REQUESTS = {
   Range: keys.map((key) => toBinary(RangeRequestSchema, create(RangeRequestSchema, { key }))),
-  Put: keys.map((key) => toBinary(PutRequestSchema, create(PutRequestSchema, { key, value: VALUE }))),
+  Put: keys.map(putRequest),
 };
 
-/** Makes `total` calls, a multiple of CONNECTIONS, on 10,000 keys with values of 256 bytes. Rejects if one fails. */
-export async function callLightly(target: LightTarget, method: "Range" | "Put", total: number): Promise<void> {
+export interface LightCalls {
+  /** Messages of one size, sent in turn. Default: for 10,000 keys with values of 256 bytes. */
+  readonly requests?: readonly Uint8Array[];
+  /** Calls that each connection keeps open. */
+  readonly openMax?: number;
+}
+
+export function putRequest(key: Uint8Array): Uint8Array {
+  return toBinary(PutRequestSchema, create(PutRequestSchema, { key, value: VALUE }));
+}
+
+/** Makes `total` calls, a multiple of CONNECTIONS. Rejects if one fails. */
+export async function callLightly(
+  target: LightTarget,
+  method: "Range" | "Put",
+  total: number,
+  { requests = REQUESTS[method], openMax = CALLS }: LightCalls = {},
+): Promise<void> {
+  const share = requests.length / CONNECTIONS;
   await Promise.all(Array.from({ length: CONNECTIONS }, async (_, i) => {
     const connection = await LightConnection.open(target, `/etcdserverpb.KV/${method}`);
-    const requests = REQUESTS[method].slice(i * KEYS / CONNECTIONS, (i + 1) * KEYS / CONNECTIONS);
-    await connection.call(requests, total / CONNECTIONS, CALLS);
+    await connection.call(requests.slice(i * share, (i + 1) * share), total / CONNECTIONS, openMax);
     connection.close();
   }));
 }

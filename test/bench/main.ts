@@ -9,7 +9,7 @@
  *   --kubernetes-seconds N length of a Kubernetes profile; below 300, compactions are more frequent than in Kubernetes
  *   --tenant-seconds N     length of the row namespace-tenants
  *   --alone                measures only Keelson, so there are no ratios
- *   --reference "command"  takes etcd's place, for example the executable of the previous commit
+ *   --reference "command"  takes the place of etcd, or of the last release: for example the previous commit's executable
  *
  * fsync is on for both. Needs Go, and Linux for the statistics of processes.
  */
@@ -58,13 +58,18 @@ const scale: Scale = {
 const wanted = (row: string) =>
   flags.only?.split(",").includes(row) ?? !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
 
-process.exitCode = await runSuite({
+let missesRequiredBar = false;
+const exitCode = await runSuite({
   cases: GROUPS.filter(({ rows }) => flags.list || flags.only !== undefined || rows.some(wanted)).map((group) => ({
     name: group.rows[0],
     aliases: group.rows,
     about: `rows: ${group.rows.join(", ")}`,
     nightly: "needs a quiet machine",
-    needs: [...group.needs?.map(goProgram) ?? [], ..."memoryLimit" in group ? [MEMORY_CGROUP] : []],
+    needs: [
+      ...group.needs?.map(goProgram) ?? [],
+      ..."memoryLimit" in group ? [MEMORY_CGROUP] : [],
+      ..."requirements" in group ? group.requirements! : [],
+    ],
     isTimed: true,
     timeoutMs: GROUP_TIMEOUT_MS,
     group,
@@ -75,6 +80,7 @@ process.exitCode = await runSuite({
   run: ({ group }, assignment) => runGroup(group, assignment),
   finish,
 });
+process.exitCode = exitCode || Number(missesRequiredBar);
 
 function positive(option: "rounds" | "kubernetes-seconds" | "tenant-seconds"): number {
   const number = Number(flags[option]);
@@ -101,7 +107,8 @@ function finish(subject: string): void {
     }
   }
   rmSync(rounds);
-  printTable(measured, scale, wanted, flags.reference === undefined ? "etcd" : "reference");
+  const missed = printTable(measured, scale, wanted, flags.reference === undefined ? "etcd" : "reference");
+  missesRequiredBar = !flags.smoke && missed.some(({ isRequired }) => isRequired);
   const path = join(OUTPUT_DIRECTORY, `${new Date().toISOString().replaceAll(":", "-")}.json`);
   const results = { machine: machine(), subject, reference: flags.reference, smoke: flags.smoke, scale, measured };
   writeFileSync(path, JSON.stringify(results, undefined, 2));
@@ -164,7 +171,7 @@ async function runAfresh(
   try {
     await servers.start();
     if ("runOnCluster" in group) return await group.runOnCluster(servers as Cluster, scale, wanted);
-    return await group.run(servers as Server, scale, wanted);
+    return await group.run(servers as Server, scale, wanted, flags.reference);
   } catch (error) {
     console.error(servers.logTail());
     if (cgroup?.hasKilled) console.error("the kernel killed the server at its cgroup's memory limit");

@@ -11,12 +11,14 @@ import { KUBERNETES_GROUPS, KUBERNETES_ROWS } from "./kubernetes_rows.ts";
 import { MEMBER_GROUPS, MEMBER_ROWS } from "./member_rows.ts";
 import { MEMORY_GROUPS, MEMORY_ROWS } from "./memory_rows.ts";
 import { NAMESPACE_GROUPS, NAMESPACE_ROWS } from "./namespace_rows.ts";
+import { RELEASE_GROUPS, RELEASE_ROWS } from "./release_rows.ts";
 import { SMALL_VALUE_GROUPS, SMALL_VALUE_ROWS } from "./small_value_rows.ts";
 import { STORAGE_GROUPS, STORAGE_ROWS } from "./storage_rows.ts";
 import { TLS_GROUPS, TLS_ROWS } from "./tls_rows.ts";
 
 export const ROWS: Row[] = [
   ...MEMBER_ROWS,
+  ...RELEASE_ROWS,
   ...CONSOLE_ROWS,
   ...COMMAND_ROWS,
   ...MEMORY_ROWS,
@@ -33,6 +35,7 @@ export const ROWS: Row[] = [
 ];
 export const GROUPS: (Group | ClusterGroup)[] = [
   ...MEMBER_GROUPS,
+  ...RELEASE_GROUPS,
   ...CONSOLE_GROUPS,
   ...COMMAND_GROUPS,
   ...MEMORY_GROUPS,

@@ -9,14 +9,16 @@ export type Measured = Record<ServerKind, Record<string, Figures[]>>;
 
 const COLUMNS = [52, 30, 12, 12, 9, 10] as const;
 
+/** Returns the bars that were missed. */
 export function printTable(
   measured: Measured,
   scale: Scale,
   wanted: (row: string) => boolean,
   reference: string,
-): void {
+): Bar[] {
   console.log(line(["work", "figure", reference, "keelson", "ratio", "to reach", ""]));
-  let reached = 0, missed = 0;
+  let reached = 0;
+  const missed: Bar[] = [];
   for (const row of ROWS) {
     if (!wanted(row.name)) continue;
     let title = row.title;
@@ -28,7 +30,7 @@ export function printTable(
       const subject = summary(measured.subject[row.name], name, definition);
       const verdict = judge(definition.bar, etcd, subject);
       if (verdict === "reached") reached++;
-      if (verdict === "FALLS SHORT") missed++;
+      if (verdict === "FALLS SHORT") missed.push(definition.bar!);
       const ratio = etcd !== undefined && etcd !== 0 && subject !== undefined ? `${showRatio(subject / etcd)} x` : "";
       console.log(line([
         title,
@@ -43,10 +45,11 @@ export function printTable(
     }
   }
   console.log(
-    `${reached} reached, ${missed} fall short (medians of ${scale.rounds} rounds; large stores once; ${
+    `${reached} reached, ${missed.length} fall short (medians of ${scale.rounds} rounds; large stores once; ${
       scale.killRounds * scale.killsPerRound
     } kills)`,
   );
+  return missed;
 }
 
 function line(cells: string[]): string {

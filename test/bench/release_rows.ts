@@ -1,0 +1,125 @@
+/**
+ * CPU time per request, relative to the last release. A machine's speed changes by more within seconds than a regression
+ * costs, so both servers run at once and take the load in short, alternating slices. Each round gives one ratio.
+ */
+import { dirname, join } from "node:path";
+import { utf8 } from "../../src/base/bytes.ts";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { builtCheckoutOf } from "../drill/site/programs.ts";
+import { Server } from "../interop/process.ts";
+import { bytes } from "../processes/client.ts";
+import type { Group, Row, Scale } from "./definitions.ts";
+import { callLightly, type LightTarget, putRequest, watchLightly } from "./light_client.ts";
+import { cpuMicroseconds, type Figures } from "./measure.ts";
+
+const LAST_RELEASE = "39dba083";
+/** Two processes of one executable differ by about 3 %, because their compilers decide differently. */
+const RATIO_MAX = 1.05;
+/** Measured slices for each server. Half as many come first, for the compilers. */
+const SLICES = 20;
+/** Batches as small as those of 100 clients on 10 connections, so that the work per read and per turn counts too. */
+const OPEN_CALLS = 8;
+const WATCHERS = 1000;
+const COMPACT_TIMEOUT_MS = 60_000;
+
+/** One slice of a load. It resolves to the number of requests or events. */
+type Slice = () => Promise<number>;
+
+interface Work {
+  readonly title: string;
+  prepare(server: Server, scale: Scale): Promise<Slice>;
+}
+
+const WORKS: Record<string, Work> = {
+  "release-put": { title: "put", prepare: (server, scale) => calls(server, "Put", scale.putTotal / SLICES) },
+  "release-get": { title: "get", prepare: (server, scale) => calls(server, "Range", scale.rangeTotal / SLICES) },
+  "release-compact": { title: "put with compactions", prepare: putsWithCompactions },
+  "release-watch": {
+    title: "watch event",
+    async prepare(server, scale) {
+      const put = await watchLightly(targetOf(server), WATCHERS), count = scale.singleTotal / 50;
+      return () => put(count).then(() => count * WATCHERS);
+    },
+  },
+};
+
+export const RELEASE_ROWS: Row[] = Object.entries(WORKS).map(([name, { title }]) => ({
+  name,
+  title: `${title}, against the last release`,
+  figures: {
+    cpu: { title: "server CPU for each", unit: "us", digits: 2 },
+    release: { title: "that of the release", unit: "us", digits: 2 },
+    ratio: { title: "their ratio", unit: "", digits: 3, bar: { kind: "value", most: RATIO_MAX, isRequired: true } },
+  },
+}));
+
+export const RELEASE_GROUPS: Group[] = [{
+  rows: Object.keys(WORKS),
+  once: false,
+  isOursAlone: true,
+  requirements: [{ provide: () => void builtCheckoutOf(LAST_RELEASE) }],
+  async run(server, scale, wanted, reference) {
+    const release = new Server({
+      kind: "subject",
+      command: reference ?? join(builtCheckoutOf(LAST_RELEASE), "dist", "keelson"),
+      directory: dirname(server.dataDirectory),
+      clientPort: server.port + 2,
+      peerPort: server.port + 3,
+    });
+    try {
+      await release.start();
+      const figures: Record<string, Figures> = {};
+      for (const [name, work] of Object.entries(WORKS)) {
+        if (wanted(name)) figures[name] = await compare([server, release], work, scale);
+      }
+      return figures;
+    } finally {
+      await release.stop("SIGKILL");
+    }
+  },
+}];
+
+/** The CPU time between a server's slices counts too: checkpoints and collections continue there. */
+async function compare(servers: readonly [Server, Server], work: Work, scale: Scale): Promise<Figures> {
+  const slices: Slice[] = [];
+  for (const server of servers) slices.push(await work.prepare(server, scale));
+  const alternate = async (sliceCount: number): Promise<number> => {
+    let count = 0;
+    for (let i = 0; i < sliceCount; i++) {
+      count += await slices[i % 2]();
+      await slices[1 - i % 2]();
+    }
+    return count;
+  };
+  await alternate(SLICES / 2);
+  const before = servers.map(({ pid }) => cpuMicroseconds(pid));
+  const count = await alternate(SLICES);
+  const [cpu, release] = servers.map(({ pid }, i) => (cpuMicroseconds(pid) - before[i]) / count);
+  return { cpu, release, ratio: cpu / release };
+}
+
+async function calls(server: Server, method: "Range" | "Put", count: number): Promise<Slice> {
+  // So that every get finds its key.
+  await callLightly(targetOf(server), "Put", 10_000);
+  return () => callLightly(targetOf(server), method, count, { openMax: OPEN_CALLS }).then(() => count);
+}
+
+/** Between two compactions a fifth of the keys is updated, at random, which leaves every slab partly dead. */
+async function putsWithCompactions(server: Server, scale: Scale): Promise<Slice> {
+  const count = scale.putTotal / SLICES;
+  const all = Array.from({ length: 5 * count }, (_, i) => putRequest(utf8(`compacted${String(i).padStart(6, "0")}`)));
+  await callLightly(targetOf(server), "Put", all.length, { requests: all });
+  return async () => {
+    const requests = Array.from({ length: count }, () => all[Math.floor(Math.random() * all.length)]);
+    await callLightly(targetOf(server), "Put", count, { requests, openMax: OPEN_CALLS });
+    await server.withClient(async (client) => {
+      const { header } = await client.call(KV.method.range, { key: bytes("revision") });
+      await client.call(KV.method.compact, { revision: header!.revision, physical: true });
+    }, COMPACT_TIMEOUT_MS);
+    return count;
+  };
+}
+
+function targetOf({ port }: Server): LightTarget {
+  return { port, isTls: false };
+}
