@@ -66,6 +66,20 @@ export class Clients {
     return new Set(response.kvs.map(({ key }) => latin1(key).slice(LEDGER_PREFIX.length)));
   }
 
+  /** The members that take writes, the largest group first. In a group, each reads what was written through the first. */
+  async servingGroups(): Promise<Machine[][]> {
+    const { running } = this.#site, groups: Machine[][] = [];
+    const writes = await Promise.all(running.map((machine) => this.write(machine)));
+    const served = await Promise.all(
+      running.map((machine, i) => writes[i] instanceof EtcdError ? undefined : this.tokensServedBy(machine)),
+    );
+    for (const [i, write] of writes.entries()) {
+      if (write instanceof EtcdError || groups.flat().includes(running[i])) continue;
+      groups.push(running.filter((_, other) => other === i || served[other]?.has(write.token)));
+    }
+    return groups.sort((a, b) => b.length - a.length);
+  }
+
   #anyMachine(): Machine {
     return this.#random.pick(this.#site.running);
   }

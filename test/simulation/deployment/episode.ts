@@ -18,6 +18,10 @@ export class Episode {
   hadStrangeDisk = false;
   /** An operator has replaced the cluster, by a restore or by `recover`. */
   hadReplacement = false;
+  /** How often that was by `recover`. */
+  recoveryCount = 0;
+  /** Machines on which a snapshot or the backup was restored while the others were left running. */
+  readonly restoredBeside = new Set<Machine>();
   /** The operator has done so once already, on the advice of `status`. */
   hadOperatorRecovery = false;
   /** A process, the network or DNS failed, so that members may not have seen each other. */
@@ -49,6 +53,16 @@ export class Episode {
   /** The data may be in conflict or without a quorum, which only an operator can resolve. */
   get mayNeedOperator(): boolean {
     return !this.hasIntactQuorum || this.hadStrangeDisk || (this.hadOldDisk && (this.hadFault || this.hadResize));
+  }
+
+  /** All data in conflict is that of one `recover`, and of the cluster that it has replaced. */
+  get hasOnlyRecovered(): boolean {
+    return this.recoveryCount === 1 && this.touched.size === 0;
+  }
+
+  /** Each of two sides may have begun to serve without seeing the other, and neither has to yield. */
+  get mayServeOnTwoSides(): boolean {
+    return this.hadFault && !this.hasOnlyRecovered;
   }
 
   /** Members may have served data that lacks acknowledged writes, without any means to know it. */

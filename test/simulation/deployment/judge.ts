@@ -3,6 +3,7 @@
 import { Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
+import { checkConflict } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
 import { remediesIn, type Remedy } from "./operator.ts";
@@ -53,6 +54,9 @@ export class Judge {
       const isDoubtful = episode.mayNeedOperator || episode.squeezed.size > 0;
       const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : HEALING_MS);
       if (isWhole(site, inspection)) return inspection;
+      if (episode.mayNeedOperator && count === 0 && site.setup.bulk === undefined) {
+        await checkConflict(site, this.#clients, inspection.advice);
+      }
       const remedy = await this.#remedyFor(inspection, count);
       if (remedy === undefined) continue;
       site.tell(() => `the operator follows the advice: ${remedy.name}`);

@@ -44,6 +44,10 @@ export class Ledger {
     return write;
   }
 
+  acknowledgedAmong(tokens: ReadonlySet<string>): string[] {
+    return [...tokens].filter((token) => this.#writes.get(token)?.acknowledged !== undefined);
+  }
+
   /** `lost` were on a disk that is gone. `disks` are the tokens of those that remain, `backup` those of the backup. */
   onDestroyed(lost: ReadonlySet<string>, disks: readonly ReadonlySet<string>[], backup: ReadonlySet<string>): void {
     const onDisks = new Set(disks.flatMap((tokens) => this.#committedAmong(tokens, COMMIT_KNOWN_MS)));

@@ -6,9 +6,9 @@
 import { KV, Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import { BULK_PREFIX, type Clients, prefixRange } from "./clients.ts";
+import { isHeld } from "./conflict_check.ts";
 import { scale } from "./events/membership.ts";
 import type { Inspection } from "./inspection.ts";
-import type { Machine } from "./machine.ts";
 import { bestSurvivor, discardHeld, keepHeld, moveAway, recover, restore, whileStopped } from "./procedures.ts";
 import type { Site } from "./site.ts";
 
@@ -90,7 +90,7 @@ async function deleteAndCompact({ site }: Situation): Promise<void> {
 /** Keeps the data of the largest group that serves, or else that of a member that does not. */
 async function resolveConflict(situation: Situation): Promise<void> {
   const { site, inspection: { advice } } = situation;
-  const serving = await largestServingGroup(situation);
+  const [serving = []] = await situation.clients.servingGroups();
   const others = site.running.filter((machine) => !serving.includes(machine) && machine.hasData);
   if (serving.length === 0) return await replaceCluster(situation);
   // A disk from the second of its founding draws a new mark, and so seems to be another side of the same Raft group.
@@ -107,23 +107,9 @@ async function resolveConflict(situation: Situation): Promise<void> {
     if (isRecovered) return;
   }
   await Promise.all(others.map(async (machine) => {
-    const isHeld = new RegExp(`${machine.name} at \\S+ is held`).test(advice);
-    if (isHeld && site.random.chance(0.7)) await discardHeld(site, machine);
+    if (isHeld(machine, advice) && site.random.chance(0.7)) await discardHeld(site, machine);
     else await whileStopped([machine], () => Promise.resolve(moveAway(site, machine)));
   }));
-}
-
-/** Members are in one group if each reads what was written through the first. */
-async function largestServingGroup({ site, clients }: Situation): Promise<Machine[]> {
-  let largest: Machine[] = [];
-  for (const machine of site.running) {
-    const write = largest.includes(machine) ? undefined : await clients.write(machine);
-    if (write === undefined || write instanceof EtcdError) continue;
-    const served = await Promise.all(site.running.map((other) => clients.tokensServedBy(other)));
-    const group = site.running.filter((_, i) => served[i]?.has(write.token));
-    if (group.length > largest.length) largest = group;
-  }
-  return largest;
 }
 
 /** The rows of docs/disaster-recovery.md: the best survivor, else the backup, else a new cluster. */

@@ -61,6 +61,7 @@ export async function recover(site: Site, survivor: Machine, usesArchive = true)
   if (code !== 0) return false;
   const { episode } = site;
   episode.hadReplacement = true;
+  episode.recoveryCount++;
   if (!episode.hadOldDisk && !episode.hadStrangeDisk) {
     const after = tokensOn(survivor.computer.volume);
     const lost = site.ledger.owed.find(({ token }) => before.has(token) && !after.has(token));

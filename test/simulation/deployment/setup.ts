@@ -61,7 +61,7 @@ export function drawSetup(random: Random, allowed: readonly Feature[]): Setup {
   const isTight = Math.min(quotaSize, volumeSize, memoryLimit) < AMPLE_SIZE;
   return {
     features,
-    size: random.pick([1, 3, 3, 3, 3, isTight ? 1 : 5]),
+    size: random.pick([1, 1, 3, 3, 3, 3, isTight ? 1 : 5]),
     discovery: random.pick(["list", "addresses", "pods"] as const),
     preferredLeader: random.chance(0.2) ? random.below(3) : undefined,
     restoresIfEmpty: features.has("backup") && random.chance(0.5),

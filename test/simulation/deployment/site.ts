@@ -148,6 +148,7 @@ export class Site {
     const lost = tokensOn(machine.computer.volume);
     machine.computer.mount(volume);
     this.episode.touched.add(machine);
+    this.episode.restoredBeside.delete(machine);
     this.onDestroyed(lost);
   }
 

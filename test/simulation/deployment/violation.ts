@@ -6,6 +6,7 @@ export const RULES = {
   "revision": "two writes got one revision, although no disk went back in time",
   "foreign": "the cluster serves a write that was made to its staging copy",
   "diverged": "members that serve together hold different data",
+  "fork": "disks that are in conflict and have seen each other are not kept apart",
   "crash": "a process ends by a fault of its own",
   "memory": "the kernel kills a process for its memory",
   "busy": "members exchange messages without end, and without progress",

@@ -75,6 +75,21 @@ async function revert({ site, random, oldDisks, durationMs }: Scene, machines: r
   await Promise.all(others.map((machine) => machine.whileDown(() => site.sleep(3000 + 2 * durationMs))));
 }
 
+/** Members start on empty directories meanwhile, and may found a cluster or restore the backup there. */
+function unmount({ site, random, machine, durationMs }: Scene): Promise<void> {
+  const share = random.pick([0, 1, 1]);
+  const machines = site.running.filter((other) => other === machine || random.chance(share));
+  return exclusively(machines, async () => {
+    const volumes = machines.map(({ computer }) => computer.snapshot());
+    site.episode.hadOldDisk = site.episode.hadStrangeDisk = true;
+    for (const other of machines) site.replaceVolume(other);
+    await site.sleep(4000 + 2 * durationMs);
+    for (const [i, other] of machines.entries()) {
+      if (i === 0 || random.chance(0.7)) site.replaceVolume(other, volumes[i]);
+    }
+  });
+}
+
 export const OLD_DISKS: readonly Event[] = [
   { name: "one disk reverted", needs: ["old-disks"], run: (scene) => revert(scene, [scene.machine]) },
   {
@@ -86,6 +101,7 @@ export const OLD_DISKS: readonly Event[] = [
     },
   },
   { name: "all disks reverted", needs: ["old-disks"], run: (scene) => revert(scene, scene.site.running) },
+  { name: "volumes fail to mount, and return", needs: ["old-disks"], run: unmount },
   {
     name: "disk cloned",
     needs: ["old-disks"],

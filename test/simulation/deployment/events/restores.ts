@@ -41,7 +41,7 @@ export const RESTORES: readonly Event[] = [
         whileStopped([machine], async () => {
           site.episode.hadStrangeDisk = true;
           moveAway(site, machine);
-          await restore(site, machine, sourceOf(scene));
+          if (await restore(site, machine, sourceOf(scene))) site.episode.restoredBeside.add(machine);
         }));
     },
   },
