@@ -24,6 +24,8 @@ export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "
   readonly applier: Applier;
   /** The member cannot continue. */
   readonly onFatal: (reason: Error) => void;
+  /** See Member.onOutOfService. */
+  readonly onOutOfService: () => void;
 }
 
 export interface Subsystems {
@@ -41,7 +43,7 @@ export interface Subsystems {
   readonly loop: Loop;
 }
 
-export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundation): Subsystems {
+export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...state }: Foundation): Subsystems {
   const { options, keyspace } = state;
   const { memberId, clusterId, raft, directory, wal, checkpoint } = bootstrapped;
 
@@ -80,6 +82,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     fileSizes: () => database.space.sizes,
     walUnusedSize: () => wal.unusedSize,
     writtenMs: () => copies.writtenMs,
+    onOutOfService,
     onAwaited: () => checkpointer.hurry(),
     isRepairing: () => integrity.rebuild.isRunning,
     isActive: (id) => peers.isActiveSince(id, Infinity),
@@ -99,6 +102,7 @@ export function assemble({ bootstrapped, applier, onFatal, ...state }: Foundatio
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),
     onFatal,
+    onOutOfService,
     onInstalled: () => {
       onInstalled(undefined);
       // The only voter keeps leading. Its leases restart their TTLs, as under a new leader.

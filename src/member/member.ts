@@ -58,9 +58,14 @@ export class Member implements MemberDatabase {
   readonly versions: Versions;
   readonly #parts: Subsystems;
   readonly #lifecycle: Lifecycle;
+  readonly #outOfServiceListeners: (() => void)[] = [];
 
-  private constructor(foundation: Omit<Foundation, "onFatal">) {
-    const parts = assemble({ ...foundation, onFatal: (reason) => this.#lifecycle.fail(reason) });
+  private constructor(foundation: Omit<Foundation, "onFatal" | "onOutOfService">) {
+    const parts = assemble({
+      ...foundation,
+      onFatal: (reason) => this.#lifecycle.fail(reason),
+      onOutOfService: () => this.#outOfServiceListeners.forEach((listener) => listener()),
+    });
     const { clusterId } = foundation.bootstrapped;
     this.id = parts.core.memberId;
     this.clusterId = clusterId;
@@ -192,9 +197,9 @@ export class Member implements MemberDatabase {
     return this.#parts.integrity.lineage.record.hasAgreed;
   }
 
-  /** Calls `listener` each time that this member's data is found to differ. */
-  onQuarantine(listener: () => void): void {
-    this.#parts.integrity.quarantine.onBegin(listener);
+  /** Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind for space. */
+  onOutOfService(listener: () => void): void {
+    this.#outOfServiceListeners.push(listener);
   }
 
   /** This member receives everything and has no vote. */
@@ -319,11 +324,6 @@ export class Member implements MemberDatabase {
   /** How full its disk and memory are, and whether it refuses puts. */
   get capacity(): CapacityView {
     return this.#parts.space.capacity.view;
-  }
-
-  /** Calls `listener` each time that this member begins to fall behind for lack of space. */
-  onBehind(listener: () => void): void {
-    this.#parts.space.capacity.onBehind(listener);
   }
 
   /**

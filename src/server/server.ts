@@ -371,7 +371,7 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
 /** Starts to serve clients. */
 function serve({ config, log, member, front }: Running, { methods, operations, debug }: Handlers): void {
   log.info("ready to serve client requests");
-  member.onQuarantine(() => front.sendAway());
+  member.onOutOfService(() => front.sendAway());
   front.start({
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
     log,

@@ -110,8 +110,7 @@ class Streams {
 
   constructor(member: Member) {
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
-    member.onQuarantine(() => this.all.endAll(ApiError.IN_QUARANTINE));
-    member.onBehind(() => this.all.endAll(ApiError.BEHIND));
+    member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : ApiError.BEHIND));
   }
 }
 

@@ -19,6 +19,7 @@ import {
   QUOTA_COMPATIBLE_RATIO,
   QUOTA_WARNING_RATIO,
 } from "../../base/thresholds.ts";
+import { SEGMENT_SIZE } from "../../storage/wal/mod.ts";
 import type { MemberOptions } from "./options.ts";
 
 /** The memory reserve under load, and what of it an idle member needs. Neither takes more than half of the limit. */
@@ -32,7 +33,7 @@ const CACHE_SHARE_MIN = 1 / 16;
 const BACKLOG_SIZE = 256 << 20;
 const BACKLOG_SHARE_MAX = 1 / 8;
 /** Estimates may be wrong by this share, and a level ends only this far below its threshold. */
-const MARGIN = 0.05;
+export const MARGIN = 0.05;
 /** What a limit leaves for the writes that arrive until the member has acted on it. */
 const SLACK = 0.1;
 /** A compaction drops this share of the history that fits. A rewrite has to free half as much of what it writes. */
@@ -157,6 +158,11 @@ export function withMargin(size: number): number {
 /** The capacity with which this much data can be updated indefinitely. */
 export function neededCapacity({ size, freshSize, usedSize, reserveSize }: FileSizes): number {
   return Math.max(DISK_SIZE_FACTOR * usedSize, size + Math.max(freshSize, reserveSize));
+}
+
+/** The segments that the WAL may add during a rewrite: those that are kept besides the last one, or a full backlog. */
+export function walGrowthCount(walsMax: number): number {
+  return Math.max(walsMax - 1, Math.floor(BACKLOG_SIZE / SEGMENT_SIZE));
 }
 
 /** The capacity that a rewrite can count on. One that runs out of space may have been the last that fitted. */

@@ -52,6 +52,8 @@ export interface IntegrityLinks {
   readonly handOver: () => Promise<void>;
   /** The state has been replaced. */
   readonly onInstalled: () => void;
+  /** This member has entered quarantine. */
+  readonly onOutOfService: () => void;
   readonly onFatal: (reason: Error) => void;
 }
 

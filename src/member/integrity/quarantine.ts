@@ -23,7 +23,6 @@ export interface QuarantineParts extends IntegrityParts {
 export class Quarantine {
   readonly #parts: QuarantineParts;
   readonly #file: QuarantineFile;
-  readonly #listeners: (() => void)[] = [];
   #state: rules.QuarantineState = "serving";
   /** The comparison that serves all reports which arrive meanwhile, and when the last one ended. */
   #comparison: Promise<RepairResponse> | undefined;
@@ -46,11 +45,6 @@ export class Quarantine {
   get advice(): string | undefined {
     const hold = this.isOn ? rules.holdOf(this.#facts) : undefined;
     return hold && rules.HOLD_TEXTS[hold];
-  }
-
-  /** `listener` is called each time that this member stops serving. */
-  onBegin(listener: () => void): void {
-    this.#listeners.push(listener);
   }
 
   /** A member that stopped in quarantine starts in it. Call it before anything is served. Rejects with DiskError. */
@@ -138,7 +132,7 @@ export class Quarantine {
   #begin(state: rules.QuarantineState): void {
     this.#state = rules.transition(this.#state, state);
     this.#parts.raft.isReluctant = true;
-    for (const listener of this.#listeners) listener();
+    this.#parts.onOutOfService();
     this.#parts.tasks.run(() => this.#repair());
   }
 

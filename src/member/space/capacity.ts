@@ -69,6 +69,8 @@ export interface CapacityLinks
   /** What tenants' writes in flight may cost; undefined without namespaces. */
   readonly tenantsCost: () => number | undefined;
   readonly handOver: () => void;
+  /** This member has begun to fall behind. */
+  readonly onOutOfService: () => void;
 }
 
 interface Call {
@@ -98,7 +100,6 @@ export class Capacity {
   #stuckRevision: number | undefined;
   /** The end of its log when it last dropped an append for lack of space. It is behind while the log still ends there. */
   #droppedAtIndex = -1;
-  readonly #behindListeners: (() => void)[] = [];
   /** Bytes of committed entries that it may still take; Infinity unless it has missed some. */
   #catchUpSize = Infinity;
   #waiters: { readonly call: Call; readonly cost: number; readonly resume: () => void }[] = [];
@@ -123,11 +124,6 @@ export class Capacity {
   /** The state that everything shows. It is at most a tick old. */
   get view(): CapacityView {
     return this.#view;
-  }
-
-  /** Calls `listener` each time that this member begins to fall behind. */
-  onBehind(listener: () => void): void {
-    this.#behindListeners.push(listener);
   }
 
   tick(nowMs: number): void {
@@ -209,8 +205,7 @@ export class Capacity {
    * So are those that it has missed, as far as they need no free space: of equal disks, one is always measured first.
    */
   dropsAppend({ entries, index, commit }: Message): boolean {
-    const isExhausted = Math.max(this.#view.disk, this.#view.memory) === Level.EXHAUSTED;
-    if (!isExhausted && !this.#hasBacklog) return false;
+    if (!isExhausted(this.#view) && !this.#hasBacklog) return false;
     if (!entries.some((entry) => growthOfEntry(entry) === "values")) return false;
     if (this.#hasBacklog) return true;
     if (this.peers.hasQuorumSpace) {
@@ -234,9 +229,7 @@ export class Capacity {
     // Rows that a running compaction has yet to count as removed must not make the disk look fuller.
     const isExact = quota.measure();
     const state = isExact || assessed.disk < before.disk ? assessed : { ...assessed, disk: before.disk };
-    if (Math.max(state.disk, state.memory) < Level.EXHAUSTED) {
-      [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
-    }
+    if (!isExhausted(state)) [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
     const isBehind = this.#droppedAtIndex === raft.log.lastIndex;
     this.#view = { ...before, ...state, sizes, isBehind };
     this.peers.tick(nowMs);
@@ -246,7 +239,7 @@ export class Capacity {
     this.#view = { ...this.#view, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };
     assert(!isBehind || shortage !== undefined, "a member that drops appends says so");
     logChanges(log, before, this.#view);
-    if (isBehind && !before.isBehind) { for (const listener of this.#behindListeners) listener(); }
+    if (isBehind && !before.isBehind) this.#parts.onOutOfService();
     const sizeMin = Math.min(quota.limit, sizes.memory.limit, sizes.file.capacity);
     this.#assessed = { size: this.#parts.keyspace.store.storedSize, change: ASSESS_SHARE * sizeMin };
     this.#finishCompaction();
@@ -263,8 +256,7 @@ export class Capacity {
 
   /** A member that is behind could not apply its clients' puts, and so never respond. */
   #shortage(): Refusal | undefined {
-    const { disk, memory } = this.#view;
-    if (Math.max(disk, memory) < Level.EXHAUSTED && this.peers.hasQuorumSpace) return undefined;
+    if (!isExhausted(this.#view) && this.peers.hasQuorumSpace) return undefined;
     return isShort(this.#view) ? causeOf(this.#view) : "no_quorum_space";
   }
 
@@ -390,6 +382,10 @@ export class Capacity {
 
 function isShort({ disk, memory }: CapacityState): boolean {
   return Math.max(disk, memory) >= Level.FULL;
+}
+
+function isExhausted({ disk, memory }: CapacityState): boolean {
+  return Math.max(disk, memory) === Level.EXHAUSTED;
 }
 
 function causeOf({ disk, memory }: CapacityState): Refusal {

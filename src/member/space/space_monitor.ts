@@ -1,7 +1,7 @@
 import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { JobState } from "../../base/steps.ts";
-import type { Core } from "../core/mod.ts";
+import { type Core, MARGIN } from "../core/mod.ts";
 import { type PrefixSize, PrefixSurvey } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";
 
@@ -16,9 +16,8 @@ export interface SpaceMonitorParts extends Pick<Core, "tasks" | "log" | "keyspac
 
 const CHECK_INTERVAL_MS = 1000;
 
-/** Parts of the quota at which the log warns, once per crossing: again only after the use has fallen this far below. */
+/** Parts of the quota at which the log warns, once per crossing: again only after the use has fallen by MARGIN. */
 const WARNING_RATIOS = [QUOTA_WARNING_RATIO, 0.9];
-const WARNING_HYSTERESIS = 0.05;
 
 /** The alarm is cleared when less than this part of the quota has been used for so long. */
 const CLEAR_RATIO = 0.9;
@@ -73,7 +72,7 @@ export class SpaceMonitor {
 
   #check(): void {
     const { usedRatio } = this.#parts.keyspace.quota;
-    while (this.#warnings > 0 && usedRatio < WARNING_RATIOS[this.#warnings - 1] - WARNING_HYSTERESIS) this.#warnings--;
+    while (this.#warnings > 0 && usedRatio < WARNING_RATIOS[this.#warnings - 1] - MARGIN) this.#warnings--;
     const before = this.#warnings;
     while (this.#warnings < WARNING_RATIOS.length && usedRatio >= WARNING_RATIOS[this.#warnings]) this.#warnings++;
     if (this.#warnings > before) this.#warn();

@@ -8,6 +8,7 @@ import {
   Level,
   rewriteBacklogSize,
   sizeToReclaim,
+  walGrowthCount,
 } from "../../../src/member/core/capacity_model.ts";
 
 const MIB = 1 << 20;
@@ -59,6 +60,10 @@ describe("a file", () => {
 
   test("is not appended to during a rewrite if the WAL needs that space", () => {
     expect([0, 64].map((wal) => fitsBesideRewrite(sizes(260, 160, { capacity: 480, wal })))).toEqual([true, false]);
+  });
+
+  test("leaves the WAL the space of a backlog, or of the segments that --max-wals keeps", () => {
+    expect([0, 1, 5, 11].map(walGrowthCount)).toEqual([4, 4, 4, 10]);
   });
 
   test("lets writes wait before their WAL takes the space of a rewrite that is due and fits", () => {

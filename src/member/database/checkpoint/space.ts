@@ -5,11 +5,15 @@
 
 import { freeSpace } from "../../../storage/free_space.ts";
 import { SEGMENT_SIZE } from "../../../storage/wal/mod.ts";
-import { type Core, type FileSizes, neededCapacity, rewriteCapacity, withMargin } from "../../core/mod.ts";
+import {
+  type Core,
+  type FileSizes,
+  neededCapacity,
+  rewriteCapacity,
+  walGrowthCount,
+  withMargin,
+} from "../../core/mod.ts";
 import type { CheckpointFile } from "./file.ts";
-
-/** From the two segments that a purge leaves to the default's six, or by a full backlog of writes. */
-const WAL_GROWTH_SEGMENTS = 4;
 
 export interface DatabaseSpaceParts extends Pick<Core, "options" | "replica" | "directory"> {
   readonly file: CheckpointFile;
@@ -39,11 +43,10 @@ export class DatabaseSpace {
     const walSpace = await freeSpace(disk, directory.walPath);
     let space = await freeSpace(disk, directory.path);
     const isShared = walSpace.totalSize === space.totalSize;
-    const walGrowthSize = isShared ? WAL_GROWTH_SEGMENTS * walSegmentSize : 0;
     const measured = () => ({
       capacity: this.#capacity(space.freeSize),
       reserveSize: space.reserveSize,
-      walGrowthSize,
+      walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
     const sizes = { ...this.sizes, ...measured() };
     if (walsMax > 0 && isShared && rewriteCapacity(sizes) < neededCapacity(sizes)) {
