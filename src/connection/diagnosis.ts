@@ -2,6 +2,7 @@
 
 import { EtcdError } from "../client/mod.ts";
 import { Maintenance } from "../client/messages/mod.ts";
+import { CAPACITY_TEXTS } from "../base/capacity_texts.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
 import { type Page, readPage, type Unread } from "./member_page.ts";
 import { openCaller } from "./open_caller.ts";
@@ -53,13 +54,16 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
     // A member checks for a leader before it checks who asks. Any refusal but this one proves that it has one.
     const options = { signal: AbortSignal.timeout(DIAGNOSIS_MS_MAX), requiresLeader: true };
     const { isLearner } = await caller.call(STATUS_ONCE, {}, options);
-    return isLearner ? { state: "unreachable", text: `${endpoint} is a learner.` } : serving;
+    return isLearner
+      ? { state: "unreachable", text: `${endpoint} is a learner.` }
+      : waitingState(endpoint, await report) ?? serving;
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     if (error.code === "etcdserver: no leader") return leaderlessState(endpoint, await report);
-    if (error.code.startsWith("etcdserver: ") && error.status !== "UNAVAILABLE") return serving;
-    const starting = startingState(endpoint, await Promise.race([report, undefined]));
-    return starting ?? {
+    if (error.code.startsWith("etcdserver: ") && error.status !== "UNAVAILABLE") {
+      return waitingState(endpoint, await report) ?? serving;
+    }
+    return waitingState(endpoint, await Promise.race([report, undefined])) ?? {
       state: "unreachable",
       ...connectionProblem(error, endpoint, settings) ?? {
         text: error.status === "DEADLINE_EXCEEDED"
@@ -85,20 +89,25 @@ function leaderlessState(endpoint: string, page: Page | Unread): EndpointState {
   };
 }
 
-/** What a member that does not serve clients yet waits for; undefined for any other. */
+/** What a member that serves no clients waits for, at its start or for space; undefined for any other. */
 export async function waitingReasonOf(endpoint: string, settings: ClientSettings): Promise<string | undefined> {
-  return startupReasonIn(await readPage(settings, endpoint, QUICK_REPORT));
+  return waitingReasonIn(await readPage(settings, endpoint, QUICK_REPORT));
 }
 
-function startupReasonIn(page: Page | Unread | undefined): string | undefined {
+function waitingReasonIn(page: Page | Unread | undefined): string | undefined {
   const body = page !== undefined && "problem" in page ? page.body ?? "" : "";
+  if (/^\[-\]capacity failed/m.test(body)) return CAPACITY_TEXTS.behind.text;
   return /^\[-\]startup failed: (.*)$/m.exec(body)?.[1];
 }
 
-/** Undefined unless the report is that of a member that does not serve clients yet. */
-function startingState(endpoint: string, page: Page | Unread | undefined): EndpointState | undefined {
-  const reason = startupReasonIn(page);
+/** Undefined unless the report is that of a member that serves no clients. */
+function waitingState(endpoint: string, page: Page | Unread | undefined): EndpointState | undefined {
+  const reason = waitingReasonIn(page), { behind } = CAPACITY_TEXTS;
   if (reason === undefined) return undefined;
+  if (reason === behind.text) {
+    const text = `${endpoint} is falling behind for lack of space, and serves no clients.`;
+    return { state: "unreachable", text, remedy: `Use another member, and ${behind.remedy}.` };
+  }
   // Any other reason is the autopilot's, and says itself what to do.
   if (!/^waiting for a (?:quorum|leader)/.test(reason)) {
     const state = /conflict: |the WAL is missing/.test(reason) ? "does not serve" : "is in no cluster yet";

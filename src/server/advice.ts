@@ -1,15 +1,9 @@
 /** What an operator would do next about a member that is not well. */
 
+import { CAPACITY_TEXTS, capacityTextOf } from "../base/capacity_texts.ts";
 import { formatSize } from "../base/text/size.ts";
 import { capacityErrors, type Member } from "../member/mod.ts";
-import {
-  CAPACITY_TEXTS,
-  capacityTextOf,
-  type ClusterMember,
-  idText,
-  lostQuorumText,
-  quorumOf,
-} from "../cluster/membership/mod.ts";
+import { type ClusterMember, idText, lostQuorumText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import type { Config } from "../config/mod.ts";
 

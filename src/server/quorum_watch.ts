@@ -3,7 +3,8 @@
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import type { Member } from "../member/mod.ts";
-import { CAPACITY_TEXTS, idText, quorumOf } from "../cluster/membership/mod.ts";
+import { CAPACITY_TEXTS } from "../base/capacity_texts.ts";
+import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 
 const LOOK_MS = 500;

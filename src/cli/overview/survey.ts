@@ -141,7 +141,7 @@ async function ask(
   let waitsFor: string | undefined;
   // A member that does not serve yet lets the calls below wait, and responds only to this. It may be about to serve,
   // but a longer timeout is meant for slow members, and this one has responded.
-  void waitingReasonOf(endpoint, settings).then((reason) => {
+  const reported = waitingReasonOf(endpoint, settings).then((reason) => {
     waitsFor = reason;
     if (reason !== undefined) setTimeout(() => explained.abort(), SURVEY_MS_MAX).unref();
   });
@@ -157,6 +157,8 @@ async function ask(
     return { endpoint, status, keelsonVersion, tookMs: performance.now() - beganMs };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
+    // A member that is behind knows no new token, and refuses a login at once.
+    if (error.status === "UNAVAILABLE" && !error.isUnsent) await reported;
     if (waitsFor !== undefined) return { endpoint, problem: `does not serve: ${waitsFor}` };
     if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: "does not respond" };
     const reason = await explain(error, settings);

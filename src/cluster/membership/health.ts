@@ -6,7 +6,7 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
-import { CAPACITY_TEXTS, capacityTextOf } from "./capacity_texts.ts";
+import { CAPACITY_TEXTS, capacityTextOf } from "../../base/capacity_texts.ts";
 import { quorumOf } from "./strict_check.ts";
 
 export interface Finding {
@@ -169,8 +169,14 @@ export function refusesPuts({ members, alarms }: ClusterHealth): boolean {
   return alarms.some(({ name }) => name === "NOSPACE") || members.some((member) => causesOf(member).length > 0);
 }
 
-function causesOf({ response }: MemberHealth): string[] {
-  return response?.errors?.flatMap((error) => capacityTextOf(error)?.cause ?? []) ?? [];
+function causesOf(member: MemberHealth): string[] {
+  if (waitsForSpace(member)) return [CAPACITY_TEXTS.behind.cause];
+  return member.response?.errors?.flatMap((error) => capacityTextOf(error)?.cause ?? []) ?? [];
+}
+
+/** A member that is behind gives no status after a restart, or if that needs a login. Only its readiness report says why. */
+function waitsForSpace({ problem }: MemberHealth): boolean {
+  return problem.endsWith(CAPACITY_TEXTS.behind.text);
 }
 
 function countMembers({ members, alarms }: ClusterHealth): Omit<Summary, "hasConflict"> {
@@ -266,7 +272,7 @@ function memberFindings(member: MemberHealth, summary: Summary, newest: number, 
     // Without a leader no member can be removed.
     const remedy = hasConflict
       ? "keep its data directory: it may hold the newest writes"
-      : problem.includes(CAPACITY_TEXTS.behind.text)
+      : waitsForSpace(member)
       ? CAPACITY_TEXTS.behind.remedy
       : !isServing
       ? "check its log and restart it"

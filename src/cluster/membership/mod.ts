@@ -14,7 +14,6 @@
  * Read: error, member, member_url, json, version, change, strict_check, membership, refused_members; failover_log
  * (forced_change), floor, incarnation, standing; health.
  */
-export { CAPACITY_TEXTS, type CapacityText, capacityTextOf } from "./capacity_texts.ts";
 export { type ChangeError, ChangeType, type MembershipChange, readChange } from "./change.ts";
 export { MembershipError } from "./error.ts";
 export {

@@ -2,7 +2,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { formatSize } from "../../base/text/size.ts";
-import { CAPACITY_TEXTS, type CapacityText } from "../../cluster/membership/mod.ts";
+import { CAPACITY_TEXTS, type CapacityText } from "../../base/capacity_texts.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type CapacityState,

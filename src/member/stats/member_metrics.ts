@@ -3,7 +3,7 @@ import { SERIES_HOUR_STEP_MS } from "./limits.ts";
 import { RecentQuantiles } from "../../base/histogram.ts";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
 import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../gen/keelson/v1/inspect_pb.ts";
-import { CAPACITY_TEXTS } from "../../cluster/membership/mod.ts";
+import { CAPACITY_TEXTS } from "../../base/capacity_texts.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 import type { Core, ProcessStatistics } from "../core/mod.ts";
 import { READING_NAMES, Readings, type Sources } from "./readings.ts";

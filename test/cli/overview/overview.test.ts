@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { CAPACITY_TEXTS } from "../../../src/base/capacity_texts.ts";
 import { CERTIFICATE_WARNING_DAYS, MEMORY_WARNING_RATIO, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
 import {
   clockOffsetOf,
@@ -48,6 +49,13 @@ test("a cluster is not healthy while a member knows of damage", () => {
     text: "Unhealthy: damaged data on b, 3 of 3 members up",
   });
   expect(told(survey)).toEqual(["problem b: has damaged data"]);
+});
+
+test("a member that gives no status for lack of space needs space, not a restart", () => {
+  const behind = { ...member("c"), problem: `does not serve: ${CAPACITY_TEXTS.behind.text}` };
+  const survey = cluster(member("a", {}), member("b", {}), behind);
+  expect(summaryOf(survey).text).toBe("Unhealthy: no space on c, 2 of 3 members up");
+  expect(findingsOf(survey).map(({ remedy }) => remedy)).toEqual([CAPACITY_TEXTS.behind.remedy]);
 });
 
 test("a fork is a conflict, and no advice then deletes the data of the member that is down", () => {

@@ -7,6 +7,7 @@ import { learn } from "../cluster/intruder.ts";
 import { LocalNetwork } from "../cluster/local_network.ts";
 import { FreezingDisk } from "../freezing_disk.ts";
 import { requireNamespaces, SmallDisk } from "../small_disk.ts";
+import { Tool } from "../tool.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
@@ -48,6 +49,8 @@ async function full(context: Context): Promise<string> {
   check(victim.isRunning, `it ended so: ${victim.lastLogLine()}`);
   const { errors } = await withClient(victim, (client) => client.call(Maintenance.method.status, {}));
   check(errors.some((error) => error.includes("falling behind for lack of space")), `its status says: ${errors}`);
+  const { errors: advice } = new Tool(context, ["get", "key", "--endpoints", `127.0.0.1:${victim.port}`]);
+  check(advice.includes("falling behind for lack of space"), `a command says: ${advice}`);
   check(await cluster.untilLeader() !== VICTIM, "the member whose disk is full still leads");
   await cluster.works(OTHERS);
   await disk.resize(LARGE_SIZE);
