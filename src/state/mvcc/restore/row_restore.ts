@@ -100,44 +100,53 @@ export class RowRestore {
     slabs.reserve(recordsSize, MOVED);
     const { slab, offset } = slabs;
     slabs.buffers[slab].set(batch.subarray(0, recordsSize), offset);
-    for (let descriptor = recordsSize, at = 0, size = 0; descriptor < end; descriptor += DESCRIPTOR_SIZE, at += size) {
-      size = recordSizeAt(batch, at);
-      const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
-      const sub = words.getUint32(descriptor + DESCRIPTOR_SUB, true);
-      const flags = words.getInt32(descriptor + DESCRIPTOR_FLAGS, true);
-      const link = words.getInt32(descriptor + DESCRIPTOR_LINK, true);
-      const previous = link > 0 ? link : NO_ROW;
-      const liveChange = (flags & TOMBSTONE) !== 0 ? -Number(link > 0) : Number(link <= 0 || (flags & CREATE) !== 0);
-      if (liveChange !== 0) {
-        this.#view.read(batch, at);
-        this.#state.liveKeySize += liveChange * (this.#view.keyEnd - this.#view.keyStart);
-      }
-      let row: number;
-      if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
-        // It belongs in a slab of the value cache.
-        slabs.reserve(size, FRESH_VALUES);
-        slabs.buffers[slabs.slab].set(batch.subarray(at, at + size), slabs.offset);
-        row = history.append(main, sub, flags & BATCH_FLAGS, previous, slabs.slab, slabs.offset);
-        slabs.markDead(slab, size);
-      } else row = history.append(main, sub, flags & BATCH_FLAGS, previous, slab, offset + at);
-      if ((flags & STUB) === 0) continue;
-      const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
-      const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
-      const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
-      this.#addStub(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
+    for (let descriptor = recordsSize, at = 0; descriptor < end; descriptor += DESCRIPTOR_SIZE) {
+      at += this.#addCopied(batch, words, descriptor, at, slab, offset + at);
     }
-    this.#link(links, words, recordsSize, firstRow);
+    // Each link misses the CPU's cache. In a short loop of their own, the misses overlap.
+    for (let row = firstRow, at = recordsSize; row < history.nextRow; row++, at += DESCRIPTOR_SIZE) {
+      this.#link(links, words, at, row);
+    }
     return history.nextRow - firstRow;
   }
 
-  /** Each link misses the CPU's cache. In a short loop of their own, the misses overlap. */
-  #link(links: RowLinks, words: DataView, firstDescriptor: number, firstRow: number): void {
-    const { history } = this.#state;
-    for (let row = firstRow, at = firstDescriptor; row < history.nextRow; row++, at += DESCRIPTOR_SIZE) {
-      const link = words.getInt32(at + DESCRIPTOR_LINK, true);
-      links.add((words.getInt32(at + DESCRIPTOR_FLAGS, true) & TOMBSTONE) === 0 ? row : -row, link);
-      if (link > 0) history.end(link, words.getFloat64(at + DESCRIPTOR_MAIN, true));
+  /**
+   * Adds the record at `batch[at]`, of which `slab` has a copy at `offset`, and returns its size. The engine recompiles a
+   * function after 100 calls that it did not foresee, so as the body of a loop this would stay slow for 100 batches.
+   */
+  #addCopied(batch: Uint8Array, words: DataView, descriptor: number, at: number, slab: number, offset: number): number {
+    const { history, slabs } = this.#state;
+    const size = recordSizeAt(batch, at);
+    const main = words.getFloat64(descriptor + DESCRIPTOR_MAIN, true);
+    const sub = words.getUint32(descriptor + DESCRIPTOR_SUB, true);
+    const flags = words.getInt32(descriptor + DESCRIPTOR_FLAGS, true);
+    const link = words.getInt32(descriptor + DESCRIPTOR_LINK, true);
+    const previous = link > 0 ? link : NO_ROW;
+    let row: number;
+    if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
+      // It belongs in a slab of the value cache.
+      slabs.reserve(size, FRESH_VALUES);
+      slabs.buffers[slabs.slab].set(batch.subarray(at, at + size), slabs.offset);
+      row = history.append(main, sub, flags & BATCH_FLAGS, previous, slabs.slab, slabs.offset);
+      slabs.markDead(slab, size);
+    } else row = history.append(main, sub, flags & BATCH_FLAGS, previous, slab, offset);
+    const liveChange = (flags & TOMBSTONE) !== 0 ? (link > 0 ? -1 : 0) : (link <= 0 || (flags & CREATE) !== 0 ? 1 : 0);
+    if (liveChange !== 0) {
+      history.locateKey(row);
+      this.#state.liveKeySize += liveChange * history.keySize;
     }
+    if ((flags & STUB) === 0) return size;
+    const value = at + size - (flags >> LEASE_SIZE_SHIFT & 0xff) - STUB_VALUE_SIZE;
+    const position = words.getFloat64(descriptor + DESCRIPTOR_POSITION, true);
+    const checksum = words.getUint32(value + STUB_CHECKSUM_OFFSET, true);
+    this.#addStub(row, framedSize(words.getUint32(value, true)) - size, position, checksum);
+    return size;
+  }
+
+  #link(links: RowLinks, words: DataView, descriptor: number, row: number): void {
+    const link = words.getInt32(descriptor + DESCRIPTOR_LINK, true);
+    links.add((words.getInt32(descriptor + DESCRIPTOR_FLAGS, true) & TOMBSTONE) === 0 ? row : -row, link);
+    if (link > 0) this.#state.history.end(link, words.getFloat64(descriptor + DESCRIPTOR_MAIN, true));
   }
 
   #addStub(row: number, savedSize: number, position: number, checksum: number): void {
