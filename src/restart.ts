@@ -34,6 +34,11 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
    */
   BUN_JSC_gcMaxHeapSize: "8000000",
   /**
+   * Milliseconds between the collections that Bun starts by time, instead of 1,000, at which they were a third of an idle
+   * member's CPU time. The timer stays on: its full collection returns the memory of a load that has ended.
+   */
+  BUN_GC_TIMER_INTERVAL: "10000",
+  /**
    * Milliseconds for which the allocator keeps freed pages, instead of 100. Buffers of large values are freed by each
    * collection and needed again at once. With the default nearly every page of them was a page fault; now a quarter are.
    */
