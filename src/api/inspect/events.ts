@@ -6,7 +6,7 @@ import type { Member } from "../../member/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 
 /** Milliseconds between two looks. A state that lasts less may be missed. */
-const LOOK_INTERVAL_MS = 250;
+const LOOK_INTERVAL_MS = 500;
 const EVENTS_MAX = 50;
 
 export interface ClusterEvent {

@@ -32,12 +32,56 @@ class SystemTimer implements Timer {
   }
 }
 
+/**
+ * Most of an idle member's CPU time goes into waking up with cold caches. So periodic timers run at multiples of this time,
+ * the default heartbeat interval, and share their wake-ups.
+ */
+const GRID_MS = 100;
+/** An interval that is no multiple of the grid may be delayed to it if it is at least this long. */
+const SLACK_INTERVAL_MS_MIN = 10 * GRID_MS;
+
+function onGrid(timeMs: number): number {
+  return Math.ceil(timeMs / GRID_MS) * GRID_MS;
+}
+
+class GridInterval implements Timer {
+  readonly #intervalMs: number;
+  readonly #callback: () => void;
+  #dueMs = onGrid(performance.now());
+  #timeout: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(intervalMs: number, callback: () => void) {
+    this.#intervalMs = intervalMs;
+    this.#callback = callback;
+    this.#wait();
+  }
+
+  #wait(): void {
+    const nowMs = performance.now();
+    // A late interval runs once, not once per tick missed, and not twice in quick succession.
+    if (nowMs - onGrid(this.#dueMs) > GRID_MS / 2) this.#dueMs = onGrid(nowMs - GRID_MS / 2);
+    this.#dueMs += this.#intervalMs;
+    this.#timeout = setTimeout(this.#run, Math.min(Math.ceil(onGrid(this.#dueMs) - nowMs), TIMEOUT_MS_MAX));
+  }
+
+  readonly #run = (): void => {
+    this.#wait();
+    this.#callback();
+  };
+
+  cancel(): void {
+    clearTimeout(this.#timeout);
+  }
+}
+
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   after: (delayMs, callback) => new SystemTimer(delayMs, callback),
   every(intervalMs, callback) {
-    // A late interval runs once, not once per tick missed.
+    if (intervalMs % GRID_MS === 0 || intervalMs >= SLACK_INTERVAL_MS_MIN) {
+      return new GridInterval(intervalMs, callback);
+    }
     const interval = setInterval(callback, intervalMs);
     return { cancel: () => clearInterval(interval) };
   },

@@ -26,7 +26,7 @@ test("changes of leader, members, connections and alarms are listed, the newest 
   ];
   for (const [change] of story) {
     change();
-    await owner.clock.advance(300);
+    await owner.clock.advance(600);
   }
   expect(events.recent().map(({ text }) => text).reverse()).toEqual(["a started", ...story.map(([, text]) => text)]);
   tasks.stop();

@@ -48,3 +48,15 @@ test("what is deferred runs after the promises that are already settled", async 
   await deferred;
   expect(order).toEqual(["promise", "deferred"]);
 });
+
+test("a periodic timer that shares wake-ups repeats until its own callback cancels it", async () => {
+  let count = 0;
+  await new Promise<void>((resolve) => {
+    const timer = systemClock.every(100, () => {
+      if (++count < 2) return;
+      timer.cancel();
+      systemClock.after(150, resolve);
+    });
+  });
+  expect(count).toBe(2);
+});

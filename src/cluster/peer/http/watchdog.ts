@@ -8,7 +8,6 @@ export class Watchdog {
   readonly #clock: Clock;
   readonly #onSilence: () => void;
   #timer: Timer | undefined;
-  #partMs = 0;
   #silentParts = 0;
   #hasMoved = false;
 
@@ -24,10 +23,9 @@ export class Watchdog {
   start(ms: number): void {
     this.stop();
     if (ms === Infinity) return;
-    this.#partMs = ms / PARTS;
     this.#silentParts = 0;
     this.#hasMoved = false;
-    this.#wait();
+    this.#timer = this.#clock.every(ms / PARTS, () => this.#look());
   }
 
   progress(): void {
@@ -39,13 +37,11 @@ export class Watchdog {
     this.#timer = undefined;
   }
 
-  #wait(): void {
-    this.#timer = this.#clock.after(this.#partMs, () => {
-      this.#silentParts = this.#hasMoved ? 0 : this.#silentParts + 1;
-      this.#hasMoved = false;
-      if (this.#silentParts < PARTS) return this.#wait();
-      this.#timer = undefined;
-      this.#onSilence();
-    });
+  #look(): void {
+    this.#silentParts = this.#hasMoved ? 0 : this.#silentParts + 1;
+    this.#hasMoved = false;
+    if (this.#silentParts < PARTS) return;
+    this.stop();
+    this.#onSilence();
   }
 }
