@@ -203,7 +203,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
       core.appliedWaits.release(replica.appliedIndex);
       core.tokenWaits.release(replica.appliedIndex);
       capacity.consider(nowMs);
-      checkpointer.consider(nowMs);
+      if (!loop.isIdle) checkpointer.consider(nowMs);
     },
     onNoSpace: (done) => space.alarm.onExceeded(done),
     onFatal,

@@ -8,6 +8,8 @@ import type { MemberDatabase } from "./database/mod.ts";
 
 /** Milliseconds between two looks at files that may be purged (etcd's value). */
 const PURGE_INTERVAL_MS = 30_000;
+/** Checkpoints and capacity follow from writes, so an idle member that has space looks at them only once in so many ticks. */
+const IDLE_UPKEEP_TICKS = 5;
 
 /** How a member ends. */
 export interface StopOptions {
@@ -26,6 +28,7 @@ export class Lifecycle {
   readonly #ready = Promise.withResolvers<void>();
   #onFailure: (reason: Error) => void = () => {};
   #hasFailed = false;
+  #idleTickCount = 0;
   #stopping: Promise<void> | undefined;
 
   constructor(parts: Subsystems, database: MemberDatabase) {
@@ -173,7 +176,6 @@ export class Lifecycle {
     const { leadership, diskWatch } = this.#parts.leading;
     const { reconfiguration } = this.#parts.cluster;
     const { appliedWaits, tokenWaits, timeoutMs } = this.#parts.core;
-    const { checkpointer, eviction } = this.#parts.database;
     loop.tick();
     const nowMs = clock.monotonicMs();
     leadership.tick(nowMs);
@@ -183,8 +185,14 @@ export class Lifecycle {
     reconfiguration.expire(nowMs, timeoutMs, leadership.whyTimedOut);
     appliedWaits.expire(nowMs);
     tokenWaits.expire(nowMs);
-    checkpointer.consider(nowMs);
-    eviction.tick(nowMs);
+    this.#parts.database.eviction.tick(nowMs);
+    if (!loop.isIdle || this.#parts.space.capacity.isLimited || ++this.#idleTickCount % IDLE_UPKEEP_TICKS === 0) {
+      this.#upkeep(nowMs);
+    }
+  }
+
+  #upkeep(nowMs: number): void {
+    this.#parts.database.checkpointer.consider(nowMs);
     this.#parts.space.capacity.tick(nowMs);
     this.#parts.integrity.forkGuard.tick();
     void this.#parts.bootstrapped.data.failover.saveNewTerm();

@@ -32,6 +32,9 @@ export interface LoopParts
   readonly onFatal: (reason: Error) => void;
 }
 
+/** Ticks without a write, an applied entry or a job after which a member is idle. */
+const IDLE_TICKS = 50;
+
 /** The member's loop: see `#work` for what one turn does. Everything that arrives during a write goes into the next one. */
 export class Loop {
   readonly jobs: Jobs;
@@ -47,6 +50,7 @@ export class Loop {
   #isScheduled = false;
   /** Not in the turn that follows an append at once: its responses would wait for watchers that catch up. */
   #isCatchUpDue = false;
+  #quietTicks = 0;
   #isStopped = false;
   #hasFailed = false;
 
@@ -57,7 +61,10 @@ export class Loop {
     this.jobs = new Jobs({
       scheduler: this.#scheduler,
       isStopped: () => this.#isStopped,
-      onStep: () => this.wake(),
+      onStep: () => {
+        this.#quietTicks = 0;
+        this.wake();
+      },
       onFault: (error) => this.#fail(error),
     });
     this.#memory = new LogMemory({ ...parts, onCompacting: (index) => parts.walCatchUp.onCompacting(index) });
@@ -87,6 +94,11 @@ export class Loop {
     return this.#isStopped;
   }
 
+  /** Neither the log nor the state has changed for a while. */
+  get isIdle(): boolean {
+    return this.#quietTicks >= IDLE_TICKS;
+  }
+
   /** The longest turn so far, in milliseconds. */
   get turnLongestMs(): number {
     return this.#turn.longestMs;
@@ -106,6 +118,7 @@ export class Loop {
 
   /** One unit of raft's time. */
   tick(): void {
+    this.#quietTicks++;
     this.#parts.raft.tick();
     this.log.tick();
     this.#messages.tick();
@@ -164,6 +177,7 @@ export class Loop {
     this.#takeReady();
     // The disk works on the next append while the entries of the last one are applied.
     this.log.start();
+    if (this.log.isWriting || this.#queue.hasWork) this.#quietTicks = 0;
     this.#apply();
     if (!replica.isBroken) reads.release(replica.appliedIndex);
     const isBehind = serveWatchers(this.#isCatchUpDue);
