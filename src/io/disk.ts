@@ -38,6 +38,8 @@ export interface DiskSpace {
   readonly totalSize: number;
 }
 
+export type Advice = "cache" | "drop";
+
 export interface File {
   readonly path: string;
   /** The open file has been renamed: `path` and errors name it so from here on. */
@@ -61,6 +63,11 @@ export interface File {
    * pages. `position` should be a multiple of 4096.
    */
   readonly readUncached?: ((target: Uint8Array, position: number) => Promise<number>) | undefined;
+  /**
+   * A hint that never waits or fails: "cache" reads the range into the page cache, as single pages; "drop" frees its clean
+   * pages.
+   */
+  readonly advise?: ((advice: Advice, position: number, size: number) => void) | undefined;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */
   write(data: Uint8Array, position: number): Promise<void>;
   /** Makes written data durable, and the size where it grew (fdatasync). After a failure nothing may be assumed of the file. */

@@ -28,6 +28,7 @@ export function forwardedFile(file: File): File {
     readCached: (target, position) => file.readCached(target, position),
     readLater: (target, position) => file.readLater(target, position),
     readUncached: file.readUncached?.bind(file),
+    advise: file.advise?.bind(file),
     write: (data, position) => file.write(data, position),
     syncData: () => file.syncData(),
     writeDurable: (data, position) => file.writeDurable(data, position),

@@ -18,7 +18,7 @@
 import * as fs from "node:fs";
 import { constants } from "node:os";
 import { dirname } from "node:path";
-import type { Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
+import type { Advice, Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { installCrc32cInstruction } from "./crc32c.ts";
 import { readDirect } from "./direct_read.ts";
@@ -165,6 +165,10 @@ class SystemFile implements File {
     });
   }
 
+  advise(advice: Advice, position: number, size: number): void {
+    if (!this.#isClosed) this.#libc?.advise?.(this.#fd, advice, position, size);
+  }
+
   #read(target: Uint8Array, position: number): Promise<number> {
     return run("read", this.path, (done) => fs.read(this.#fd, target, 0, target.length, position, done));
   }
@@ -192,11 +196,10 @@ class SystemFile implements File {
   }
 
   writeDurable(data: Uint8Array, position: number): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#inOrder(() => {
       if (this.#durableFd !== undefined && !this.#isDirty) return this.#writeAll(this.#durableFd, data, position);
       this.#isDirty = true;
-      await this.#writeAll(this.#fd, data, position);
-      await this.#sync();
+      return this.#writeAll(this.#fd, data, position).then(() => this.#sync());
     });
   }
 

@@ -4,6 +4,7 @@
  */
 import { constants } from "node:os";
 import { utf8 } from "../../base/bytes.ts";
+import type { Advice } from "../disk.ts";
 import { type CachedRead, openCachedRead } from "./cached_read.ts";
 import { addressReader, type Library, openLibrary, type Signature } from "./library.ts";
 
@@ -27,6 +28,8 @@ export interface Libc {
   /** poll(POLLOUT) without a timeout: whether a short write would return at once, if only with an error. */
   isWritable?(fd: number): boolean;
   readonly readCached?: CachedRead;
+  /** posix_fadvise */
+  advise?(fd: number, advice: Advice, position: number, size: number): void;
   /** renameat2(RENAME_EXCHANGE): what two names stand for changes places, at once. */
   exchangeNames(a: string, b: string): number;
   /** mlockall: pages stay in memory from the moment they are used. */
@@ -77,6 +80,9 @@ const LOCK_ALL_WHEN_USED = 1 | 2 | 4;
 /** MADV_DONTNEED */
 const DROP = 4;
 
+/** POSIX_FADV_WILLNEED and POSIX_FADV_DONTNEED */
+const ADVICE = { cache: 3, drop: 4 };
+
 /** F_FULLFSYNC on macOS */
 const FULL_SYNC = 51;
 
@@ -84,6 +90,7 @@ const FULL_SYNC = 51;
 const LINUX_LIBRARIES = ["libc.so.6", "libc.so", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"];
 const LINUX_SYMBOLS = {
   fallocate: [["i32", "i32", "i64", "i64"], "i32"],
+  posix_fadvise: [["i32", "i64", "i64", "i32"], "i32"],
   flock: [["i32", "i32"], "i32"],
   fcntl: [["i32", "i32", "ptr"], "i32"],
   socket: [["i32", "i32", "i32"], "i32"],
@@ -160,6 +167,7 @@ function linuxLibc(
   return {
     fallocate: (fd, size) => outcome(symbols.fallocate(fd, 0, 0n, BigInt(size))),
     flock: (fd, action) => outcome(symbols.flock(fd, FLOCK_OPERATIONS[action])),
+    advise: (fd, advice, position, size) => void symbols.posix_fadvise(fd, position, size, ADVICE[advice]),
     lockDescription(fd, start) {
       const lock = new Uint8Array(STRUCT_FLOCK_SIZE), view = new DataView(lock.buffer);
       view.setInt16(0, WRITE_LOCK, true);

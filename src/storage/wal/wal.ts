@@ -403,6 +403,8 @@ export class Wal {
     const end = this.#offset + length;
     if (length > ZERO_AHEAD_APPEND_SIZE_MAX || end <= this.#zeroedOffset || end >= this.#segmentSize) return 0;
     this.#zeroedOffset = Math.min(end + ZERO_AHEAD_SIZE, this.#segmentSize);
+    // The write would cache its range as large folios, and Linux accounts a whole folio for each append that changes it.
+    this.#tail.file.advise?.("cache", this.#offset, this.#zeroedOffset - this.#offset);
     return this.#zeroedOffset - end;
   }
 
@@ -558,6 +560,8 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
   const last = new Uint8Array(end.offset - start);
   await readFully(file, last, start);
   await file.writeDurable(last, start);
+  // The search for a torn tail has cached the zeros as large folios (see `#zeroAhead`).
+  if (end.size > end.offset) file.advise?.("drop", end.offset, end.size - end.offset);
   if (end.tornEnd !== undefined) log.info("repaired", { "path": path, "offset": end.offset, "size": end.size });
 
   const segmentSize = options.segmentSize ?? SEGMENT_SIZE;
