@@ -11,6 +11,7 @@
  * held member without making a new cluster.
  */
 
+import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { Command } from "../../terminal/command_line/mod.ts";
 
 export const RECOVER: Command = {
@@ -62,7 +63,7 @@ export const RECOVER: Command = {
     {
       name: "bump-revision",
       kind: "uint64",
-      defaultValue: 1_000_000n,
+      defaultValue: BigInt(RECOVERY_REVISION_BUMP),
       usage: "how far to raise the revision; must exceed the number of writes that may be lost (0: no bump)",
     },
     { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask for confirmation" },

@@ -1,15 +1,18 @@
 /** What operators are told of disks that cannot serve together, and what they can do. `status` fails on each of these texts. */
 
-import { CONFLICT_PREFIX, isBehind, quorumOf } from "../membership/mod.ts";
+import { CONFLICT_PREFIX, isBehind, quorumOf, RECOVERY_REVISION_BUMP } from "../membership/mod.ts";
 import { type Decision, namesOf, wait } from "./decision.ts";
 import { type DataDisk, isFreshRestore, serves, type Sides, votersOf } from "./sides.ts";
 
 /** The hold is recorded with this text, so the revisions in it are those of that moment. */
-export function hold({ own, view: { commands } }: Sides, why: string): Decision {
+export function hold({ own, otherSide, view: { commands } }: Sides, why: string): Decision {
   const { name, peerUrl, revision } = own;
+  // The other side may have been restored or recovered itself, and clients have then seen revisions far above these.
+  const lead = Math.max(0, ...otherSide.map((other) => other.revision - revision));
+  const bump = lead > 0 ? ` --bump-revision ${lead + RECOVERY_REVISION_BUMP}` : "";
   const keep = isFreshRestore(own)
     ? `stop the other members and run there: ${commands.resolve} --keep`
-    : `stop all members, run there: ${commands.recover}, and start ${name} first`;
+    : `stop all members, run there: ${commands.recover}${bump}, and start ${name} first`;
   const reason = `${CONFLICT_PREFIX}${name} at ${peerUrl} is held at revision ${revision}, because ${why}. ` +
     `To give up the data of ${name}, move its data directory away or run there: ${commands.resolve} --discard. ` +
     `To keep it and give up the other, ${keep}`;

@@ -12,6 +12,8 @@ import { endRangesAt, isRanges, type LogPosition, recentRanges, type TermRange }
 
 /** Ancestors that are remembered. */
 const ANCESTORS_MAX = 8;
+/** By default `recover` raises the revision by this, which allows for as many writes that it does not know. */
+export const RECOVERY_REVISION_BUMP = 1_000_000;
 
 export interface IncarnationId {
   readonly clusterId: string;

@@ -59,6 +59,7 @@ export {
   isSameIncarnation,
   type KnownIncarnation,
   type Parent,
+  RECOVERY_REVISION_BUMP,
 } from "./incarnation.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";

@@ -263,6 +263,13 @@ test("a hold names the disk, both revisions and the commands, and the members th
   expect(decideMember(viewOf([serving("a", FORKED), idle("c", AHEAD, { supersededBy: reason })])).reason).toBe(reason);
 });
 
+test("the command to keep held data raises the revision above that of the other side", () => {
+  const reasonBeside = (revision: number) =>
+    judgeData(viewOf([idle("b", AHEAD, { revision: 7 }), serving("a", { ...RECOVERED, revision })]))!.reason;
+  expect(reasonBeside(1_000_032)).toContain("recover --archive s3://b --bump-revision 2000025, and start b first");
+  expect(reasonBeside(7)).toContain("recover --archive s3://b, and start b first");
+});
+
 test("a quorum below the floor is a conflict, and a member that lags is none", () => {
   const archived = [{ ...SOURCE, ...AHEAD }], lessReverted = leaderless("c", logOf([[12, "first"]]));
   expect(decideMember(viewOf([leaderless("a"), leaderless("b"), lessReverted], { archived })).reason)
