@@ -458,8 +458,8 @@ export class Archiver {
   }
 
   #newStandby(): Standby {
-    const { clock, intervalMs } = this.#options;
-    return new Standby({ clock, intervalMs, archive: this.#archive, heartbeatMs: this.#checkMs });
+    const { clock, entropy, intervalMs } = this.#options;
+    return new Standby({ clock, entropy, intervalMs, archive: this.#archive, heartbeatMs: this.#checkMs });
   }
 
   #warnOfLag(): void {

@@ -1,6 +1,7 @@
 /** An archiver next to a follower watches the end of the archive, and takes over if it stops moving. */
 
 import type { Clock } from "../../io/clock.ts";
+import type { Entropy } from "../../io/entropy.ts";
 import type { Archive } from "../archive.ts";
 import { parseManifestName } from "../names.ts";
 import type { Seen } from "./observer.ts";
@@ -12,6 +13,7 @@ const LOOK_MS = TAKEOVER_MS / 4;
 
 export interface StandbyParts {
   readonly clock: Clock;
+  readonly entropy: Entropy;
   readonly archive: Archive;
   /** How often a working archiver stores a chunk if there are entries, and a heartbeat if there are none. */
   readonly intervalMs: number;
@@ -20,6 +22,8 @@ export interface StandbyParts {
 
 export class Standby {
   readonly #parts: StandbyParts;
+  /** Up to a quarter longer than LOOK_MS. Two followers that take over at the same moment would both yield, again and again. */
+  readonly #lookMs: number;
   #folder = "";
   #lastName = "";
   #index = 0;
@@ -31,12 +35,13 @@ export class Standby {
 
   constructor(parts: StandbyParts) {
     this.#parts = parts;
+    this.#lookMs = LOOK_MS * (1 + parts.entropy.fill(new Uint8Array(1))[0] / 1024);
   }
 
   async isNeeded({ status, run }: Seen): Promise<boolean> {
     const { clock, intervalMs, heartbeatMs } = this.#parts;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#lookedMs >= LOOK_MS) {
+    if (nowMs - this.#lookedMs >= this.#lookMs) {
       if (await this.#look(run.cluster)) this.#stillMs = this.#behindMs = Infinity;
       this.#lookedMs = nowMs;
       this.#stillMs = Math.min(this.#stillMs, nowMs);
