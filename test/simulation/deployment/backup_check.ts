@@ -1,44 +1,169 @@
-/** At the end of a run the backup restores everything that is owed, and any moment within its retention. */
+/** The promises of docs/backup.md, at the end of a run: what the backup restores, and how it works while nothing fails. */
 
+import { parseManifestName } from "../../../src/backup/names.ts";
+import { EtcdError } from "../../../src/client/mod.ts";
+import type { Clients } from "./clients.ts";
 import { tokensIn, type Write } from "./ledger.ts";
-import { BACKUP_URL } from "./machine.ts";
+import { BACKUP_URL, BASE_INTERVAL_MS, RETENTION_MS } from "./machine.ts";
+import { whileStopped } from "./procedures.ts";
 import { AMPLE_SIZE } from "./setup.ts";
 import type { Site } from "./site.ts";
 
 /** An archiver may have to take over from another, and to store a new base. */
 const CATCH_UP_MS = 90_000;
-/** Well within the shorter retention. */
-const RETAINED_MS = 25_000;
+/** The interval, the archiver's poll and the store's latency. */
+const STORED_MS = 4500;
+/** Until another member's archiver has noticed that the leader's hangs, and has stored a write. */
+const TAKEOVER_MS = 55_000;
+/** Until the archiver's own checks have found a damaged object, and it has stored a new base. */
+const REPAIR_MS = 130_000;
+/** How much older than its time a restored state may be, and how far clocks may differ. */
+const POLL_MS = 1500;
+const CLOCK_MS = 600;
 
-export async function checkBackup(site: Site): Promise<void> {
-  const { owed } = site.ledger, from = ["--from", BACKUP_URL, "--cluster", site.clusterId];
-  let problem = "";
-  /** The tokens of that state; undefined if it cannot be restored. */
-  const restore = async (target: readonly string[]): Promise<Set<string> | undefined> => {
-    const output = `/tmp/restored-${site.nowMs.toFixed(0)}.db`;
-    const { code, stderr } = await site.run(["backup", "restore", ...from, ...target, "--output", output]);
-    problem = stderr;
-    return code === 0 ? tokensIn([site.laptop.volume.peek(output) as Uint8Array]) : undefined;
-  };
-  const hasAll = async (): Promise<boolean> => {
-    const tokens = await restore([]);
-    return tokens !== undefined && owed.every(({ token }) => tokens.has(token));
-  };
+export async function checkBackup(site: Site, clients: Clients): Promise<void> {
   // A base is a copy of the database, and waits for the space that this takes.
   for (const { computer } of site.running) computer.resizeVolume(AMPLE_SIZE, 0);
   await site.sleep(4000);
-  if (!await site.until(CATCH_UP_MS, 10_000, hasAll)) return site.fail("backup", `it does not catch up ${problem}`);
-  const verified = await site.run(["backup", "verify", ...from]);
+  if (!await catchesUp(site, CATCH_UP_MS)) return;
+  const verified = await site.run(["backup", "verify", ...sourceOf(site)]);
   if (verified.code !== 0) return site.fail("backup", `verify fails: ${verified.stdout}${verified.stderr}`);
-  // Earlier generations have other timelines, and a gap is allowed while the store or the disks fail.
-  const oldestMs = Math.max(site.continuousSinceMs, site.setup.hasShortRetention ? site.nowMs - RETAINED_MS : 0);
-  const restorable = owed.filter(({ sentMs }) => sentMs > oldestMs);
-  if (restorable.length === 0) return;
-  const { revision } = site.random.pick(restorable).acknowledged!;
-  const tokens = await restore(["--to-revision", `${revision}`]);
-  if (tokens === undefined) return site.fail("backup", `revision ${revision} cannot be restored: ${problem}`);
-  const isWrong = ({ token, acknowledged }: Write): boolean => tokens.has(token) !== acknowledged!.revision <= revision;
-  const wrong = restorable.find(isWrong);
+  checkTimelines(site);
+  await checkRevision(site);
+  const calmMs = site.nowMs;
+  await checkCalm(site, clients);
+  await checkTime(site, calmMs);
+  await site.random.pick([checkLastWrites, checkLastWrites, checkTakeover, checkRepair, checkExpiry])(site, clients);
+}
+
+function sourceOf(site: Site): string[] {
+  return ["--from", BACKUP_URL, "--cluster", site.clusterId];
+}
+
+/** The tokens of that state, or why it cannot be restored. */
+async function restore(site: Site, target: readonly string[]): Promise<Set<string> | string> {
+  const output = `/tmp/restored-${site.nowMs.toFixed(0)}.db`;
+  const { code, stderr } = await site.run(["backup", "restore", ...sourceOf(site), ...target, "--output", output]);
+  return code === 0 ? tokensIn([site.laptop.volume.peek(output) as Uint8Array]) : stderr;
+}
+
+/** The newest state comes to have everything that is owed now. */
+async function catchesUp(site: Site, timeoutMs: number): Promise<boolean> {
+  const { owed } = site.ledger;
+  let problem = "";
+  const hasAll = await site.until(timeoutMs, 10_000, async () => {
+    const tokens = await restore(site, []);
+    problem = typeof tokens === "string" ? tokens : "";
+    return typeof tokens !== "string" && owed.every(({ token }) => tokens.has(token));
+  });
+  if (!hasAll) site.fail("backup", `it does not catch up ${problem}`);
+  return hasAll;
+}
+
+/** The names of this cluster's objects, from the folder of their timeline on. */
+function objectsOf(site: Site): string[] {
+  const names = [...site.cloud.objects.keys()].map((url) => url.slice(BACKUP_URL.length + 1));
+  return names.filter((name) => name.startsWith(`${site.clusterId}-`)).sort();
+}
+
+function timelineOf(name: string): string | undefined {
+  return /^(.*)\/(?:base|log|verified)\//.exec(name)?.[1];
+}
+
+function isStored(site: Site, { token }: Write): boolean {
+  return tokensIn(site.cloud.objects.values()).has(token);
+}
+
+function checkTimelines(site: Site): void {
+  const timelines = new Set(objectsOf(site).filter((name) => parseManifestName(name)).map(timelineOf));
+  if (timelines.size > 1 && !site.mayHaveBackupGap) site.fail("backup", `it has timelines ${[...timelines]}`);
+}
+
+/** Earlier generations have other timelines, and a gap is allowed while the store or the disks fail. */
+function restorableWrites(site: Site): Write[] {
+  const keptMs = site.setup.hasShortRetention ? site.nowMs - RETENTION_MS + STORED_MS : 0;
+  const oldestMs = Math.max(site.continuousSinceMs, keptMs);
+  return site.ledger.owed.filter(({ sentMs }) => sentMs > oldestMs && sentMs < site.nowMs - 2 * STORED_MS);
+}
+
+async function checkRevision(site: Site): Promise<void> {
+  const writes = restorableWrites(site);
+  if (writes.length === 0) return;
+  const { revision } = (site.random.chance(0.3) ? writes[0] : site.random.pick(writes)).acknowledged!;
+  const tokens = await restore(site, ["--to-revision", `${revision}`]);
+  if (typeof tokens === "string") return site.fail("backup", `revision ${revision} cannot be restored: ${tokens}`);
+  const wrong = writes.find(({ token, acknowledged }) => tokens.has(token) !== acknowledged!.revision <= revision);
   if (wrong !== undefined) site.fail("backup", `revision ${revision} is wrong about ${wrong.token}`);
-  site.coverage.count("point-in-time restores");
+  site.coverage.count("restores to a revision");
+}
+
+/** A time of the calm period can be restored. An earlier one may be refused, but never gives a wrong state. */
+async function checkTime(site: Site, calmMs: number): Promise<void> {
+  const isCalm = site.random.chance(0.5) || site.generation > 0;
+  const ms = isCalm ? calmMs + POLL_MS : site.random.between(0, calmMs);
+  const wallMs = site.laptop.time.wallMs() - (site.nowMs - ms);
+  const tokens = await restore(site, ["--to-time", `@${(wallMs / 1000).toFixed(3)}`]);
+  if (typeof tokens === "string") {
+    if (isCalm && !site.staging) site.fail("backup", `the state at ${ms.toFixed(0)} ms cannot be restored: ${tokens}`);
+    return;
+  }
+  const slackMs = CLOCK_MS + 0.002 * site.nowMs;
+  const wrong = site.ledger.owed.find(({ token, sentMs, acknowledged }) =>
+    tokens.has(token) ? sentMs > ms + slackMs : acknowledged!.ms < ms - POLL_MS - slackMs
+  );
+  if (wrong !== undefined) site.fail("backup", `the state at ${ms.toFixed(0)} ms is wrong about ${wrong.token}`);
+  site.coverage.count("restores to a time");
+}
+
+/** One archiver stores each write within the interval. */
+async function checkCalm(site: Site, clients: Clients): Promise<void> {
+  const write = await clients.write(site.machines[0]);
+  site.cloud.objectWriters.clear();
+  await site.sleep(2 * STORED_MS);
+  if (write instanceof EtcdError) return;
+  const writers = site.running.filter(({ computer }) => site.cloud.objectWriters.has(computer));
+  if (!isStored(site, write)) site.fail("backup", `${write.token} is not stored in time`);
+  if (writers.length > 1) site.fail("backup", `the archivers of ${writers.map(({ name }) => name)} all write`);
+}
+
+/** Members that get SIGTERM first store what they have acknowledged. */
+async function checkLastWrites(site: Site): Promise<void> {
+  await whileStopped(site.running, async () => void await catchesUp(site, 0));
+}
+
+async function checkTakeover(site: Site, clients: Clients): Promise<void> {
+  const working = site.running.find(({ computer }) => site.cloud.objectWriters.has(computer));
+  if (working === undefined || site.size === 1) return;
+  for (const { args, time } of working.computer.processes) if (args[1] === "run") time.pauseUntil(Infinity);
+  const write = await clients.write(working);
+  if (write instanceof EtcdError) return;
+  if (!await site.until(TAKEOVER_MS, 5000, () => Promise.resolve(isStored(site, write)))) {
+    site.fail("backup", `no archiver takes over from that of ${working.name}`);
+  }
+  await catchesUp(site, TAKEOVER_MS);
+}
+
+/** An object of the newest base, or the newest chunk, is lost or emptied. */
+async function checkRepair(site: Site): Promise<void> {
+  const kind = site.random.pick(["/base/", "/log/"]);
+  const name = objectsOf(site).findLast((name) => name.includes(kind));
+  if (name === undefined) return;
+  site.tell(() => `${name} is damaged`);
+  if (site.random.chance(0.5)) site.cloud.objects.delete(`${BACKUP_URL}/${name}`);
+  else site.cloud.objects.set(`${BACKUP_URL}/${name}`, new Uint8Array());
+  await site.sleep(STORED_MS);
+  await catchesUp(site, REPAIR_MS);
+}
+
+/** Bases keep coming, and what has expired is removed. */
+async function checkExpiry(site: Site): Promise<void> {
+  if (!site.setup.hasShortRetention) return;
+  await site.sleep(RETENTION_MS + 2 * BASE_INTERVAL_MS);
+  const ages = objectsOf(site).flatMap((name) => parseManifestName(name) ?? [])
+    .map(({ ms }) => Math.round(site.laptop.time.wallMs() - ms));
+  const isWrong = Math.min(...ages) > BASE_INTERVAL_MS + 2 * STORED_MS ||
+    Math.max(...ages) > RETENTION_MS + 2 * BASE_INTERVAL_MS + 2 * STORED_MS ||
+    ages.length > RETENTION_MS / BASE_INTERVAL_MS + 3;
+  if (isWrong) site.fail("backup", `its bases are ${ages} ms old`);
+  await checkRevision(site);
 }

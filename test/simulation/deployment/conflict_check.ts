@@ -3,7 +3,6 @@
  * holds by its bytes, so the product's own view of the conflict is only compared with these.
  */
 
-import { Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
 import { separate } from "./events/faults.ts";
@@ -15,11 +14,12 @@ import type { Site } from "./site.ts";
 /** Longer than any member waits for a silent peer. */
 const ISOLATION_MS = 14_000;
 const REUNION_MS = 6000;
+const TICK_MS_MAX = 1000;
 
 /** `advice` is what `status` says. */
 export async function checkConflict(site: Site, clients: Clients, advice: string): Promise<void> {
   const { episode } = site, groups = await clients.servingGroups();
-  await checkIdentities(site);
+  checkIdentities(site);
   const names = groups.map((group) => group.map(({ name }) => name).join("+")).join(" and ");
   if (groups.length > 1 && !episode.mayServeOnTwoSides) site.fail("fork", `${names} serve different data`);
   const held = site.running.filter((machine) => isHeld(machine, advice));
@@ -30,10 +30,11 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
     const lacking = tokens.find((token) => !served.has(token));
     const isRelated = tokens.some((token) => served.has(token));
     const isCopy = advice.includes(`the data directory of ${machine.name} is a copy`);
-    if (lacking !== undefined && isRelated && !isCopy && !held.includes(machine)) {
+    if (lacking !== undefined && isRelated && !isCopy && !episode.hadAnonymousRestore && !held.includes(machine)) {
       site.fail("fork", `${machine.name} is not held, although ${names} lacks its write ${lacking}\n${advice}`);
     }
-    if (lacking === undefined && held.includes(machine) && episode.hasOnlyRecovered) {
+    const isReplaced = episode.hasOnlyRecovered && groups[0].includes(episode.recovered[0]);
+    if (lacking === undefined && held.includes(machine) && isReplaced) {
       site.fail("harm", `${machine.name} is held, although ${names} has all its writes\n${advice}`);
     }
   }
@@ -49,14 +50,14 @@ export function isHeld({ name }: Machine, advice: string): boolean {
 }
 
 /** Two disks that take part under one member ID can vote twice in a term. */
-async function checkIdentities(site: Site): Promise<void> {
-  const statuses = await Promise.all(site.running.map((machine) => site.call(machine, Maintenance.status, {})));
-  const ids = statuses.map((one) =>
-    one instanceof EtcdError ? "" : `${one.header!.cluster_id}/${one.header!.member_id}`
-  );
-  const twins = site.running.filter((_, i) => ids[i] !== "" && ids.indexOf(ids[i]) !== ids.lastIndexOf(ids[i]));
-  if (twins.length > 0 && !site.episode.hadReplacement) {
-    site.fail("fork", `${twins.map(({ name }) => name)} run under one member ID`);
+function checkIdentities(site: Site): void {
+  const active = site.running.filter(({ process }) => site.nowMs - (process?.lastTick?.ms ?? -Infinity) < TICK_MS_MAX);
+  for (const twins of Map.groupBy(active, ({ process }) => process!.lastTick!.memberId).values()) {
+    // A restore with the same command line derives the same member ID for another incarnation.
+    if (
+      twins.length === 1 || site.episode.hadReplacement || twins.some((one) => site.episode.restoredBeside.has(one))
+    ) continue;
+    site.fail("fork", `${twins.map(({ name }) => name)} take part in Raft under one member ID`);
   }
 }
 

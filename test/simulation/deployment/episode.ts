@@ -18,10 +18,12 @@ export class Episode {
   hadStrangeDisk = false;
   /** An operator has replaced the cluster, by a restore or by `recover`. */
   hadReplacement = false;
-  /** How often that was by `recover`. */
-  recoveryCount = 0;
+  /** The machines on which that was by `recover`. */
+  readonly recovered: Machine[] = [];
   /** Machines on which a snapshot or the backup was restored while the others were left running. */
   readonly restoredBeside = new Set<Machine>();
+  /** A snapshot was restored as by etcdutl, so that nothing shows where its data came from. */
+  hadAnonymousRestore = false;
   /** The operator has done so once already, on the advice of `status`. */
   hadOperatorRecovery = false;
   /** A process, the network or DNS failed, so that members may not have seen each other. */
@@ -57,12 +59,12 @@ export class Episode {
 
   /** All data in conflict is that of one `recover`, and of the cluster that it has replaced. */
   get hasOnlyRecovered(): boolean {
-    return this.recoveryCount === 1 && this.touched.size === 0;
+    return this.recovered.length === 1 && this.touched.size === 0;
   }
 
   /** Each of two sides may have begun to serve without seeing the other, and neither has to yield. */
   get mayServeOnTwoSides(): boolean {
-    return this.hadFault && !this.hasOnlyRecovered;
+    return this.hadAnonymousRestore || (this.hadFault && !this.hasOnlyRecovered);
   }
 
   /** Members may have served data that lacks acknowledged writes, without any means to know it. */

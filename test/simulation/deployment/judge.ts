@@ -12,10 +12,13 @@ import type { Site } from "./site.ts";
 
 /** How long a cluster gets to heal by itself: where it should, and where it probably cannot. */
 const HEALING_MS = 70_000;
+/** Where only disks were lost or the size has changed, so that no timeout has to pass. */
+const PROMPT_HEALING_MS = 20_000;
 const PATIENCE_MS = 25_000;
 /** Remedies that the operator follows for one episode. Two faults may each need one. */
 const REMEDY_COUNT_MAX = 4;
 const CALM_MS = 2000;
+const REST_MS = 5000;
 /** Of one machine. An idle member has about a hundred. */
 const EVENTS_PER_SECOND_MAX = 700;
 const LEADERSHIP_MS = 70_000;
@@ -47,12 +50,30 @@ export class Judge {
     }
   }
 
+  /** A whole cluster that is left alone changes nothing, and has nothing to report. */
+  async checkRest(): Promise<void> {
+    const site = this.#site;
+    // A transfer of leadership is logged after it has succeeded.
+    await site.sleep(CALM_MS);
+    const before = await inspect(site, this.#clients), actionCount = site.actionCount;
+    await this.#rest(REST_MS);
+    const after = await inspect(site, this.#clients);
+    const [leader, next] = [before, after].map(({ report }) => report?.members.find(({ isLeader }) => isLeader)?.name);
+    if (site.actionCount > actionCount) site.fail("harm", "the autopilot acts in a whole cluster");
+    if (leader !== next) site.fail("harm", `leadership moves from ${leader} to ${next} in a whole cluster`);
+    if (!isWhole(site, after) || /autopilot/.test(after.advice)) {
+      site.fail("harm", `a whole cluster reports a problem\n    ${textOf(after)}`);
+    }
+  }
+
   /** Undefined after a violation. */
   async #heal(): Promise<Inspection | undefined> {
     const site = this.#site, { episode } = site;
     for (let count = 0; site.violation === undefined; count++) {
       const isDoubtful = episode.mayNeedOperator || episode.squeezed.size > 0;
-      const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : HEALING_MS);
+      const isPrompt = count === 0 && !episode.hadFault && !episode.hadStoreFault && site.setup.bulk === undefined;
+      const healingMs = isPrompt ? PROMPT_HEALING_MS : HEALING_MS;
+      const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : healingMs);
       if (isWhole(site, inspection)) return inspection;
       if (episode.mayNeedOperator && count === 0 && site.setup.bulk === undefined) {
         await checkConflict(site, this.#clients, inspection.advice);

@@ -87,7 +87,8 @@ class Life {
     site.episode.hadFault = true;
     await whileStopped(site.running, () => Promise.resolve());
     await this.#judge.settle();
-    if (site.setup.features.has("backup")) await checkBackup(site);
+    if (site.setup.bulk === undefined) await this.#judge.checkRest();
+    if (site.setup.features.has("backup")) await checkBackup(site, this.#clients);
   }
 
   async #episode(events: readonly Event[]): Promise<void> {
@@ -95,7 +96,8 @@ class Life {
     const running: Promise<void>[] = [];
     if (events === this.#events) this.#clients.restCount--;
     for (let count = events.length === 0 ? 0 : random.within(1, EVENTS_PER_EPISODE_MAX); count > 0; count--) {
-      await site.sleep(random.exponential(random.pick([200, 2000, 6000])));
+      // A founding takes less than two seconds.
+      await site.sleep(random.exponential(random.pick(events === this.#events ? [200, 2000, 6000] : [1, 300, 1000])));
       running.push(this.#begin(random.pick(events)));
     }
     await Promise.all(running);
@@ -106,7 +108,10 @@ class Life {
     await this.#judge.settle();
     for (const work of episode.afterwards) await work();
     if (episode.mayNeedOperator) site.generation++;
-    if (!episode.isWhole || episode.hadStoreFault || episode.hadFault || episode.hadResize || site.setup.bulk) {
+    // A member that was away may have caught up by a snapshot, and then lacks the entries that the backup needs.
+    const mayLackEntries = episode.hadFault && site.size > 1;
+    if (!episode.isWhole || mayLackEntries || episode.hadResize || site.setup.bulk) {
+      site.mayHaveBackupGap = true;
       site.continuousSinceMs = site.nowMs + 30_000;
     }
     site.episode = new Episode(site.size);

@@ -7,6 +7,9 @@ import type { Site } from "./site.ts";
 export const DATA_DIRECTORY = "/data/keelson";
 export const BACKUP_URL = "s3://backups/production";
 export const SERVICE_NAME = "db";
+/** Of a backup with a short retention. */
+export const BASE_INTERVAL_MS = 20_000;
+export const RETENTION_MS = 40_000;
 const SIZE_FILE = "/config/size";
 const RESTART_MS = 1500;
 /** Kubernetes' default. */
@@ -139,7 +142,9 @@ export class Machine {
     if (this.onlyReadsBackup) return ["--restore-from", BACKUP_URL];
     return [
       ...["--backup-to", BACKUP_URL, "--backup-interval", "2s", "--backup-hold-bytes", "1000000"],
-      ...setup.hasShortRetention ? ["--backup-base-interval", "20s", "--backup-retention", "40s"] : [],
+      ...setup.hasShortRetention
+        ? ["--backup-base-interval", `${BASE_INTERVAL_MS}ms`, "--backup-retention", `${RETENTION_MS}ms`]
+        : [],
       ...setup.restoresIfEmpty ? ["--restore-if-empty"] : [],
     ];
   }

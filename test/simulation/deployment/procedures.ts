@@ -61,7 +61,7 @@ export async function recover(site: Site, survivor: Machine, usesArchive = true)
   if (code !== 0) return false;
   const { episode } = site;
   episode.hadReplacement = true;
-  episode.recoveryCount++;
+  episode.recovered.push(survivor);
   if (!episode.hadOldDisk && !episode.hadStrangeDisk) {
     const after = tokensOn(survivor.computer.volume);
     const lost = site.ledger.owed.find(({ token }) => before.has(token) && !after.has(token));
@@ -88,7 +88,14 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
   machine.computer.volume.place(SNAPSHOT_PATH, snapshot);
   const bump = site.random.chance(0.5) ? ["--bump-revision", "1000000", "--mark-compacted"] : [];
   const { code } = await machine.run(["snapshot", "restore", SNAPSHOT_PATH, ...member, ...bump]);
-  await machine.computer.volume.attach({ seed: 0 }).remove(SNAPSHOT_PATH);
+  const disk = machine.computer.volume.attach({ seed: 0 });
+  await disk.remove(SNAPSHOT_PATH);
+  // As etcdutl leaves it, which records no ancestors.
+  if (code === 0 && site.random.chance(0.3)) {
+    site.episode.hadAnonymousRestore = true;
+    await disk.remove(`${DATA_DIRECTORY}/member/history`);
+    await disk.syncDirectory(`${DATA_DIRECTORY}/member`);
+  }
   return code === 0;
 }
 

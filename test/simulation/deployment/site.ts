@@ -46,6 +46,10 @@ export class Site {
   clusterId = "";
   /** From then on, nothing has given the backup a reason for a gap. */
   continuousSinceMs = 5000;
+  /** Something has happened after which the archiver may begin another timeline. */
+  mayHaveBackupGap = false;
+  /** Of the autopilots of `machines`, by their logs. */
+  actionCount = 0;
   violation: Violation | undefined;
   readonly #callers = new Map<string, Caller>();
 
@@ -162,6 +166,7 @@ export class Site {
     if (level !== "info" || fields?.action) {
       this.coverage.count(`log: ${kind}${fields?.action ? `: ${fields.action}` : ""}`);
     }
+    if (fields?.action && computer !== this.staging?.computer) this.actionCount++;
     const text = (): string => `${computer.name}: ${level} ${message} ${fieldsText(fields)}`;
     this.tell(text);
     if (level !== "fatal" || EXPECTED_END.test(text())) return;

@@ -15,6 +15,12 @@ const ROOT = join(import.meta.dirname, "../../..");
 const MEMBERSHIP: readonly Feature[] = ["processes", "network", "membership"];
 const BACKUP: readonly Feature[] = ["network", "membership", "backup"];
 const OLD_DISKS: readonly Feature[] = ["network", "membership", "old-disks", "restores", "backup"];
+/** Fewer features for the rows that seeds with all of them seldom need. */
+const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
+  outdatedByBackup: ["old-disks", "backup"],
+  onlyVoterReverted: ["old-disks", "backup"],
+  removed: ["membership", "old-disks"],
+};
 
 type Change = [name: string, features: readonly Feature[], file: string, before: string, after: string];
 
@@ -71,7 +77,7 @@ export function seededBugs(): SeededBug[] {
   const [, table] = /const TABLE\b.* = \[\n([^\]]+)\]/.exec(sourceOf("verdict").text)!;
   const rows = table.match(/\w+/g)!.map((
     row,
-  ): Change => [`without-${row}`, OLD_DISKS, "verdict", `\n  ${row},\n`, "\n\n"]);
+  ): Change => [`without-${row}`, ROW_FEATURES[row] ?? OLD_DISKS, "verdict", `\n  ${row},\n`, "\n\n"]);
   return [...CHANGES, ...rows].map(([name, features, module, before, after]) => {
     const { file, text } = sourceOf(module);
     if (text.split(before).length !== 2) throw new Error(`what ${name} replaces is not exactly once in ${file}`);

@@ -24,6 +24,8 @@ export class Cloud {
   readonly computers: Computer[] = [];
   /** By URL. */
   readonly objects = new Map<string, Uint8Array>();
+  /** The computers that have created an object since this was cleared. */
+  readonly objectWriters = new Set<Computer>();
   /** The share of requests to the object store that fail, before or after they took effect. */
   storeFailureRate = 0;
   /** DNS names that stand for several computers, such as a headless service. */

@@ -1,5 +1,6 @@
 /** What the loader makes the sources call. */
 
+import type { Raft } from "../../../src/cluster/raft/mod.ts";
 import type { Store } from "../../../src/state/mvcc/mod.ts";
 import { current, switchTo } from "./current.ts";
 
@@ -19,4 +20,14 @@ export function importNow<Module>(load: () => Module): Promise<Module> {
 /** In place of `new Store`, which holds what grows in a process's memory. */
 export function newStore<Values extends unknown[]>(type: new (...values: Values) => Store, ...values: Values): Store {
   return current!.store = new type(...values);
+}
+
+/** In place of `new Raft`. A member takes part in Raft while it ticks. */
+export function newRaft<Values extends unknown[]>(type: new (...values: Values) => Raft, ...values: Values): Raft {
+  const process = current!, raft = new type(...values), tick = raft.tick.bind(raft);
+  raft.tick = (): void => {
+    process.lastTick = { memberId: raft.id, ms: process.computer.cloud.scheduler.nowMs };
+    tick();
+  };
+  return raft;
 }

@@ -66,6 +66,7 @@ function withHooks(text: string): string {
       return `hooks.importNow(() => ${isSimulated ? "hooks.builtin" : "require"}("${module}"))`;
     })
     .replaceAll("new Store(", "hooks.newStore(Store, ")
+    .replace("return new Raft(", "return hooks.newRaft(Raft, ")
     // Bun's own interfaces are not simulated, so the sources take the paths that they have for other runtimes.
     .replaceAll('"Bun" in globalThis', "false")
     // 0.2.0 keeps this in a module, which all processes share here.

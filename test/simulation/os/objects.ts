@@ -16,6 +16,7 @@ export class SimulatedObjects implements Objects {
     return this.#request(() => {
       if (this.#all.has(this.#urlOf(name))) return false;
       this.#all.set(this.#urlOf(name), Uint8Array.from(data));
+      this.#process.computer.cloud.objectWriters.add(this.#process.computer);
       return true;
     });
   }

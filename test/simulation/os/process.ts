@@ -57,6 +57,8 @@ export class Process {
   readonly stderr = new Pipe();
   /** The one that it has created last. */
   store: Store | undefined;
+  /** Of its Raft node. */
+  lastTick: { readonly memberId: bigint; readonly ms: number } | undefined;
   exit: Exit | undefined;
   readonly #host: SimulatedHost;
   readonly #exitListeners: ((exit: Exit) => void)[] = [];

@@ -3,11 +3,14 @@
 import { Cluster } from "../../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../../src/client/mod.ts";
 import { tokensOn } from "../ledger.ts";
+import type { Machine } from "../machine.ts";
 import type { Site } from "../site.ts";
 import { type Event, exclusively, type Scene } from "./event.ts";
 
 /** An operator waits this long for the cluster to shrink, and then leaves the machines running until it is whole. */
 const SHRINK_MS = 20_000;
+/** Usually enough for an empty disk to take the place of a lost one. */
+const REPLACEMENT_MS = 8000;
 
 async function resize({ site, random }: Scene): Promise<void> {
   const { episode, machines } = site;
@@ -64,6 +67,12 @@ async function applyList(site: Site, count: number): Promise<void> {
   }
 }
 
+/** `machine` gets a new address, and so does this share of the others. */
+function moveSome(site: Site, machine: Machine, share: number): void {
+  site.episode.hadFault = true;
+  for (const other of site.running) if (other === machine || site.random.chance(share)) other.computer.move();
+}
+
 export const MEMBERSHIP: readonly Event[] = [
   { name: "resize", needs: ["membership"], run: resize },
   {
@@ -74,6 +83,20 @@ export const MEMBERSHIP: readonly Event[] = [
         oldDisks.keep(machine);
         site.replaceVolume(machine);
         if (random.chance(0.5)) machine.computer.move();
+      }),
+  },
+  {
+    name: "replaced disk returns",
+    needs: ["membership", "old-disks"],
+    run: ({ site, random, machine }) =>
+      exclusively([machine], async () => {
+        const volume = machine.computer.snapshot();
+        site.episode.hadOldDisk = true;
+        site.replaceVolume(machine);
+        await site.sleep(REPLACEMENT_MS);
+        if (random.chance(0.5)) moveSome(site, machine, 1);
+        await site.sleep(REPLACEMENT_MS);
+        site.replaceVolume(machine, volume);
       }),
   },
   {
@@ -88,10 +111,6 @@ export const MEMBERSHIP: readonly Event[] = [
   {
     name: "new addresses",
     needs: ["membership"],
-    run({ site, random, machine }) {
-      site.episode.hadFault = true;
-      const share = random.pick([0, 0.5, 1]);
-      for (const other of site.running) if (other === machine || random.chance(share)) other.computer.move();
-    },
+    run: ({ site, random, machine }) => moveSome(site, machine, random.pick([0, 0.5, 1])),
   },
 ];

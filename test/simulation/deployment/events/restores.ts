@@ -6,6 +6,7 @@ import { LEDGER_PREFIX, STAGING_MARK } from "../ledger.ts";
 import { Machine } from "../machine.ts";
 import { moveAway, recover, restore, whileStopped } from "../procedures.ts";
 import { type Event, exclusively, type Scene } from "./event.ts";
+import { separate } from "./faults.ts";
 
 function sourceOf({ site, random }: Scene): "snapshot" | "backup" {
   return site.setup.features.has("backup") && random.chance(0.5) ? "backup" : "snapshot";
@@ -60,6 +61,20 @@ export const RESTORES: readonly Event[] = [
     },
   },
   {
+    name: "each member restored as a cluster of its own",
+    needs: ["restores"],
+    run(scene) {
+      const { site } = scene, machines = site.running;
+      return exclusively(machines, () =>
+        whileStopped(machines, async () => {
+          site.episode.hadReplacement = site.episode.hadStrangeDisk = true;
+          const source = sourceOf(scene);
+          for (const machine of machines) moveAway(site, machine);
+          for (const machine of machines) await restore(site, machine, source);
+        }));
+    },
+  },
+  {
     name: "recover while the others are off",
     needs: ["restores"],
     run({ site, random, machine, durationMs }) {
@@ -71,6 +86,7 @@ export const RESTORES: readonly Event[] = [
           await whileStopped([machine], () => recover(site, machine));
           if (random.chance(0.5)) await site.sleep(2 * durationMs);
         });
+        if (random.chance(0.4)) await separate(site, [others], 2 * durationMs);
       });
     },
   },
