@@ -10,6 +10,8 @@ const PUT_PATH = `${KV}Put`;
 /** Field 1, bytes; the next byte is the size, where that is below 128. */
 const KEY_TAG = 0x0a;
 
+export type HeadKeeper = (request: Uint8Array) => Uint8Array;
+
 /**
  * The beginnings of requests under way, as only their ends tell which were slow, and by then the requests are gone. Their places
  * are used again, so that a call costs a copy of some dozen bytes and makes nothing to be collected.
@@ -17,13 +19,17 @@ const KEY_TAG = 0x0a;
 export class RequestHeads {
   readonly #free: Uint8Array[] = [];
 
-  /** Undefined: the request names no keys. */
-  keep(path: string, request: Uint8Array): Uint8Array | undefined {
-    if (!path.startsWith(KV)) return undefined;
+  /** What keeps the beginning of each request of a method. Undefined: its requests name no keys. */
+  keeperOf(path: string): HeadKeeper | undefined {
+    const isPut = path === PUT_PATH;
+    return path.startsWith(KV) ? (request) => this.#keep(request, isPut) : undefined;
+  }
+
+  #keep(request: Uint8Array, isPut: boolean): Uint8Array {
     // The last byte is for the size.
     const head = this.#free.pop() ?? new Uint8Array(REQUEST_HEAD_SIZE + 1);
     // Of a put only its key: that takes 20 ns instead of 75.
-    const isShortKey = path === PUT_PATH && request[0] === KEY_TAG && request[1] < 0x80;
+    const isShortKey = isPut && request[0] === KEY_TAG && request[1] < 0x80;
     const size = Math.min(request.length, isShortKey ? 2 + request[1] : REQUEST_HEAD_SIZE);
     for (let i = 0; i < size; i++) head[i] = request[i];
     head[REQUEST_HEAD_SIZE] = size;

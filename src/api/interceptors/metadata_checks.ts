@@ -1,5 +1,5 @@
 import { bytesFromLatin1 } from "../../base/bytes.ts";
-import type { Call, Method, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
+import type { Call, Metadata, Method, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { ANONYMOUS, type Caller, type Member } from "../../member/mod.ts";
 import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
@@ -136,18 +136,32 @@ function checkStream(call: StreamCall, member: Member, streams: Streams, metrics
   }
   check(call, member, metrics.streamCalls);
   streams.all.add(call);
-  if (wantsLeader(call) && call.path !== LEARNER_STREAM) streams.leaderless.add(call);
+  if (optionsOf(call.metadata).wantsLeader && call.path !== LEARNER_STREAM) streams.leaderless.add(call);
 }
 
 function check(call: Call, member: Member, counts: VersionCounts): void {
-  const version = call.metadata.get("client-api-version");
-  if (version !== undefined && !isUtf8(version)) throw ApiError.INVALID_CLIENT_API_VERSION;
+  const { version, isVersionValid, wantsLeader } = optionsOf(call.metadata);
+  if (!isVersionValid) throw ApiError.INVALID_CLIENT_API_VERSION;
   counts.add(version);
-  if (wantsLeader(call) && member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
+  if (wantsLeader && member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }
 
-function wantsLeader({ metadata }: Call): boolean {
-  return metadata.get("hasleader") === "true";
+/** What etcd's clients say in the metadata of a call. */
+interface CallOptions {
+  readonly metadata: Metadata;
+  readonly version: string | undefined;
+  readonly isVersionValid: boolean;
+  readonly wantsLeader: boolean;
+}
+
+/** Calls with equal headers share one Metadata, and come in batches. Reading it for each would be 3 % of a get. */
+let lastOptions: CallOptions | undefined;
+
+function optionsOf(metadata: Metadata): CallOptions {
+  if (lastOptions?.metadata === metadata) return lastOptions;
+  const version = metadata.get("client-api-version");
+  const isVersionValid = version === undefined || isUtf8(version);
+  return lastOptions = { metadata, version, isVersionValid, wantsLeader: metadata.get("hasleader") === "true" };
 }
 
 /** Metadata arrives as one UTF-16 unit per byte. */

@@ -29,8 +29,9 @@ export interface SlowCallOptions {
 export function withSlowCallWarning(methods: readonly Method[], options: SlowCallOptions): Method[] {
   return methods.map((method) => {
     if (method.kind !== "unary") return method;
+    const keepHead = options.slowCalls.heads.keeperOf(method.path);
     const handle = (call: UnaryCall, request: Uint8Array) =>
-      method.handle(new TimedCall(call, request, options), request);
+      method.handle(new TimedCall(call, request.length, keepHead?.(request), options), request);
     return { ...method, handle };
   });
 }
@@ -51,10 +52,10 @@ class TimedCall extends ForwardedUnaryCall {
   readonly #span: Span | undefined;
   #head: Uint8Array | undefined;
 
-  constructor(call: UnaryCall, request: Uint8Array, options: SlowCallOptions) {
+  constructor(call: UnaryCall, requestSize: number, head: Uint8Array | undefined, options: SlowCallOptions) {
     super(call);
-    this.#requestSize = request.length;
-    this.#head = options.slowCalls.heads.keep(call.path, request);
+    this.#requestSize = requestSize;
+    this.#head = head;
     this.#options = options;
     this.#startMs = call.startMs ?? options.clock.monotonicMs();
     this.#span = options.tracer?.begin(call.path, call.metadata, this.#startMs);
