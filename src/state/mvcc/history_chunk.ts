@@ -46,6 +46,8 @@ export class HistoryChunk {
   readonly #words: Uint32Array;
   /** Slab and offset of each COPIED row's copy; allocated for the first one. */
   #copies: Uint32Array | undefined = undefined;
+  /** What `seek` returned last. Requests look up one row several times, and walks look up the next one. */
+  #sought = 0;
 
   constructor(firstRow: number, capacity: number) {
     this.firstRow = firstRow;
@@ -156,6 +158,10 @@ export class HistoryChunk {
   seek(offset: number): number {
     const offsets = this.offsets;
     if (offsets === undefined) return offset < this.count ? offset : this.count;
+    const last = this.#sought;
+    if (last + 1 < this.count && offsets[last] <= offset && offset <= offsets[last + 1]) {
+      return offsets[last] === offset ? last : this.#sought = last + 1;
+    }
     let low = 0;
     let high = this.count;
     while (low < high) {
@@ -163,7 +169,7 @@ export class HistoryChunk {
       if (offsets[middle] < offset) low = middle + 1;
       else high = middle;
     }
-    return low;
+    return this.#sought = low;
   }
 
   /** A copy with the removed rows squeezed out. */
