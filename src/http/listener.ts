@@ -97,11 +97,15 @@ const PROTOCOLS: Readonly<Record<Traffic, readonly string[]>> = {
   http: ["http/1.1"],
 };
 
+/** On a gRPC connection, watch events wait behind what the kernel has taken of large responses: 2 ms at 1 Gbit/s. */
+const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
+
 export class Listener implements StreamAcceptor {
   readonly url: ListenUrl;
   readonly traffic: Traffic;
   readonly isSecure: boolean;
   readonly allowsCleartext: boolean;
+  readonly unsentSizeMax: number | undefined;
   readonly #limit: ConnectionCounter;
   readonly #handshakes = new TimeAccount();
   readonly #sniffers = new Set<Sniffer>();
@@ -114,6 +118,7 @@ export class Listener implements StreamAcceptor {
   private constructor(url: ListenUrl, { traffic, limit, security, allowsCleartext }: ListenerOptions) {
     this.url = url;
     this.traffic = traffic;
+    this.unsentSizeMax = traffic === "http" ? undefined : GRPC_UNSENT_SIZE_MAX;
     this.isSecure = security !== undefined;
     this.allowsCleartext = security === undefined || (allowsCleartext ?? false);
     this.#limit = limit;

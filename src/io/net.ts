@@ -166,6 +166,11 @@ export type ListenAddress =
 /** Takes the connections of a listening socket. */
 export interface StreamAcceptor {
   /**
+   * Bytes that the kernel may hold for a TCP connection beyond those in flight, where it can be told (Bun on Linux). By
+   * default it takes megabytes, which no later write can overtake.
+   */
+  readonly unsentSizeMax?: number;
+  /**
    * Asks whether to take a new connection from `remoteAddress`, before any TLS handshake. False drops it. Without this
    * method every connection is taken.
    */

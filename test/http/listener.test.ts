@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import { existsSync, mkdtempSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
+import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +14,7 @@ import { type Http1Patience, Http1Server } from "../../src/http/http1.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { systemClock, systemNetwork } from "../../src/io/system/mod.ts";
 import { Authority } from "../harness/certificates.ts";
+import { unsentLimit } from "../io/system/net/socket_options.ts";
 import { ask, RawConnection, startDoors, tcpUrl } from "./support.ts";
 import { until } from "../harness/until.ts";
 
@@ -38,6 +41,16 @@ async function startHttp1(
 }
 
 const GET = "GET /version HTTP/1.1\r\nHost: x\r\n\r\n";
+
+test.if(process.platform === "linux")("the kernel queues little ahead of a client's next watch event", async () => {
+  const server = await startDoors([]);
+  const socket = connect(server.port, "127.0.0.1");
+  socket.write(GET);
+  await once(socket, "data");
+  expect(unsentLimit(server.port, socket.localPort!)).toBe(256 * 1024);
+  socket.destroy();
+  await server.stop();
+});
 
 test("one connection serves many requests, also sent at once, with bodies of either form", async () => {
   const server = await startDoors([]);

@@ -27,6 +27,8 @@ export interface Libc {
   trySend?(fd: number, data: Uint8Array): number;
   /** poll(POLLOUT) without a timeout: whether a short write would return at once, if only with an error. */
   isWritable?(fd: number): boolean;
+  /** setsockopt(TCP_NOTSENT_LOWAT). The connections of a listening socket inherit it. */
+  limitUnsent?(fd: number, size: number): number;
   readonly readCached?: CachedRead;
   /** posix_fadvise */
   advise?(fd: number, advice: Advice, position: number, size: number): void;
@@ -65,6 +67,8 @@ const NO_SIGNAL = 0x4000;
 const NO_WAIT = 0x40;
 /** POLLOUT */
 const WRITABLE = 4;
+/** IPPROTO_TCP and TCP_NOTSENT_LOWAT */
+const TCP = 6, UNSENT_LIMIT = 25;
 /** struct sockaddr_un on Linux: short family, then the path, of which an abstract name begins with a zero byte. */
 const UNIX_PATH_SIZE = 108;
 
@@ -95,6 +99,7 @@ const LINUX_SYMBOLS = {
   fcntl: [["i32", "i32", "ptr"], "i32"],
   socket: [["i32", "i32", "i32"], "i32"],
   sendto: [["i32", "ptr", "u64", "i32", "ptr", "u32"], "i64"],
+  setsockopt: [["i32", "i32", "i32", "ptr", "u32"], "i32"],
   poll: [["ptr", "u64", "i32"], "i32"],
   close: [["i32"], "i32"],
   mlockall: [["i32"], "i32"],
@@ -183,6 +188,8 @@ function linuxLibc(
     },
     // struct pollfd on a little-endian machine: int fd, short events, short revents.
     isWritable: (fd) => symbols.poll(new Uint8Array(Int32Array.of(fd, WRITABLE).buffer), 1n, 0) as number > 0,
+    limitUnsent: (fd, size) =>
+      outcome(symbols.setsockopt(fd, TCP, UNSENT_LIMIT, new Uint8Array(Int32Array.of(size).buffer), 4)),
     exchangeNames(a, b) {
       const number = RENAMEAT2[process.arch];
       if (number === undefined) return ENOSYS;

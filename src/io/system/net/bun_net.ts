@@ -1,6 +1,7 @@
 /** Listening sockets and connections of Bun, without node's streams around them. */
 
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
+import { loadLibc } from "../libc.ts";
 import { withDialLimit } from "./bun_dial_limit.ts";
 import { BunStream, HANDLER, NO_OWNER, type SocketOwner } from "./bun_stream.ts";
 import { acceptTls, dialTls } from "./bun_tls.ts";
@@ -30,8 +31,11 @@ export const bunNetwork: Network = {
       return { address: at.path, close: () => server.stop() };
     }
     const sharing = at.isShared ? { reusePort: true } : { exclusive: true };
+    const { unsentSizeMax } = acceptor, libc = await loadLibc();
     return await listenOn(at.host, (hostname) => {
       const server = Bun.listen<SocketOwner>({ hostname, port: at.port, ...sharing, allowHalfOpen: true, socket });
+      // Missing from the published types. A kernel that refuses the option only delays small messages.
+      if (unsentSizeMax !== undefined) libc?.limitUnsent?.((server as unknown as { fd: number }).fd, unsentSizeMax);
       return { address: formatAddress(hostname, server.port), close: () => server.stop() };
     });
   },

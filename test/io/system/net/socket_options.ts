@@ -2,11 +2,20 @@
 import { dlopen } from "bun:ffi";
 import { readdirSync } from "node:fs";
 
-const IPPROTO_TCP = 6, TCP_NODELAY = 1;
+const IPPROTO_TCP = 6, TCP_NODELAY = 1, TCP_NOTSENT_LOWAT = 25;
 /** Of `struct sockaddr_in6`. Both families have the port at byte 2. */
 const ADDRESS_SIZE = 28;
 
 export function hasNoDelay(localPort: number, remotePort: number): boolean {
+  return tcpOption(localPort, remotePort, TCP_NODELAY) !== 0;
+}
+
+/** 0: the system's default. */
+export function unsentLimit(localPort: number, remotePort: number): number {
+  return tcpOption(localPort, remotePort, TCP_NOTSENT_LOWAT);
+}
+
+function tcpOption(localPort: number, remotePort: number, option: number): number {
   const { symbols: libc } = dlopen("libc.so.6", {
     getsockname: { args: ["i32", "ptr", "ptr"], returns: "i32" },
     getpeername: { args: ["i32", "ptr", "ptr"], returns: "i32" },
@@ -19,8 +28,8 @@ export function hasNoDelay(localPort: number, remotePort: number): boolean {
   const fd = readdirSync("/dev/fd").map(Number)
     .find((fd) => portOf(fd, libc.getsockname) === localPort && portOf(fd, libc.getpeername) === remotePort);
   const value = new Int32Array(1);
-  if (fd === undefined || libc.getsockopt(fd, IPPROTO_TCP, TCP_NODELAY, value, Uint32Array.of(4)) !== 0) {
+  if (fd === undefined || libc.getsockopt(fd, IPPROTO_TCP, option, value, Uint32Array.of(4)) !== 0) {
     throw new Error(`this process has no connection from port ${localPort} to port ${remotePort}`);
   }
-  return value[0] !== 0;
+  return value[0];
 }
