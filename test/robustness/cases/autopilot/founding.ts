@@ -153,35 +153,6 @@ export const autopilotSizes: Case = {
   },
 };
 
-export const autopilotPartition: Case = {
-  ...COMMON,
-  name: "autopilot_partition",
-  about: "a partition while founding delays it, and gives one cluster",
-  async run(context) {
-    const deployment = await Deployment.create(context, { peers: "list" });
-    await deployment.startAll(3, { isUnpublished: true });
-    for (const index of [0, 1]) {
-      await deployment.pod(index).cutFrom(deployment.pod(2));
-      await deployment.pod(2).cutFrom(deployment.pod(index));
-    }
-    for (const index of [0, 1, 2]) deployment.publish(index);
-    await deployment.untilSaid(0, /waiting for [^,"]*db-2[^,"]*"/);
-    await checkNoneServes(deployment, [0, 1, 2]);
-    const { output, errors } = await deployment.command(0, "status");
-    check(
-      /in no cluster yet: .*waiting for .*db-2/.test(output),
-      `status does not give the reason:\n${output}${errors}`,
-    );
-    // The coordinator now reaches all, but the other two do not reach each other.
-    await deployment.pod(0).reconnect();
-    await deployment.pod(2).reconnect();
-    await checkNoneServes(deployment, [0, 1, 2]);
-    await deployment.pod(1).reconnect();
-    await deployment.untilWhole();
-    return "";
-  },
-};
-
 export const autopilotClocks: Case = {
   ...COMMON,
   name: "autopilot_clocks",

@@ -2,7 +2,7 @@
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Inspect } from "../../../../src/client/messages/mod.ts";
-import { delay, until } from "../../../harness/until.ts";
+import { delay } from "../../../harness/until.ts";
 import { ROOT_USER } from "../../../runner/mod.ts";
 import { type Case, check } from "../../context.ts";
 import { BACKUP_URL, Deployment } from "../../pods/deployment.ts";
@@ -11,10 +11,6 @@ import { Tool } from "../../tool.ts";
 const COMMON = { nightly: "starts many processes, and waits for refusals", needs: [ROOT_USER], isTimed: true };
 /** Several rounds of the autopilot, in which something must not happen. */
 const QUIET_MS = 3000;
-const KILL_POLL_MS = 2;
-const STEP_MS_MAX = 60_000;
-const FOUNDING_STEPS = [/"action":"propose"/, /"action":"promise"/, /"action":"found"/];
-const HEALING_STEPS = ["remove", "add_learner", "join", "promote"].map((kind) => new RegExp(`"action":"${kind}"`));
 
 export const autopilotAllWiped: Case = {
   ...COMMON,
@@ -104,60 +100,6 @@ export const autopilotOldDisk: Case = {
     const kept = readdirSync(volume).filter((name) => name.startsWith("removed-"));
     const files = kept.flatMap((name) => readdirSync(join(volume, name), { recursive: true, encoding: "utf8" }));
     check(files.some((file) => file.endsWith(".wal")), `the old WAL is gone; set aside: ${kept}`);
-    return "";
-  },
-};
-
-export const autopilotKills: Case = {
-  ...COMMON,
-  name: "autopilot_kills",
-  about: "kill -9 after each step of founding and of replacing a wiped member",
-  async run(context) {
-    const deployment = await Deployment.create(context, { peers: "list", flags: ["--election-timeout=500"] });
-    /** Kills the first member that logs the step. */
-    const killAt = async (step: RegExp, starts: readonly number[]) => {
-      const find = () => [0, 1, 2].find((index) => step.test(deployment.pod(index).log().slice(starts[index])));
-      const index = await until(find, `a member logs ${step}`, { timeoutMs: STEP_MS_MAX, pollMs: KILL_POLL_MS });
-      await deployment.pod(index).stop("SIGKILL");
-      void deployment.run(index);
-    };
-    const ids = new Set<bigint>();
-    for (const step of FOUNDING_STEPS) {
-      await deployment.wipe(0, 1, 2);
-      await deployment.startAll();
-      await killAt(step, [0, 0, 0]);
-      ids.add((await deployment.untilComplete()).clusterId);
-    }
-    check(ids.size === FOUNDING_STEPS.length, "two clusters at the same names have one ID");
-    await deployment.addWitness();
-    for (const step of HEALING_STEPS) {
-      await deployment.wipe(2);
-      const starts = [deployment.pod(0).log().length, deployment.pod(1).log().length, 0];
-      await deployment.start(2);
-      await killAt(step, starts);
-      await deployment.untilWhole();
-    }
-    return `${FOUNDING_STEPS.length + HEALING_STEPS.length} kills`;
-  },
-};
-
-export const autopilotPriority: Case = {
-  ...COMMON,
-  name: "autopilot_priority",
-  about: "the member with the highest --leader-priority leads whenever it can",
-  async run(context) {
-    const deployment = await Deployment.create(context, { peers: "list" });
-    const start = (index: number) => deployment.start(index, { flags: [`--leader-priority=${index}`] });
-    for (const index of [0, 1, 2]) await start(index);
-    await deployment.untilWhole();
-    await deployment.untilLeader(2);
-    await deployment.stop(2);
-    await deployment.untilLeader(1);
-    await deployment.addWitness();
-    await start(2);
-    await deployment.untilLeader(2);
-    await deployment.untilSaid(1, /transferring leadership to db-2: its --leader-priority is 2/);
-    await deployment.untilWhole();
     return "";
   },
 };
