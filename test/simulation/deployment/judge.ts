@@ -122,7 +122,9 @@ export class Judge {
     if (episode.hadStrangeDisk && episode.hadFault && advice.includes("has replaced its")) {
       episode.hadReplacement = true;
     }
-    const isRefusing = [...errors.values(), ...tenantErrors].some(({ status }) => status === "RESOURCE_EXHAUSTED");
+    // `status` examines one cluster, so a conflict between several comes first.
+    const isRefusing = !advice.includes("serves another cluster") &&
+      [...errors.values(), ...tenantErrors].some(({ status }) => status === "RESOURCE_EXHAUSTED");
     const isDown = errors.size === site.size;
     const isShort = setup.bulk !== undefined || tenantErrors.length > 0;
     const hasSpareSpace = 2 * episode.squeezed.size < episode.sizeMin;

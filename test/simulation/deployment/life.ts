@@ -81,7 +81,7 @@ class Life {
     for (const machine of site.running) machine.enable();
     // Some foundings are disturbed too.
     const early = this.#events.filter(({ needs }) => ["processes", "network", "membership"].includes(needs[0]));
-    await this.#episode(this.#random.chance(0.3) ? early : []);
+    await this.#episode(this.#random.chance(0.5) ? early : []);
     for (let i = 0; i < EPISODE_COUNT; i++) await this.#episode(this.#events);
     // Every state that was reached can be started again.
     site.episode.hadFault = true;

@@ -25,7 +25,7 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
 type Change = [name: string, features: readonly Feature[], file: string, before: string, after: string];
 
 const CHANGES: readonly Change[] = [
-  ["found-with-those-that-respond", MEMBERSHIP, "founding", "if (all.length < own.size)", "if (false)"],
+  ["found-with-those-that-respond", ["network"], "founding", "if (all.length < own.size)", "if (false)"],
   ["found-over-a-backup", BACKUP, "founding", "if (restorer !== undefined)", "if (false)"],
   ["found-before-reading-the-backup", BACKUP, "founding", "if (unknown.length > 0)", "if (false)"],
   ["found-beyond-the-ordinals", MEMBERSHIP, "founding", "return beyond &&", "return undefined &&"],
