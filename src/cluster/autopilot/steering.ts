@@ -71,7 +71,10 @@ function noteAnomalies({ view, cluster, voters }: Roster): Decision[] {
   );
   const away = voters.filter(({ isAway }) => isAway);
   const unready = voters.filter(({ report }) => report?.cluster?.isReady === false);
+  // A copy of its disk has published another name and other client URLs under its ID. A member publishes only when it starts.
+  const misnamed = voters.find(({ name, report }) => report?.cluster?.isReady && name !== "" && name !== report.name);
   return [
+    misnamed && `${misnamed.report!.name} is listed as ${misnamed.name}: restart ${misnamed.report!.name}`,
     foreign.length > 0 && `ignoring ${namesOf(foreign)} at --cluster-peers: it belongs to another cluster`,
     sizeDisagreement(voters.flatMap(({ report }) => report ?? [])),
     away.length > 0 &&

@@ -291,6 +291,12 @@ test("a leader keeps a cloned member at its address, and gives all its reasons",
   expect(reason).toMatch(/^conflict: other data is served by e at http:\/\/e.*; members disagree on the cluster size/);
 });
 
+test("a leader says which member a copy of its disk has renamed", () => {
+  const members = listed("abc").map((member) => member.id === "c" ? { ...member, name: "d" } : member);
+  const reports = [serving("a", { members }, { isLeader: true }), serving("b"), serving("c")];
+  expect(decideMember(viewOf(reports)).reason).toBe("c is listed as d: restart c");
+});
+
 test("a member learns marks and ancestors only from those that it replicates with", () => {
   const { history } = RECOVERED, bare = { history: { ...history, marks: {}, ancestors: [] } };
   expect(learnIncarnation(viewOf([serving("b", bare), serving("a", { history })]))).toEqual(history);

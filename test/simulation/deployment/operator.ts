@@ -28,11 +28,13 @@ export interface Remedy {
 
 const STRANGERS = /ignoring (.*) at --cluster-peers: it belongs to another cluster/;
 const COPY = /the data directory of (\S+) is a copy of another member's: empty it/;
+const MISNAMED = /is listed as \S+: restart ([\w-]+)/;
 
 const REMEDIES: readonly Remedy[] = [
   { name: "resolve a conflict", words: /conflict/, concerns: "data", follow: resolveConflict },
   { name: "empty a stranger", words: STRANGERS, concerns: "stranger", follow: emptyNamed(STRANGERS) },
   { name: "empty a copy", words: COPY, concerns: "data", follow: emptyNamed(COPY) },
+  { name: "restart a member", words: MISNAMED, concerns: "stranger", follow: restartMisnamed },
   {
     name: "finish shrinking",
     words: /correct the size/,
@@ -59,6 +61,11 @@ function emptyNamed(words: RegExp): Remedy["follow"] {
     const named = site.running.filter(({ name }) => names.includes(name));
     return whileStopped(named, () => Promise.resolve(named.forEach((machine) => moveAway(site, machine))));
   };
+}
+
+function restartMisnamed({ site, inspection }: Situation): Promise<void> {
+  const named = site.running.filter(({ name }) => name === MISNAMED.exec(inspection.advice)![1]);
+  return whileStopped(named, () => Promise.resolve());
 }
 
 function enlargeVolumes({ site }: Situation): void {
