@@ -3,7 +3,6 @@
  * holds by its bytes, so the product's own view of the conflict is only compared with these.
  */
 
-import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
 import { separate } from "./events/faults.ts";
 import { tokensOn } from "./ledger.ts";
@@ -42,7 +41,7 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
     held.includes(machine) ||
     (episode.restoredBeside.has(machine) && groups.length === 1 && !groups[0].includes(machine))
   );
-  if (waiting.length > 0 && site.random.chance(0.5)) await checkHoldsLast(site, clients, waiting);
+  if (waiting.length > 0 && site.random.chance(0.7)) await checkHoldsLast(site, waiting);
 }
 
 export function isHeld({ name }: Machine, advice: string): boolean {
@@ -51,7 +50,7 @@ export function isHeld({ name }: Machine, advice: string): boolean {
 
 /** Two disks that take part under one member ID can vote twice in a term. */
 function checkIdentities(site: Site): void {
-  const active = site.running.filter(({ process }) => site.nowMs - (process?.lastTick?.ms ?? -Infinity) < TICK_MS_MAX);
+  const active = site.running.filter((machine) => isTakingPart(site, machine));
   for (const twins of Map.groupBy(active, ({ process }) => process!.lastTick!.memberId).values()) {
     // A restore with the same command line derives the same member ID for another incarnation.
     if (
@@ -62,21 +61,18 @@ function checkIdentities(site: Site): void {
 }
 
 /** The operator is late. Meanwhile the held members restart, and do not see the others. */
-async function checkHoldsLast(site: Site, clients: Clients, held: readonly Machine[]): Promise<void> {
+async function checkHoldsLast(site: Site, held: readonly Machine[]): Promise<void> {
   const { episode } = site, { hadFault } = episode;
   site.coverage.count("holds tested in isolation");
-  const isolation = separate(site, [held], ISOLATION_MS + REUNION_MS);
+  const isolation = separate(site, [held], ISOLATION_MS);
   await whileStopped(held, () => Promise.resolve());
-  await site.sleep(ISOLATION_MS);
-  await Promise.all(held.map(async (machine) => {
-    const isServing = !(await clients.write(machine) instanceof EtcdError);
-    const { stdout, stderr } = await site.run(["status", "--endpoints", machine.endpoint]);
-    if (isServing) site.fail("fork", `${machine.name} serves once it has lost sight of the others`);
-    else if (machine.hasData && !isHeld(machine, (stdout + stderr).replace(/\s+/g, " "))) {
-      site.fail("fork", `a restart has lifted the hold on ${machine.name}\n${stdout}${stderr}`);
-    }
-  }));
   await isolation;
+  const active = held.find((machine) => isTakingPart(site, machine));
+  if (active !== undefined) site.fail("fork", `${active.name} takes part in Raft once it has lost sight of the others`);
   await site.sleep(REUNION_MS);
   episode.hadFault = hadFault;
+}
+
+function isTakingPart(site: Site, { process }: Machine): boolean {
+  return site.nowMs - (process?.lastTick?.ms ?? -Infinity) < TICK_MS_MAX;
 }

@@ -88,13 +88,13 @@ export const MEMBERSHIP: readonly Event[] = [
   {
     name: "replaced disk returns",
     needs: ["membership", "old-disks"],
-    run: ({ site, random, machine }) =>
+    run: ({ site, machine }) =>
       exclusively([machine], async () => {
         const volume = machine.computer.snapshot();
         site.episode.hadOldDisk = true;
         site.replaceVolume(machine);
         await site.sleep(REPLACEMENT_MS);
-        if (random.chance(0.5)) moveSome(site, machine, 1);
+        if (site.setup.discovery === "addresses") moveSome(site, machine, 1);
         await site.sleep(REPLACEMENT_MS);
         site.replaceVolume(machine, volume);
       }),
