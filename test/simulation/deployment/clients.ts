@@ -28,6 +28,7 @@ export class Clients {
   #revisions = new Map<number, Write>();
   /** When each member's retained data was last above RETAINED_SHARE, or unknown. */
   readonly #fullMs = new Map<Machine, number>();
+  #isStopped = false;
 
   constructor(site: Site, random: Random) {
     this.#site = site;
@@ -38,6 +39,10 @@ export class Clients {
     if (bulk !== undefined) this.#repeat(bulk.pauseMs, () => this.#writeBulk(bulk));
     if (hasCompactor) this.#compactLikeKubernetes();
     if (features.has("quota")) this.#repeat(1000, () => this.#checkFileSize(this.#anyMachine()));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
   }
 
   /** Adds a write to the ledger. */
@@ -85,9 +90,10 @@ export class Clients {
   }
 
   #repeat(pauseMs: number, work: () => Promise<unknown>): void {
-    const loop = async (): Promise<never> => {
+    const loop = async (): Promise<void> => {
       for (;;) {
         await this.#site.sleep(this.#random.between(0.5, 1.5) * pauseMs);
+        if (this.#isStopped) return;
         await work();
       }
     };

@@ -1,4 +1,4 @@
-/** The life of one deployment: episodes of overlapping events, each followed by the judge, and a last restart. */
+/** The life of one deployment: episodes of overlapping events, each followed by the judge, a last restart, and trials. */
 
 import type { SeedOptions, SeedResult } from "../seed_result.ts";
 import { Random } from "../world/random.ts";
@@ -17,6 +17,7 @@ import { whileStopped } from "./procedures.ts";
 import { drawSetup, type Feature } from "./setup.ts";
 import { Site } from "./site.ts";
 import { createNamespaces } from "./tenants.ts";
+import { runTrials } from "./trials/mod.ts";
 
 const EVENTS = [...FAULTS, ...MEMBERSHIP, ...OLD_DISKS, ...RESTORES, ...CAPACITY, ...TENANTS];
 const EPISODE_COUNT = 3;
@@ -89,6 +90,9 @@ class Life {
     await this.#judge.settle();
     if (site.setup.bulk === undefined) await this.#judge.checkRest();
     if (site.setup.features.has("backup")) await checkBackup(site, this.#clients);
+    for (const machine of [...site.machines, site.staging]) machine?.disable();
+    this.#clients.stop();
+    await runTrials(site, this.#random.branch("trials"));
   }
 
   async #episode(events: readonly Event[]): Promise<void> {

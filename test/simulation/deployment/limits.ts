@@ -55,7 +55,11 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     BASE_PAUSE_MS: 10_000,
     TAKEOVER_MS: 20_000,
   },
-  "src/transport/admission/": { BUFFERED_BYTES_MIN: 1_000_000, UNSEEN_SIZE: 128 * KIB },
+  "src/transport/admission/": {
+    BUFFERED_BYTES_MIN: 1_000_000,
+    UNSEEN_SIZE: 32 * KIB,
+    CLIENT_METRICS_SIZE_MIN: 64 * KIB,
+  },
   "src/transport/rpc/": { HTTP2_HELD_SIZE_MAX: 16 * KIB },
   "src/cli/": { SNAPSHOT_WRITE_SIZE: 64 * KIB },
 };

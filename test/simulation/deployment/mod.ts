@@ -5,7 +5,8 @@
  *
  * It knows nothing of Raft: `../world` watches that from inside, in one history.
  *
- * Read: setup, life, violation, episode, ledger, judge, operator; then site, machine, clients, procedures and events/.
+ * Read: setup, life, violation, episode, ledger, judge, operator; then site, machine, clients, procedures, events/ and
+ * trials/.
  */
 
 import { loadProduct, type SourceChange } from "../os/mod.ts";

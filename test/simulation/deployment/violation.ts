@@ -16,6 +16,7 @@ export const RULES = {
   "silent": "requests fail, and `status` does not say so",
   "advice": "`status` gives no advice, or its advice does not help",
   "limit": "a tenant exceeds its limit, or the database file its share of the quota",
+  "promise": "a limit of the manual takes effect too early, too late, after the wrong wait, or is shown wrongly",
   "history": "history is compacted although nothing needs its space",
   "command": "a command does not do what it prints",
   "backup": "the backup cannot restore what it should have",

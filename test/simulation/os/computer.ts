@@ -27,6 +27,8 @@ export class Computer {
   /** The longest that a sync takes. */
   syncMs = SYNC_MS;
   stalledUntilMs = 0;
+  /** The files that stall; undefined: all. */
+  stalledPaths: RegExp | undefined;
   /** The power goes after so many more disk operations. */
   operationsLeft = Infinity;
   #volume: SimulatedDisk;
@@ -109,11 +111,14 @@ export class Computer {
   attach(process: Process): SimulatedDisk {
     const { time } = process;
     const { scheduler } = this.cloud;
-    const wait = (ms: number): Promise<void> =>
-      new Promise((resolve) => void time.run(Math.max(0, this.stalledUntilMs - scheduler.nowMs) + ms, resolve));
+    const wait = (path: string, ms: number): Promise<void> => {
+      const stallMs = this.stalledPaths?.test(path) === false ? 0 : Math.max(0, this.stalledUntilMs - scheduler.nowMs);
+      return new Promise((resolve) => void time.run(stallMs + ms, resolve));
+    };
     return this.#applySize(this.#volume.attach({
       ...this.#seeded(),
-      latency: ({ kind }) => wait(this.random.between(0.1, 1) * this.syncMs / (kind.startsWith("sync") ? 1 : 10)),
+      latency: ({ kind, path }) =>
+        wait(path, this.random.between(0.1, 1) * this.syncMs / (kind.startsWith("sync") ? 1 : 10)),
       onRead: () => process.checkMemory(),
       fault: () => {
         if (this.operationsLeft-- !== 0) return undefined;

@@ -17,6 +17,7 @@ const REPLACED: Readonly<Record<string, readonly string[]>> = {
   "src/io/system/": [
     ...["systemClock", "systemDisk", "systemEntropy", "systemNetwork", "exchangeNames", "backgroundZstd", "ownCommand"],
     ...["memoryLimit", "residentSize", "descriptorLimit", "requireExecutableMemory", "dropStartupCode"],
+    "SystemPasswords",
   ],
   "src/io/stores/": ["S3Objects", "systemCompression"],
   "src/observability/log/": ["openLog"],

@@ -2,10 +2,11 @@
 
 import { EventEmitter } from "node:events";
 import type { LogFields, LogLevel } from "../../../src/io/log.ts";
-import type { ListenAddress, Network } from "../../../src/io/net.ts";
+import type { ListenAddress, Network, StreamAcceptor } from "../../../src/io/net.ts";
 import type { Store } from "../../../src/state/mvcc/mod.ts";
 import type { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import type { SimulatedHost } from "../../harness/simulated_network.ts";
+import type { SimulatedStream } from "../../harness/simulated_stream.ts";
 import { ProcessTime } from "../world/clock.ts";
 import type { Random } from "../world/random.ts";
 import type { Computer } from "./computer.ts";
@@ -61,6 +62,7 @@ export class Process {
   lastTick: { readonly memberId: bigint; readonly ms: number } | undefined;
   exit: Exit | undefined;
   readonly #host: SimulatedHost;
+  #source: SimulatedHost | undefined;
   readonly #exitListeners: ((exit: Exit) => void)[] = [];
 
   constructor(computer: Computer, args: readonly string[], { isServer = false, reader }: ProcessOptions = {}) {
@@ -75,9 +77,9 @@ export class Process {
     this.stdout = new Pipe(reader?.time);
     this.#host = cloud.network.host(isServer ? computer.node : cloud.takeClientNode(), this.time);
     this.network = {
-      listen: (at, acceptor) => this.#host.listen(at, acceptor),
+      listen: (at, acceptor) => this.#host.listen(at, withAdmission(acceptor)),
       resolve: (name) => this.#resolve(name),
-      connect: async (to, timeoutMs) => this.#host.connect(await this.#addressOf(to), timeoutMs),
+      connect: async (to, timeoutMs) => (this.#source ?? this.#host).connect(await this.#addressOf(to), timeoutMs),
     };
     computer.processes.add(this);
   }
@@ -101,6 +103,14 @@ export class Process {
       });
     });
     return this;
+  }
+
+  /** The connections that `work` opens come from the address of `source`. */
+  connectingFrom<Result>(source: SimulatedHost, work: () => Result): Result {
+    this.#source = source;
+    const result = work();
+    this.#source = undefined;
+    return result;
   }
 
   /** Calls `listener` in the process `waiter`. */
@@ -152,4 +162,21 @@ export class Process {
     if (addresses.length > 0) return addresses;
     throw Object.assign(new Error(`simulated ENOTFOUND: ${name}`), { code: "ENOTFOUND" });
   }
+}
+
+/** The simulated network takes every connection. The system's asks the acceptor first. */
+function withAdmission(acceptor: StreamAcceptor): StreamAcceptor {
+  const admitted = new Set<string>();
+  return {
+    onStream(stream) {
+      if ((stream as SimulatedStream).isClosed || acceptor.admitsConnection?.(stream.remoteAddress) === false) {
+        return stream.destroy();
+      }
+      admitted.add(stream.remoteAddress);
+      acceptor.onStream(stream);
+    },
+    onStreamClosed(remoteAddress) {
+      if (admitted.delete(remoteAddress)) acceptor.onStreamClosed(remoteAddress);
+    },
+  };
 }

@@ -1,10 +1,12 @@
 /** What takes the place of the sources' declarations of the same names. The loader lists where each is declared. */
 
+import { latin1 } from "../../../src/base/bytes.ts";
 import type { Socket, SocketListener } from "../../../src/client/grpc/socket.ts";
 import type { Target } from "../../../src/client/grpc/mod.ts";
 import type { BackgroundCompression, Compression } from "../../../src/io/compression.ts";
 import type { LogFields, LogLevel } from "../../../src/io/log.ts";
 import type { ByteStream } from "../../../src/io/net.ts";
+import type { PasswordHasher } from "../../../src/io/passwords.ts";
 import type { ProcessLogger } from "../../../src/observability/log/mod.ts";
 import { current } from "./current.ts";
 
@@ -21,6 +23,17 @@ export const dropStartupCode = (): Promise<void> => Promise.resolve();
 /** None, so that checkers can search the object store for a write. */
 export const systemCompression: Compression = { compress: (data) => data.slice(), decompress: (data) => data };
 export const backgroundZstd: BackgroundCompression | undefined = undefined;
+
+/** No threads and no bcrypt: the hash of a password is the password. */
+export class SystemPasswords implements PasswordHasher {
+  hash(password: Uint8Array): Promise<string> {
+    return Promise.resolve(latin1(password));
+  }
+
+  verify(password: Uint8Array, hash: string): Promise<boolean> {
+    return Promise.resolve(latin1(password) === hash);
+  }
+}
 
 export async function exchangeNames(a: string, b: string): Promise<void> {
   const { disk } = current!;

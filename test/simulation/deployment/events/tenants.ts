@@ -8,6 +8,8 @@ import type { Site } from "../site.ts";
 import { APP_PREFIX, LIMITED_PREFIX, SMALL_LIMITS, SMALL_PREFIX } from "../tenants.ts";
 import type { Event, Scene } from "./event.ts";
 
+const BURST_MS = 20_000;
+
 /** Each member checks limits before the WAL, so those that write at the same time may each add one request. */
 async function exceedLimits({ site, random, machine }: Scene): Promise<void> {
   const { episode } = site;
@@ -89,10 +91,15 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
   // A write of this size would not fit into a small quota.
   const writes = setup.bulk === undefined && random.chance(0.5);
   await site.call(machine, KV.put, { key, value });
-  const responses = await Promise.all(Array.from({ length: 40 }, (_, i) => {
-    const timeoutMs = 20_000;
-    if (writes && i % 2 === 0) return site.call(machine, KV.put, { key, value }, timeoutMs);
-    return site.call(machine, KV.range, { key }, timeoutMs);
+  const responses = await Promise.all(Array.from({ length: 40 }, async (_, i) => {
+    for (const endMs = site.nowMs + BURST_MS;; await site.sleep(100)) {
+      const response = writes && i % 2 === 0
+        ? await site.call(machine, KV.put, { key, value }, BURST_MS)
+        : await site.call(machine, KV.range, { key }, BURST_MS);
+      // The thousand waiting requests of docs/limits.md are ten with this budget. gRPC libraries retry the others.
+      const isUnseen = response instanceof EtcdError && response.message.includes("REFUSED_STREAM");
+      if (!isUnseen || site.nowMs >= endMs) return response;
+    }
   }));
   await site.call(machine, KV.deleteRange, { key });
   const error = responses.find((response) => response instanceof EtcdError);

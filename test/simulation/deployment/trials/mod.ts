@@ -1,0 +1,66 @@
+/**
+ * Trials of the manual's limits. Under overlapping faults almost any refusal has an excuse, so these run after the life,
+ * on new members that nothing else disturbs. There a threshold, a wait or a share must be what the manual says. The seed
+ * draws the settings and the clients.
+ *
+ * Their numbers come from the manual and never from the sources, or a changed limit would change its check too.
+ *
+ * Read: rig, connection; then any trial.
+ */
+
+import type { Random } from "../../world/random.ts";
+import type { Feature } from "../setup.ts";
+import type { Site } from "../site.ts";
+import { backlog } from "./backlog.ts";
+import { buffers } from "./buffers.ts";
+import { clientLimits } from "./client_limits.ts";
+import { fairShares } from "./fair_shares.ts";
+import { fullMember } from "./full_member.ts";
+import { namespaceLimits } from "./namespace_limits.ts";
+import { drawResource, type Resource } from "./resources.ts";
+import { Rig } from "./rig.ts";
+import { smallMembers } from "./small_members.ts";
+import { steadyUpdates } from "./steady_updates.ts";
+
+interface Trial {
+  readonly name: string;
+  readonly needs: Feature;
+  /** The share of the seeds with that feature that run it. */
+  readonly share: number;
+  run(rig: Rig): Promise<void>;
+}
+
+function trialsOf(needs: Resource["name"]): Trial[] {
+  return [
+    { name: `full ${needs}`, needs, share: 0.6, run: (rig) => fullMember(rig, drawResource(rig, needs)) },
+    { name: `members short of ${needs}`, needs, share: 0.6, run: (rig) => smallMembers(rig, drawResource(rig, needs)) },
+    {
+      name: `updates near the ${needs}`,
+      needs,
+      share: 0.6,
+      run: (rig) => steadyUpdates(rig, drawResource(rig, needs)),
+    },
+  ];
+}
+
+const TRIALS: readonly Trial[] = [
+  ...trialsOf("disk"),
+  ...trialsOf("memory"),
+  { name: "backlog", needs: "memory", share: 0.6, run: backlog },
+  { name: "updates near the quota", needs: "quota", share: 0.8, run: steadyUpdates },
+  { name: "namespace limits", needs: "tenants", share: 1, run: namespaceLimits },
+  { name: "fair shares", needs: "tenants", share: 1, run: fairShares },
+  { name: "buffers", needs: "bursts", share: 1, run: buffers },
+  { name: "client limits", needs: "bursts", share: 1, run: clientLimits },
+];
+
+export async function runTrials(site: Site, random: Random): Promise<void> {
+  for (const { name, needs, share, run } of TRIALS) {
+    if (!site.setup.features.has(needs) || !random.chance(share)) continue;
+    const rig = new Rig(site, random.branch(name), name);
+    site.coverage.count(`trial: ${name}`);
+    await run(rig);
+    if (site.violation !== undefined) return;
+    rig.close();
+  }
+}
