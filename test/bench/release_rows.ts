@@ -13,7 +13,7 @@ import { callLightly, type LightTarget, putRequest, watchLightly } from "./light
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 
 const LAST_RELEASE = "39dba083";
-/** Two processes of one executable differ by about 3 %, because their compilers decide differently. */
+/** Rounds differ by about 3 %, and so can two builds of one commit. */
 const RATIO_MAX = 1.05;
 /** Measured slices for each server. Half as many come first, for the compilers. */
 const SLICES = 20;
