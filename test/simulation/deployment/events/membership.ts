@@ -9,8 +9,6 @@ import { type Event, exclusively, type Scene } from "./event.ts";
 
 /** An operator waits this long for the cluster to shrink, and then leaves the machines running until it is whole. */
 const SHRINK_MS = 20_000;
-/** Usually enough for an empty disk to take the place of a lost one. */
-const REPLACEMENT_MS = 8000;
 
 async function resize({ site, random }: Scene): Promise<void> {
   const { episode, machines } = site;
@@ -68,7 +66,7 @@ async function applyList(site: Site, count: number): Promise<void> {
 }
 
 /** `machine` gets a new address, and so does this share of the others. */
-function moveSome(site: Site, machine: Machine, share: number): void {
+export function moveSome(site: Site, machine: Machine, share: number): void {
   site.episode.hadFault = true;
   for (const other of site.running) if (other === machine || site.random.chance(share)) other.computer.move();
 }
@@ -83,20 +81,6 @@ export const MEMBERSHIP: readonly Event[] = [
         oldDisks.keep(machine);
         site.replaceVolume(machine);
         if (random.chance(0.5)) machine.computer.move();
-      }),
-  },
-  {
-    name: "replaced disk returns",
-    needs: ["membership", "old-disks"],
-    run: ({ site, machine }) =>
-      exclusively([machine], async () => {
-        const volume = machine.computer.snapshot();
-        site.episode.hadOldDisk = true;
-        site.replaceVolume(machine);
-        await site.sleep(REPLACEMENT_MS);
-        if (site.setup.discovery === "addresses") moveSome(site, machine, 1);
-        await site.sleep(REPLACEMENT_MS);
-        site.replaceVolume(machine, volume);
       }),
   },
   {

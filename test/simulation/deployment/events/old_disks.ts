@@ -6,6 +6,7 @@ import type { Machine } from "../machine.ts";
 import type { Site } from "../site.ts";
 import { type Event, exclusively, type Scene } from "./event.ts";
 import { separate } from "./faults.ts";
+import { moveSome } from "./membership.ts";
 
 /** The volumes of some machines at one moment. */
 interface Moment {
@@ -16,6 +17,8 @@ interface Moment {
 
 const MOMENTS_MAX = 8;
 const SNAPSHOT_INTERVAL_MS = 7000;
+/** Usually enough for an empty disk to take the place of a lost one. */
+const REPLACEMENT_MS = 8000;
 
 export class OldDisks {
   readonly #site: Site;
@@ -90,6 +93,18 @@ function unmount({ site, random, machine, durationMs }: Scene): Promise<void> {
   });
 }
 
+/** The member is removed meanwhile. All addresses may change too. */
+function replaceAndReturn({ site, machine }: Scene): Promise<void> {
+  return exclusively([machine], async () => {
+    const volume = machine.computer.snapshot();
+    site.episode.hadOldDisk = true;
+    site.replaceVolume(machine);
+    await site.sleep(REPLACEMENT_MS);
+    site.replaceVolume(machine, volume);
+    if (site.random.chance(0.5)) moveSome(site, machine, 1);
+  });
+}
+
 export const OLD_DISKS: readonly Event[] = [
   { name: "one disk reverted", needs: ["old-disks"], run: (scene) => revert(scene, [scene.machine]) },
   {
@@ -102,6 +117,7 @@ export const OLD_DISKS: readonly Event[] = [
   },
   { name: "all disks reverted", needs: ["old-disks"], run: (scene) => revert(scene, scene.site.running) },
   { name: "volumes fail to mount, and return", needs: ["old-disks"], run: unmount },
+  { name: "replaced disk returns", needs: ["old-disks"], run: replaceAndReturn },
   {
     name: "disk cloned",
     needs: ["old-disks"],
