@@ -203,8 +203,8 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
       core.appliedWaits.release(replica.appliedIndex);
       core.tokenWaits.release(replica.appliedIndex);
       capacity.consider(nowMs);
-      if (!loop.isIdle) checkpointer.consider(nowMs);
     },
+    onStateChanged: (nowMs) => checkpointer.consider(nowMs),
     onNoSpace: (done) => space.alarm.onExceeded(done),
     onFatal,
   });

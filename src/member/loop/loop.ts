@@ -29,6 +29,8 @@ export interface LoopParts
   readonly serveWatchers: (catchesUp: boolean) => boolean;
   /** Once a turn, when entries may have been applied; with the turn's beginning on the monotonic clock. */
   readonly onProgress: (nowMs: number) => void;
+  /** After that, if entries were applied or a job has taken a step. Most turns of a single request do neither. */
+  readonly onStateChanged: (nowMs: number) => void;
   readonly onFatal: (reason: Error) => void;
 }
 
@@ -50,6 +52,7 @@ export class Loop {
   #isScheduled = false;
   /** Not in the turn that follows an append at once: its responses would wait for watchers that catch up. */
   #isCatchUpDue = false;
+  #hasJobStepped = false;
   #quietTicks = 0;
   #isStopped = false;
   #hasFailed = false;
@@ -62,7 +65,7 @@ export class Loop {
       scheduler: this.#scheduler,
       isStopped: () => this.#isStopped,
       onStep: () => {
-        this.#quietTicks = 0;
+        this.#hasJobStepped = true;
         this.wake();
       },
       onFault: (error) => this.#fail(error),
@@ -177,7 +180,7 @@ export class Loop {
     this.#takeReady();
     // The disk works on the next append while the entries of the last one are applied.
     this.log.start();
-    if (this.log.isWriting || this.#queue.hasWork) this.#quietTicks = 0;
+    if (this.log.isWriting) this.#quietTicks = 0;
     this.#apply();
     if (!replica.isBroken) reads.release(replica.appliedIndex);
     const isBehind = serveWatchers(this.#isCatchUpDue);
@@ -205,10 +208,15 @@ export class Loop {
 
   #apply(): void {
     if (this.#parts.replica.phase === "installing") return;
+    const changesState = this.#queue.hasWork || this.#hasJobStepped;
+    this.#hasJobStepped = false;
+    if (changesState) this.#quietTicks = 0;
     this.#queue.run(this.#isApplyTimeUp);
     if (this.#queue.isCommitAwaited) this.log.syncCommit();
     this.#memory.compact();
-    if (!this.#parts.replica.isBroken) this.#parts.onProgress(this.#turn.startMs);
+    if (this.#parts.replica.isBroken) return;
+    this.#parts.onProgress(this.#turn.startMs);
+    if (changesState) this.#parts.onStateChanged(this.#turn.startMs);
   }
 
   /** An append is durable: what waited for it leaves, and the next turn begins at once. */
