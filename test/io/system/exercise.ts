@@ -40,6 +40,8 @@ async function main(): Promise<void> {
   for (const position of [0, 7, 69_632]) {
     console.log("read uncached", await file.readUncached!(uncached, position), uncached.slice(2, 4).join(" "));
   }
+  file.advise?.("drop", 0, 70_010);
+  file.advise?.("cache", 0, 70_010);
   // Not every file system can tell what is cached.
   const cached = new Uint8Array(100);
   const count = file.readCached(cached.subarray(1), 7);

@@ -230,6 +230,24 @@ test("appends of large entries write zeros ahead, but not beyond the segment, an
   expect([...visitor.entries, ...tail]).toEqual(entries);
 });
 
+test("the page cache is advised before zeros are written ahead, and to drop the zeros that a start has read", async () => {
+  const segmentSize = 200_000;
+  const disk = new SimulatedDisk({ seed: 1 });
+  const advised: [string, number, number][] = [];
+  const advising = (inner: Disk): Disk => ({
+    ...forwardedDisk(inner),
+    open: async (path, options) => ({
+      ...forwardedFile(await inner.open(path, options)),
+      advise: (advice, position, size) => void advised.push([advice, position, position + size]),
+    }),
+  });
+  const wal = await Wal.create(advising(disk), { ...options, segmentSize, metadata });
+  for (const index of [1, 2]) await wal.append(state(index - 1), [entry(index, 4000)], true);
+  const [zeroing, last] = disk.trace.flatMap((line) => [...line.matchAll(/^write .*\[(\d+), (\d+)\)/g)]).slice(-2);
+  await Wal.open(advising(disk.crash({ seed: 2 })), { ...openOptions, segmentSize }, collect());
+  expect(advised).toEqual([["cache", +zeroing[1], +zeroing[2]], ["drop", +last[2], segmentSize]]);
+});
+
 test("a WAL is created and locked where a directory with an open file cannot be renamed, as on SMB", async () => {
   const disk = new SimulatedDisk({ seed: 1 });
   let openCount = 0;
