@@ -7,6 +7,9 @@ import { whileStopped } from "../procedures.ts";
 import type { Feature } from "../setup.ts";
 import { type Event, exclusively, type Scene } from "./event.ts";
 
+/** Twice the reserve of an idle member. Below it the reserve shrinks, and is no longer sure to cover the runtime. */
+const MEMORY_LIMIT_MIN = 500_000;
+
 /** An operator notices a mistake within this time, and needs the history from before it. */
 const NOTICE_MS = 70_000;
 /** Below this share of the quota, a member has no reason to drop recent history. */
@@ -78,9 +81,9 @@ export const CAPACITY: readonly Event[] = [
     run: ({ site, machine }) =>
       exclusively([machine], async () => {
         const { computer, process } = machine, { memoryLimit } = computer;
-        if (process === undefined || process.memorySize < 500_000) return;
+        const smaller = Math.max(MEMORY_LIMIT_MIN, Math.ceil(0.7 * (process?.memorySize ?? 0)));
+        if (process === undefined || process.memorySize < smaller) return;
         site.episode.hadFault = true;
-        const smaller = Math.ceil(0.7 * process.memorySize);
         await whileStopped([machine], () => Promise.resolve(computer.memoryLimit = smaller));
         await site.sleep(4000);
         await whileStopped([machine], () => Promise.resolve(computer.memoryLimit = memoryLimit));
