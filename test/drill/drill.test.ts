@@ -1,14 +1,12 @@
 import { expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PROJECT_DIRECTORY } from "../runner/mod.ts";
 import { Coverage } from "./coverage.ts";
 import { EVENTS } from "./events/mod.ts";
 import { differences } from "./events/prefixes.ts";
 import { Errors } from "./invariants/errors.ts";
 import { defectOf } from "./invariants/healing.ts";
-import { QUARANTINE } from "./invariants/quarantine.ts";
 import { KEPT, planOfKept } from "./kept.ts";
 import { MetPairs, pairsOf, possiblePairs } from "./pairs.ts";
 import { planOf, stepNumbersOf, withSteps } from "./plan.ts";
@@ -135,12 +133,6 @@ test.each([
   if (now > 30) errors.allow();
   errors.judge("a request", { text, ageMs: (failed - began) * 1000 });
   expect(story.violations.length > 0 ? "violation" : errors.excusedCount > 0 ? "excused" : "ignored").toBe(verdict);
-});
-
-test("the drills recognize the server log of a member that enters quarantine", () => {
-  const source = readFileSync(join(PROJECT_DIRECTORY, "src/member/integrity/quarantine.ts"), "utf8");
-  const lines = source.split("\n").filter((line) => /log\.error\(".*serves no clients/.test(line));
-  expect(lines.map((line) => QUARANTINE.test(line))).toEqual([true, true]);
 });
 
 test("the life chosen for a missing pair is one episode of its seed's plan, and a pair is not tried for ever", () => {

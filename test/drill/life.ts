@@ -7,7 +7,7 @@ import { pick } from "./choices.ts";
 import { admitGuest } from "./events/guests.ts";
 import { found } from "./founding.ts";
 import { heal } from "./invariants/healing.ts";
-import { checkQuarantines } from "./invariants/quarantine.ts";
+import { checkLogs } from "./invariants/logs.ts";
 import { watchResources } from "./invariants/resources.ts";
 import type { Occurrence } from "./pairs.ts";
 import { patienceMs } from "./patience.ts";
@@ -164,7 +164,7 @@ export class Life {
     await this.workload.order("expectRefusals", { isOn: false });
     this.site.errors.forbid();
     await Promise.all([this.workload.order("audit", {}), this.application.start()]);
-    checkQuarantines(this);
+    checkLogs(this);
   }
 
   async #playAll(steps: readonly Step[]): Promise<void> {
@@ -203,7 +203,7 @@ export async function live(
       story.violate(3, UNSERVED, error.message);
     });
     life.site.errors.allow();
-    checkQuarantines(life);
+    checkLogs(life);
     return life;
   } finally {
     story.close();

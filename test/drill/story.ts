@@ -17,7 +17,7 @@ export interface Violation {
 }
 
 /** A failed assertion is a matter of safety, too. */
-export const CRASH = "a member crashes";
+export const CRASH = "a member or a command crashes";
 
 /** Thrown to end a life that cannot continue. The reason is in the story. */
 export class LifeEnded extends Error {}

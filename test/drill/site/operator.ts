@@ -1,10 +1,11 @@
 /** The person who runs the subject's commands, from a machine of their own or on a member's. */
 import type { ChildProcess } from "node:child_process";
+import { FAULT_TEXT } from "../../harness/fault_texts.ts";
 import { delay } from "../../harness/until.ts";
 import { DOMAIN, SECRET_FILE } from "../../robustness/pods/deployment.ts";
 import type { Pod } from "../../robustness/pods/pod.ts";
 import { Deadline, patienceMs } from "../patience.ts";
-import { LifeEnded } from "../story.ts";
+import { CRASH, LifeEnded } from "../story.ts";
 import { OUTAGE_MS } from "../workload.ts";
 import type { Machine } from "./machine.ts";
 import { mountsOf } from "./programs.ts";
@@ -108,6 +109,7 @@ export class Operator {
     });
     const text = output + errors.replace(/^\{"level":"info".*\n/gm, "");
     if (!isQuiet) story.comment(code === 0 ? text : `${text}\n(${args[0]}: exit status ${code})`);
+    if (FAULT_TEXT.test(errors)) story.violate(4, CRASH, `${shown.join(" ")}: ${errors}`);
     const ageMs = performance.now() - beganMs;
     if (ageMs >= timeoutMs) story.violate(4, "a command hangs", shown.join(" "));
     else if (code !== 0 && !isInterrupted() && !mayFail?.test(text)) {

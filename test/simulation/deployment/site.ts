@@ -4,6 +4,7 @@ import { openTransports } from "../../../src/client/grpc/mod.ts";
 import type { Init, Method } from "../../../src/client/messages/mod.ts";
 import { Caller, EtcdError } from "../../../src/client/mod.ts";
 import type { SimulatedDisk } from "../../harness/simulated_disk.ts";
+import { FAULT_TEXT, QUARANTINE_TEXT } from "../../harness/fault_texts.ts";
 import { Cloud, type CommandResult, Computer, type Exit, type LogLine, Process } from "../os/mod.ts";
 import { resultOf, startCommand } from "../os/mod.ts";
 import { Coverage } from "../world/coverage.ts";
@@ -12,15 +13,13 @@ import { Story } from "../world/story.ts";
 import { Episode } from "./episode.ts";
 import { Ledger, tokensIn, tokensOn } from "./ledger.ts";
 import { Machine, SERVICE_NAME } from "./machine.ts";
-import type { Setup } from "./setup.ts";
+import { AMPLE_SIZE, type Setup } from "./setup.ts";
 import { type Rule, Violation } from "./violation.ts";
 
 const MACHINE_COUNT = 5;
 const CALL_TIMEOUT_MS = 3000;
 /** No command of a run needs longer. */
 const COMMAND_MS_MAX = 120_000;
-/** Why a member may end by itself: its disk is full, or it says that it lacks memory. */
-const EXPECTED_END = /no space left|ENOSPC|memory/i;
 
 export class Site {
   readonly setup: Setup;
@@ -52,6 +51,8 @@ export class Site {
   actionCount = 0;
   violation: Violation | undefined;
   readonly #callers = new Map<string, Caller>();
+  /** The highest limit under which a member of `machines` has run. */
+  #memoryLimitMax = 0;
 
   constructor(setup: Setup, random: Random, tellsStory: boolean) {
     this.setup = setup;
@@ -167,16 +168,36 @@ export class Site {
       this.coverage.count(`log: ${kind}${fields?.action ? `: ${fields.action}` : ""}`);
     }
     if (fields?.action && computer !== this.staging?.computer) this.actionCount++;
+    const machine = this.machines.find((one) => one.computer === computer);
+    if (machine !== undefined) this.#memoryLimitMax = Math.max(this.#memoryLimitMax, computer.memoryLimit);
     const text = (): string => `${computer.name}: ${level} ${message} ${fieldsText(fields)}`;
     this.tell(text);
-    if (level !== "fatal" || EXPECTED_END.test(text())) return;
+    // The archiver and the autopilot log an error and retry, whatever it is.
+    if (fields !== undefined && level !== "info" && FAULT_TEXT.test(text())) this.fail("crash", text());
+    // No event damages data, and a member that repairs itself has still served wrong data.
+    if (QUARANTINE_TEXT.test(message)) this.fail("diverged", text());
+    if (machine !== undefined && / is held\b/.test(`${fields?.reason}`) && !this.#mayHaveOldDisk) {
+      this.fail("harm", `a member is held, although no disk was reverted, cloned or restored: ${text()}`);
+    }
+    if (level !== "fatal" || this.#lacksResource(computer, text())) return;
     // The supervisor starts the member again, which restores anew.
     if (this.episode.hadStoreFault && text().includes("cannot restore")) return;
     // A disk that was cloned in the second of its founding. The operator does as the error says.
     if (this.episode.hadStrangeDisk && /or with an empty data directory \(the WAL holds no entr/.test(text())) {
-      const machine = this.machines.find((one) => one.computer === computer)!;
-      this.lab.time.after(0, () => this.replaceVolume(machine));
+      this.lab.time.after(0, () => this.replaceVolume(machine!));
     } else this.fail("crash", `${text()} (${args[0]})`);
+  }
+
+  get #mayHaveOldDisk(): boolean {
+    const { hadOldDisk, hadStrangeDisk, hadReplacement, hasIntactQuorum } = this.episode;
+    const mayHaveRestoredItself = this.setup.restoresIfEmpty && !hasIntactQuorum;
+    return this.generation > 0 || hadOldDisk || hadStrangeDisk || hadReplacement || mayHaveRestoredItself;
+  }
+
+  /** Why a member may end by itself. A state must fit again into the memory limit under which it was reached. */
+  #lacksResource({ volumeSize, memoryLimit }: Computer, error: string): boolean {
+    if (/no space left|ENOSPC/i.test(error)) return volumeSize < AMPLE_SIZE;
+    return error.includes("raise the memory limit") && memoryLimit < this.#memoryLimitMax;
   }
 
   #onExit({ computer, args, stderr }: Process, { code, signal }: Exit): void {
@@ -185,7 +206,9 @@ export class Site {
     if (signal === "out of memory") {
       this.fail("memory", `${command} on ${computer.name} exceeds its limit of ${computer.memoryLimit} bytes`);
     }
-    if (/^\s+at |not simulated/m.test(stderr.text)) this.fail("crash", `${command}: ${stderr.text}`);
+    if (FAULT_TEXT.test(stderr.text) || /^\s+at |not simulated/m.test(stderr.text)) {
+      this.fail("crash", `${command}: ${stderr.text}`);
+    }
   }
 }
 
