@@ -45,6 +45,8 @@ const NEGATIONS: Readonly<Record<string, string>> = {
 };
 /** Comments and assertions decide nothing. */
 const NO_DECISION = /^\s*(?:\/\/|\/?\*|assert\()/;
+/** A numeric constant, or the first of several in one declaration. */
+const LIMIT = /^((?:export )?const [A-Z_]+ = )([\d(][^;\n]*?)(;$|,(?= [A-Z_]+ = ))/gm;
 
 export function drawMutants(random: Random, count: number): { area: Area; mutant: Mutant }[] {
   const candidates = AREAS.map(({ files }) => globSync([...files], { cwd: ROOT }).sort().flatMap(mutantsOf));
@@ -74,13 +76,11 @@ function mutantsOf(file: string): Mutant[] {
   for (const { index, 0: operator } of text.matchAll(/(?<= )(?:[=!]==|[<>]=?)(?= )/g)) {
     add(index, operator, NEGATIONS[operator]);
   }
-  for (
-    const { index, 0: line, 1: start, 2: value } of text.matchAll(/^((?:export )?const [A-Z_]+ = )([\d(][^;\n]*);$/gm)
-  ) {
+  for (const { index, 0: line, 1: start, 2: value, 3: end } of text.matchAll(LIMIT)) {
     // One that the simulation replaces would not move.
     if (withDeploymentLimits(line, file) !== line) continue;
     const factor = /^0\.|^\d+ \/ /.test(value) ? 1.5 : 10;
-    add(index, line, `${start}(${value}) * ${factor};`, `${start}(${value}) / ${factor};`);
+    add(index, line, `${start}(${value}) * ${factor}${end}`, `${start}(${value}) / ${factor}${end}`);
   }
   return found;
 }

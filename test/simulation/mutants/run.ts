@@ -48,7 +48,7 @@ export async function runMutants({ count, draw, seedCount, features, jobs, only 
   }));
   const { caught, unnoticed } = counts;
   console.log(`${caught} caught of ${caught + unnoticed} that changed a run, and of ${drawn.length} in all`);
-  return caught >= CAUGHT_SHARE_MIN * (caught + unnoticed);
+  return caught > 0 && caught >= CAUGHT_SHARE_MIN * (caught + unnoticed);
 }
 
 /** True if each seeded bug, or each of those named, fails a seed that is clean without it. */
