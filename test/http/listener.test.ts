@@ -22,11 +22,12 @@ import { until } from "../harness/until.ts";
 async function startHttp1(
   answer: (request: Request) => Response,
   patience: Http1Patience,
+  clock = systemClock,
 ): Promise<{ port: number; stop: () => Promise<void> }> {
   const http1 = new Http1Server(
     { admits: () => true, fetch: (request) => Promise.resolve(answer(request)) },
     new Budget(),
-    systemClock,
+    clock,
     patience,
   );
   const sockets = await systemNetwork.listen({ host: "127.0.0.1", port: 0 }, {
@@ -231,18 +232,26 @@ test("what is not HTTP, and a header block without end, are refused and closed",
 });
 
 test("a connection that does not finish its header block is closed in time, and an idle one is not", async () => {
-  const { port, stop } = await startHttp1(() => new Response("yes"), { headerTimeoutMs: 100 });
+  let nowMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => nowMs };
+  const { port, stop } = await startHttp1(() => new Response("yes"), { headerTimeoutMs: 100 }, clock);
+  const passTimeUntilClosed = (connection: RawConnection) =>
+    until(() => {
+      nowMs += 50;
+      return connection.isClosed;
+    });
   const idle = new RawConnection(port);
   idle.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
   await idle.until((text) => text.includes("yes"));
   for (let i = 0; i < 2; i++) {
     const slow = new RawConnection(port);
     slow.send("GET / HTTP/1.1\r\nHost: x\r\n");
-    expect(await slow.closed()).toBe("");
+    await passTimeUntilClosed(slow);
+    expect(slow.text).toBe("");
   }
   expect(idle.isClosed).toBe(false);
   idle.send("GET / HTTP/1.1\r\n");
-  await idle.closed();
+  await passTimeUntilClosed(idle);
   await stop();
 });
 

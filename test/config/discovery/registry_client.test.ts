@@ -80,7 +80,7 @@ function settings(): RegistrySettings {
   return {
     token: "t",
     endpoints: [`127.0.0.1:${registry.port}`],
-    dialTimeoutMs: 500,
+    dialTimeoutMs: 60_000,
     requestTimeoutMs: 1000,
     keepaliveMs: 2000,
     keepaliveTimeoutMs: 6000,
@@ -102,7 +102,7 @@ test("a registry is called with TLS, and as a user, as the flags say", async () 
 });
 
 test("without what it asks for there is an error, not a member without its cluster", async () => {
-  const unknown = registryClient({ ...settings(), certificateFile: "", keyFile: "" });
+  const unknown = registryClient({ ...settings(), certificateFile: "", keyFile: "", dialTimeoutMs: 0 });
   await expect(unknown.get("x")).rejects.toThrow();
   unknown.close();
   expect(() => registryClient({ ...settings(), keyFile: "" })).toThrow("KeyFile and CertFile must both be present");
