@@ -13,6 +13,8 @@ export type Report = Omit<SeedResult, "coverage"> & { readonly counts: readonly 
 const WORKER = fileURLToPath(new URL("worker.ts", import.meta.url));
 /** A hundred times what a seed takes. Only a loop within one event gets here, which the scheduler cannot see. */
 const SEED_MS_MAX = 300_000;
+/** A process grows by megabytes with each deployment, so it is replaced after so many. */
+const DEPLOYMENTS_MAX = 250;
 
 /** Results in the order in which they are finished. The processes end when the caller stops reading. */
 export async function* runInProcesses(
@@ -27,20 +29,23 @@ export async function* runInProcesses(
   const running = new Map<ChildProcess, { seed: number; timer: ReturnType<typeof setTimeout> }>();
   let wake = (): void => {};
   let failure: Error | undefined;
-  const next = (child: ChildProcess): void => {
+  const next = (child: ChildProcess, isSpent = false): void => {
     clearTimeout(running.get(child)?.timer);
     running.delete(child);
-    const { done, value: seed } = waiting.next();
-    if (done) return child.disconnect();
+    const seed = isSpent ? undefined : waiting.next().value;
+    if (seed === undefined) return child.disconnect();
     running.set(child, { seed, timer: setTimeout(() => child.kill("SIGKILL"), SEED_MS_MAX) });
     child.send({ seed, tellsStory } satisfies SeedOptions);
   };
-  const env = engineEnvironment(seeds.length / count);
-  for (let i = 0; i < Math.min(count, seeds.length); i++) {
+  const seedCountMax = world.kind === "deployments" ? DEPLOYMENTS_MAX : Infinity;
+  const env = engineEnvironment(Math.min(seeds.length / count, seedCountMax));
+  const launch = (): void => {
     const child = fork(WORKER, [JSON.stringify(world)], { env });
+    let leftCount = seedCountMax;
     child.on("message", (report) => {
       finished.push(report as Report);
-      next(child);
+      next(child, --leftCount === 0);
+      if (leftCount === 0) launch();
       wake();
     });
     child.on("exit", (code, signal) => {
@@ -49,7 +54,8 @@ export async function* runInProcesses(
       wake();
     });
     next(child);
-  }
+  };
+  for (let i = 0; i < Math.min(count, seeds.length); i++) launch();
   try {
     while (running.size > 0 || finished.length > 0) {
       if (failure !== undefined) throw failure;
