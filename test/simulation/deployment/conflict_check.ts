@@ -39,7 +39,8 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
   }
   const waiting = site.running.filter((machine) =>
     held.includes(machine) ||
-    (episode.restoredBeside.has(machine) && groups.length === 1 && !groups[0].includes(machine))
+    (episode.restoredBeside.has(machine) && !episode.hadReplacement && groups.length === 1 &&
+      !groups[0].includes(machine))
   );
   if (waiting.length > 0 && site.random.chance(0.7)) await checkHoldsLast(site, waiting);
 }

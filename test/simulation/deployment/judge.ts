@@ -127,7 +127,9 @@ export class Judge {
       [...errors.values(), ...tenantErrors].some(({ status }) => status === "RESOURCE_EXHAUSTED");
     const isDown = errors.size === site.size;
     const isShort = setup.bulk !== undefined || tenantErrors.length > 0;
-    const hasSpareSpace = 2 * episode.squeezed.size < episode.sizeMin;
+    // A member that has lost its disk can be replaced only while the others have space.
+    const hasSpareSpace = episode.squeezed.size === 0 ||
+      2 * episode.squeezed.union(episode.touched).size < episode.sizeMin;
     if (count === REMEDY_COUNT_MAX) return fail("advice", "the cluster is not whole after the operator's attempts");
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
     if (isRefusing && !/refuse|alarm/.test(advice)) return fail("silent", "writes are refused");
@@ -192,6 +194,9 @@ export class Judge {
     await site.sleep(300);
     const request = { revision: BigInt(write.acknowledged!.revision) };
     const hashes = await Promise.all(members.map((machine) => site.call(machine, Maintenance.hashKv, request)));
+    // A compaction may have passed the revision, and a member that is short of space may not have reached it.
+    const failed = hashes.find((one) => one instanceof EtcdError && !/compacted|future revision/.test(one.message));
+    if (failed instanceof EtcdError) site.fail("refused", `HashKV fails in a whole cluster: ${failed.message}`);
     const known = hashes.flatMap((one) => one instanceof EtcdError ? [] : one);
     for (const same of Map.groupBy(known, ({ compact_revision: revision }) => revision).values()) {
       if (same.some(({ hash }) => hash !== same[0].hash)) site.fail("diverged", `hashes at ${request.revision} differ`);

@@ -116,11 +116,14 @@ export class Machine {
   }
 
   #flags(): string[] {
-    const { setup, machines, size } = this.#site;
+    const { setup, machines, size, replicas } = this.#site;
     const isListed = setup.discovery === "list";
-    const peers = isListed ? machines.slice(0, size).map(({ name }) => name).join() : SERVICE_NAME;
-    // A member that is to go no longer finds itself in the list.
-    const needsAddress = setup.discovery === "pods" || this.isStaging || (isListed && machines.indexOf(this) >= size);
+    // As the manual says, a member that is to go keeps the long list, and does not lead.
+    const isLeaving = isListed && machines.indexOf(this) >= size;
+    const listed = machines.slice(0, isLeaving ? Math.max(replicas, machines.indexOf(this) + 1) : size);
+    const peers = isListed ? listed.map(({ name }) => name).join() : SERVICE_NAME;
+    const needsAddress = setup.discovery === "pods" || this.isStaging;
+    const priority = isLeaving ? 0 : machines[setup.preferredLeader ?? -1] === this ? 10 : undefined;
     return [
       ...["--data-dir", DATA_DIRECTORY, "--name", this.name, "--cluster-size-file", SIZE_FILE],
       ...["--cluster-peers", this.isStaging ? this.name : peers],
@@ -131,7 +134,7 @@ export class Machine {
       // A connection's buffers and the cost of a call do not shrink with the deployment, and would fill a smaller budget.
       ...setup.features.has("bursts") ? ["--max-buffered-bytes", "2500000"] : [],
       ...setup.hasAutoCompaction ? ["--quota-auto-compaction"] : [],
-      ...machines[setup.preferredLeader ?? -1] === this ? ["--leader-priority", "10"] : [],
+      ...priority === undefined ? [] : ["--leader-priority", `${priority}`],
       ...this.#backupFlags(),
     ];
   }

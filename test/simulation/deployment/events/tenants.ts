@@ -68,6 +68,11 @@ async function rollBack(scene: Scene): Promise<void> {
   const killMs = random.pick([30_000, random.between(20, 120)]);
   const { code, stdout, stderr } = await site.run(["rollback", ...target, ...site.endpoints], site.laptop, killMs);
   site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
+  // With small limits, a refusal or a compaction may stop it.
+  const isCalm = !episode.hadFault && !episode.hadResize && episode.isWhole && site.setup.bulk === undefined;
+  if (code !== undefined && code !== 0 && isCalm && !stderr.includes("compacted")) {
+    site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
+  }
   const expect = async (what: string, { text }: { text: string }): Promise<void> => {
     const found = (await stateOfApp(site))?.text;
     if (found !== text) site.fail("command", `${what} left "${found}" instead of "${text}"`);
