@@ -56,7 +56,7 @@ export class LogReader {
   /** 0 at the start position: its term is compared where its record is found. */
   #committedTerm = 0;
   #hasStart = false;
-  /** The term of the newest entry read at the start position; 0: none. */
+  /** The term of the newest entry read at the start position, or of the snapshot there once it is committed; 0: none. */
   #startTerm = 0;
 
   // The segment being read.
@@ -204,6 +204,8 @@ export class LogReader {
 
   #state(state: HardState): void {
     this.hardState = state;
+    // A received snapshot has now replaced the log. A checkpoint at the same index may record it again, and replaces nothing.
+    if (this.#hasStart && state.commit >= this.#from.index) this.#startTerm = this.#from.term;
     const pending = this.#pending;
     let head = this.#pendingHead;
     for (; head < pending.length && pending[head].index <= state.commit; head++) {

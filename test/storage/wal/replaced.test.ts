@@ -58,6 +58,30 @@ test("entries behind a snapshot of one's own stay", async () => {
   expect(tail.map(([index]) => index)).toEqual([13, 14, 15, 16, 17, 18, 19, 20]);
 });
 
+test.each([
+  [10, { committed: [], tail: [[11, 3], [12, 3]] }],
+  [11, { committed: [[11, 3]], tail: [[12, 3]] }],
+])("a checkpoint at the index of a received snapshot keeps later entries (commit index %i)", async (commit, wanted) => {
+  const disk = await written(async (wal) => {
+    await wal.saveSnapshot({ index: 10, term: 3, confState });
+    await wal.append({ term: 3, vote: 0n, commit: 10 }, entries(11, 12, 3), true);
+    await wal.append({ term: 3, vote: 0n, commit }, [], false);
+    await wal.saveSnapshot({ index: 10, term: 3, confState });
+  });
+  expect(await found(disk, { index: 10, term: 3 })).toEqual(wanted);
+});
+
+test("a snapshot that is received again after a crash replaces what the old log has gained meanwhile", async () => {
+  const disk = await written(async (wal) => {
+    await wal.append({ term: 1, vote: 0n, commit: 5 }, entries(1, 12, 1), true);
+    await wal.saveSnapshot({ index: 10, term: 3, confState });
+    await wal.append({ term: 2, vote: 0n, commit: 5 }, entries(11, 12, 2), true);
+    await wal.saveSnapshot({ index: 10, term: 3, confState });
+    await wal.append({ term: 3, vote: 0n, commit: 10 }, [], true);
+  });
+  expect(await found(disk, { index: 10, term: 3 })).toEqual({ committed: [], tail: [] });
+});
+
 test("entries that were replaced from before the start position do not come back behind it", async () => {
   const disk = await written(async (wal) => {
     await wal.append({ term: 1, vote: 0n, commit: 5 }, entries(1, 20, 1), true);
