@@ -41,6 +41,7 @@ export async function applyPlan(cluster: Cluster, plan: Plan, options: ApplyOpti
   const writer = new Writer(cluster, { plan, onConflict: options.onConflict ?? (() => {}) });
   const execution = new Execution(plan, writer, layout, options);
   for (const kind of ["create", "update", "delete"] as const) {
+    assert(kind !== "delete" || writer.settledCount >= summary.create + summary.update, "deletes follow all puts");
     if (summary[kind] > 0) await execution.write((change) => kindOf(change) === kind);
   }
   assert(writer.settledCount === plan.changeCount, "every change is written or reported");

@@ -1,5 +1,6 @@
 /** The opened data of a member: what the autopilot reports of it, and what it records in its history file. */
 
+import { assert } from "../../base/assert.ts";
 import { type DataReport, type Decision, learnIncarnation, type View } from "../../cluster/autopilot/mod.ts";
 import type { HistoryRecord, OpenedData, Resolution } from "../../cluster/membership/mod.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -39,6 +40,7 @@ export class DataKeeper {
   }
 
   async admit(): Promise<void> {
+    assert(this.#finalHold === undefined, "stopped data takes no part in Raft until the process is restarted");
     await this.#setHold(undefined);
     this.#isAdmitted = true;
   }
@@ -60,6 +62,7 @@ export class DataKeeper {
   }
 
   learn(view: View): Promise<void> {
+    assert(this.#isAdmitted, "a member asks its peers and its backup before it takes part in Raft");
     return this.#record({ history: learnIncarnation(view) });
   }
 

@@ -1,6 +1,7 @@
 /** The autopilot's loop: survey, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a member. */
 
 import { randomUUID } from "node:crypto";
+import { assert } from "../../base/assert.ts";
 import {
   combine,
   decideEmpty,
@@ -226,6 +227,7 @@ export class Pilot {
       // From here to the proposal nothing is awaited, so the decision rests on the current member list.
       const view = { ...this.#withFloor(seen, keeper), ...controls.observe(seen.peers) };
       const decision = decideMember(view);
+      assert(!("id" in decision) || view.own.cluster!.isLeader, "only the leader changes the membership");
       const error = await controls.execute(decision);
       this.#tasks.throwIfStopped();
       await this.#obey(keeper, decision);
@@ -324,7 +326,11 @@ export class Pilot {
   /** Executes a decision of an empty disk. */
   async #record(decision: Decision): Promise<void> {
     const state = this.#state;
-    const { disk } = state.record;
+    const { disk, stage } = state.record;
+    assert(
+      (stage === "empty" && !state.hasWal) || decision.kind === "wait" || decision.kind === "set_aside",
+      "an identity that has decided, or has had a WAL, neither founds nor joins again",
+    );
     this.#joins = decision.kind === "apply" ? decision.clusterId : undefined;
     switch (decision.kind) {
       case "propose": {
