@@ -1,7 +1,7 @@
 /** A computer with a member on it, and the supervisor that starts that member again whenever it ends. */
 
 import { utf8 } from "../../../src/base/bytes.ts";
-import { Computer, type Process, resultOf, startCommand } from "../os/mod.ts";
+import { type CommandResult, Computer, type Process, resultOf, startCommand } from "../os/mod.ts";
 import type { Site } from "./site.ts";
 
 export const DATA_DIRECTORY = "/data/keelson";
@@ -100,10 +100,10 @@ export class Machine {
   }
 
   /** Runs a tool on it, again if the power fails meanwhile. */
-  async run(args: readonly string[]): ReturnType<Site["run"]> {
-    for (;;) {
+  async run(args: readonly string[]): Promise<CommandResult & { readonly wasInterrupted: boolean }> {
+    for (let wasInterrupted = false;; wasInterrupted = true) {
       const result = await this.#site.run(args, this.computer);
-      if (result.code !== undefined) return result;
+      if (result.code !== undefined) return { ...result, wasInterrupted };
     }
   }
 

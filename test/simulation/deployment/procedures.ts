@@ -1,12 +1,14 @@
 /** The procedures of docs/disaster-recovery.md, as an operator types them. */
 
-import { tokensOn } from "./ledger.ts";
+import { tokensIn, tokensOn } from "./ledger.ts";
 import { BACKUP_URL, DATA_DIRECTORY, type Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 
 export const SNAPSHOT_PATH = "/tmp/snapshot.db";
 /** The command promises that the member acts on it within seconds. */
 const DISCARD_MS = 8000;
+/** Why `recover` may refuse a member whose disk is intact. */
+const NO_SURVIVOR = /nothing is lost|nothing to recover|not in the cluster's member list|not installed it yet/;
 
 /** Stops the members, and starts them again after `work`. */
 export function whileStopped<Result>(machines: readonly Machine[], work: () => Promise<Result>): Promise<Result> {
@@ -57,9 +59,15 @@ export async function bestSurvivor(site: Site): Promise<Machine | undefined> {
 export async function recover(site: Site, survivor: Machine, usesArchive = true): Promise<boolean> {
   const before = tokensOn(survivor.computer.volume);
   const archive = usesArchive ? archiveFlags(site) : [];
-  const { code } = await survivor.run(["recover", "--data-dir", DATA_DIRECTORY, "--yes", ...archive]);
-  if (code !== 0) return false;
+  const result = await survivor.run(["recover", "--data-dir", DATA_DIRECTORY, "--yes", ...archive]);
   const { episode } = site;
+  if (result.code !== 0) {
+    const isIntact = site.clusterId !== "" && !episode.touched.has(survivor) && !episode.hadReplacement;
+    if (isIntact && archive.length === 0 && !mayFail(site, result) && !NO_SURVIVOR.test(result.stderr)) {
+      site.fail("command", `recover fails on ${survivor.name}, whose disk is intact: ${result.stderr}`);
+    }
+    return false;
+  }
   episode.hadReplacement = true;
   episode.recovered.push(survivor);
   if (!episode.hadOldDisk && !episode.hadStrangeDisk) {
@@ -87,7 +95,13 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
   if (!(snapshot instanceof Uint8Array)) return false;
   machine.computer.volume.place(SNAPSHOT_PATH, snapshot);
   const bump = site.random.chance(0.5) ? ["--bump-revision", "1000000", "--mark-compacted"] : [];
-  const { code } = await machine.run(["snapshot", "restore", SNAPSHOT_PATH, ...member, ...bump]);
+  const result = await machine.run(["snapshot", "restore", SNAPSHOT_PATH, ...member, ...bump]), { code } = result;
+  if (!mayFail(site, result)) {
+    const restored = tokensOn(machine.computer.volume);
+    const lost = site.ledger.acknowledgedAmong(tokensIn([snapshot])).find((token) => !restored.has(token));
+    if (code !== 0) site.fail("command", `snapshot restore fails on ${machine.name}: ${result.stderr}`);
+    else if (lost !== undefined) site.fail("loss", `snapshot restore has dropped ${lost}`);
+  }
   const disk = machine.computer.volume.attach({ seed: 0 });
   await disk.remove(SNAPSHOT_PATH);
   // As etcdutl leaves it, which records no ancestors.
@@ -97,6 +111,14 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
     await disk.syncDirectory(`${DATA_DIRECTORY}/member`);
   }
   return code === 0;
+}
+
+/**
+ * Whether a tool may have lacked space, or lost its machine. Other failures must be judged where they happen: the operator
+ * goes on to empty the disks, and the ledger then forgives their writes.
+ */
+function mayFail({ setup, episode }: Site, { wasInterrupted }: { readonly wasInterrupted: boolean }): boolean {
+  return wasInterrupted || setup.bulk !== undefined || episode.hadResize;
 }
 
 function archiveFlags({ setup }: Site): string[] {
