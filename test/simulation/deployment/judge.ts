@@ -8,6 +8,7 @@ import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
 import { remediesIn, type Remedy } from "./operator.ts";
 import { SNAPSHOT_PATH } from "./procedures.ts";
+import { checkRequests } from "./request_check.ts";
 import type { Site } from "./site.ts";
 
 /** How long a cluster gets to heal by itself: where it should, and where it probably cannot. */
@@ -42,6 +43,7 @@ export class Judge {
     this.#checkIdentities(inspection);
     await this.#checkData();
     await this.#checkLeader();
+    await checkRequests(site, this.#clients);
     await this.#saveSnapshot();
     site.clusterId = inspection.report!.clusterId!;
     for (const { computer } of site.running) {

@@ -4,6 +4,7 @@ export const RULES = {
   "loss": "an acknowledged write is gone, although a disk or the backup kept it and no operator gave it up",
   "stale": "a linearizable read misses an acknowledged write",
   "revision": "two writes got one revision, although no disk went back in time",
+  "response": "a lease, a watch or a transaction gives a wrong result in a whole cluster",
   "foreign": "the cluster serves a write that was made to its staging copy",
   "diverged": "members that serve together hold different data",
   "fork": "disks that are in conflict and have seen each other are not kept apart",
