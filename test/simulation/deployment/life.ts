@@ -119,6 +119,8 @@ class Life {
       site.continuousSinceMs = site.nowMs + 30_000;
     }
     site.episode = new Episode(site.size);
+    // Its disks may come back.
+    site.episode.hadAnonymousRestore = episode.hadAnonymousRestore && site.setup.features.has("old-disks");
     // Without space for a base, the backup stays on the branch that old disks have left, and holds them at their next start.
     const { features } = site.setup;
     site.episode.mayHaveForkedBackup = features.has("backup") && features.has("disk") && site.generation > 0;

@@ -29,6 +29,7 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     SWEEP_GROWTH_SIZE: 8 * KIB,
     ALLOWANCE_SIZE: 4 * KIB,
     BACKLOG_SIZE: 256 * KIB,
+    COMMITTED_SIZE_MAX: 64 * KIB,
     BACK_PRESSURE_FREE_SIZE: 32 * KIB,
     LOG_SIZE: 64 * KIB,
     DEAD_SIZE_MIN: 64 * KIB,
@@ -43,6 +44,7 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     SERIES_DAY_COUNT: 8,
   },
   "src/base/": { FILE_READ_SIZE: 64 * KIB, BACKUP_RETRY_MS_MAX: 4000 },
+  "src/cluster/raft/": { RAFT_MESSAGE_SIZE_MAX: 32 * KIB },
   "src/cluster/autopilot/": { UNSTARTED_REMOVAL_MS: 20_000 },
   // In proportion to the heartbeat interval. Reports take most of a seed's CPU time.
   "src/server/autopilot/": { BUSY_PAUSE_MS: 375 },

@@ -55,7 +55,12 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   };
   rig.checkRange("the term while all have space", Number((await rig.status()).raftTerm - raftTerm), 0, 0);
   await writeUntil("full", isFull);
-  await rig.eventually("a full leader's transfer", NOTICE_MS, async () => !await isLeader(rig, small));
+  // A purge of the WAL may give the space back at once.
+  await rig.eventually(
+    "a full leader's transfer",
+    NOTICE_MS,
+    async () => !await isLeader(rig, small) || !await isFull(),
+  );
   await site.sleep(random.pick([0, 2 * WAIT_MS]));
   if (level() < 1.08 && resource.name === "memory") {
     await rig.served("a put to a full member", small.admin.call(KV.put, putOf("key", 10)));
