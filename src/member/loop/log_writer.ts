@@ -172,6 +172,8 @@ export class LogWriter {
     const save = async (): Promise<void> => {
       await saveSnapshot(snapshot);
       await wal.saveSnapshot(snapshot);
+      // A write has its entries before its hard state. If it were torn between them, they would continue the old log.
+      if (append.entries.length > 0) await wal.append({ ...append.hardState!, commit: snapshot.index }, [], true);
       // Forces a sync: an append without entries would leave the commit index in memory.
       await wal.append(append.hardState, append.entries, true);
       await wal.releaseTo(snapshot.index);

@@ -1,0 +1,54 @@
+import { expect, test } from "bun:test";
+import { EMPTY_CONF_STATE, type Entry, type Ready } from "../../../src/cluster/raft/mod.ts";
+import { silentLogger } from "../../../src/io/log.ts";
+import { LogWriter, type LogWriterParts } from "../../../src/member/loop/log_writer.ts";
+import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
+import { SimulatedClock } from "../../harness/simulated_clock.ts";
+import { type Operation, SimulatedDisk } from "../../harness/simulated_disk.ts";
+
+const options = { directory: "wal", clock: new SimulatedClock(), log: silentLogger, segmentSize: 65_536 };
+const snapshot = { index: 10, term: 3, confState: { ...EMPTY_CONF_STATE, voters: [7n] }, data: new Uint8Array(0) };
+
+/** Entries [first, last] of a term. Each is longer than a sector, so that a write can be torn between them. */
+function entries(first: number, last: number, term: number): Entry[] {
+  const data = new Uint8Array(600).fill(term);
+  return Array.from({ length: last - first + 1 }, (_, i) => ({ term, index: first + i, type: 0, data }));
+}
+
+/** What a power loss could leave at any moment while a log of term 1 is replaced by the snapshot and entries 11 to 13. */
+async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk[]> {
+  let copies: SimulatedDisk[] | undefined = undefined;
+  const fault = ({ kind }: Operation): undefined => {
+    if (kind === "sync") { for (let seed = 0; seed < 50; seed++) copies?.push(disk.copy({ seed })); }
+  };
+  const disk: SimulatedDisk = new SimulatedDisk({ seed: 1, fault });
+  const wal = await Wal.create(disk, { ...options, metadata: { memberId: 7n, clusterId: 9n } });
+  await wal.append({ term: 1, vote: 0n, commit: 0 }, entries(1, lastIndex, 1), true);
+  copies = [];
+  await new Promise((onWritten, onFailed) => {
+    const ignore = (): void => {};
+    const writer = new LogWriter({
+      ...{ wal, onWritten, onFailed, saveSnapshot: ignore, onReplacing: ignore, onReplaced: ignore },
+      ...{ raft: {}, replica: {}, timeline: { onWriteBegun: ignore, onWritten: ignore } },
+    } as unknown as LogWriterParts);
+    const hardState = { term: 3, vote: 0n, commit: 12 };
+    writer.add({ snapshot, entries: entries(11, 13, 3), hardState } as unknown as Ready);
+    writer.start();
+  });
+  return copies;
+}
+
+/** The terms of the entries that a start finds, after the index of its snapshot. */
+async function found(disk: SimulatedDisk): Promise<string> {
+  const from = await findSnapshot(disk, "wal") ?? { index: 0, term: 0 }, committed: Entry[] = [];
+  const visitor = { metadata() {}, entry: (entry: Entry) => void committed.push(entry) };
+  const { wal, tail } = await Wal.open(disk, { ...options, from }, visitor);
+  await wal.close();
+  return `${from.index}:${[...committed, ...tail].map(({ term }) => term).join("")}`;
+}
+
+test.each([5, 12])("a crash leaves either the old log of %i entries or the received snapshot", async (lastIndex) => {
+  const logs = new Set<string>();
+  for (const disk of await interruptedReplacements(lastIndex)) logs.add(await found(disk).catch(String));
+  expect([...logs].sort()).toEqual([`0:${"1".repeat(lastIndex)}`, "10:", "10:3", "10:33", "10:333"]);
+});
