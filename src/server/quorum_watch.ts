@@ -2,7 +2,7 @@
 
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
-import type { Member } from "../member/mod.ts";
+import { Level, type Member } from "../member/mod.ts";
 import { CAPACITY_TEXTS } from "../base/capacity_texts.ts";
 import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
@@ -16,7 +16,8 @@ export interface QuorumWatchParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly member: Pick<Member, "id" | "members" | "onLeaderLost"> & {
-    readonly capacity: { readonly isBehind: boolean };
+    readonly capacity: Pick<Member["capacity"], "isBehind" | "disk">;
+    readonly raftStatus: Pick<Member["raftStatus"], "leader">;
   };
   readonly peers: PeerStatistics;
 }
@@ -39,7 +40,7 @@ export async function awaitQuorum(
   let warningDueMs = clock.monotonicMs() + FIRST_WARNING_MS;
   const timer = clock.every(LOOK_MS, () => {
     const shortfall = shortfallOf(parts);
-    const reason = member.capacity.isBehind ? CAPACITY_TEXTS.behind.text : "waiting for a leader, or catching up";
+    const reason = waitsForSpace(parts) ? CAPACITY_TEXTS.behind.text : "waiting for a leader, or catching up";
     report(shortfall === undefined ? reason : `waiting for a quorum: ${shortfall}`);
     const nowMs = clock.monotonicMs();
     if (nowMs >= warningDueMs && warn("waiting for a quorum before serving clients")) {
@@ -56,6 +57,11 @@ export async function awaitQuorum(
     const nowMs = clock.monotonicMs();
     if (nowMs >= warningDueMs && warn("waiting for a quorum")) warningDueMs = nowMs + WARNING_INTERVAL_MS;
   });
+}
+
+/** A member that needs a snapshot is sent no appends that it could drop, but a full disk cannot take the snapshot either. */
+function waitsForSpace({ member: { capacity, raftStatus } }: QuorumWatchParts): boolean {
+  return capacity.isBehind || (capacity.disk >= Level.FULL && raftStatus.leader !== 0n);
 }
 
 /** Undefined if the member reaches a quorum, or does not know its cluster yet. */

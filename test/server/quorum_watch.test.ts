@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
+import { CAPACITY_TEXTS } from "../../src/base/capacity_texts.ts";
 import { type ClusterMember, parseUrls } from "../../src/cluster/membership/mod.ts";
 import { PeerStatistics } from "../../src/cluster/peer/mod.ts";
+import { Level } from "../../src/member/mod.ts";
 import { warnIfMoved } from "../../src/server/moved_member.ts";
 import { awaitQuorum } from "../../src/server/quorum_watch.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
@@ -18,8 +20,9 @@ test("a member says whom it waits for and why, now and then, and again when it l
   const [clock, log, peers] = [new SimulatedClock(), new RecordingLog(), new PeerStatistics()];
   const ready = Promise.withResolvers<void>();
   let [reason, loseLeader] = ["", (): void => {}];
-  const capacity = { isBehind: false };
-  const member = { id: 1n, members, capacity, onLeaderLost: (listener: () => void) => loseLeader = listener };
+  const capacity = { isBehind: false, disk: Level.OK as Level }, raftStatus = { leader: 0n };
+  const onLeaderLost = (listener: () => void) => loseLeader = listener;
+  const member = { id: 1n, members, capacity, raftStatus, onLeaderLost };
   const waiting = awaitQuorum({ clock, log, member, peers }, ready.promise, (text) => reason = text);
   peers.of(2n).lastFailure = "connection refused";
   await clock.advance(1000);
@@ -32,11 +35,18 @@ test("a member says whom it waits for and why, now and then, and again when it l
   expect(log.lines.map(({ message }) => message)).toEqual(Array(2).fill("waiting for a quorum before serving clients"));
 
   peers.of(3n).isActive = true;
-  await clock.advance(1000);
-  expect(reason).toBe("waiting for a leader, or catching up");
-  capacity.isBehind = true;
-  await clock.advance(1000);
-  expect(reason).toContain("falling behind for lack of space");
+  for (
+    const [isBehind, disk, leader, wanted] of [
+      [false, Level.LOW, 3n, "waiting for a leader, or catching up"],
+      [true, Level.OK, 3n, CAPACITY_TEXTS.behind.text],
+      [false, Level.FULL, 0n, "waiting for a leader, or catching up"],
+      [false, Level.FULL, 3n, CAPACITY_TEXTS.behind.text],
+    ] as const
+  ) {
+    [capacity.isBehind, capacity.disk, raftStatus.leader] = [isBehind, disk, leader];
+    await clock.advance(1000);
+    expect(reason).toBe(wanted);
+  }
   ready.resolve();
   await waiting;
   loseLeader();
