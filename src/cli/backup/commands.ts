@@ -1,5 +1,6 @@
 /** The commands of `keelson backup` with their flags. What a command does is loaded when it is called. */
 
+import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
 import { SNAPSHOT_RESTORE } from "../utl/mod.ts";
 
@@ -175,7 +176,7 @@ const RESTORE: Command = {
     {
       name: "bump-revision",
       kind: "uint64",
-      defaultValue: 1_000_000n,
+      defaultValue: BigInt(RECOVERY_REVISION_BUMP),
       usage: "how far to raise the revision above the newest in the backup; 0: not at all",
     },
     ...SNAPSHOT_RESTORE.flags!.filter(({ name }) => RESTORED_FLAGS.includes(name)),

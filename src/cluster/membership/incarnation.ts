@@ -12,7 +12,7 @@ import { endRangesAt, isRanges, type LogPosition, recentRanges, type TermRange }
 
 /** Ancestors that are remembered. */
 const ANCESTORS_MAX = 8;
-/** By default `recover` raises the revision by this, which allows for as many writes that it does not know. */
+/** By default `recover` and `backup restore` raise the revision by this, which allows for as many lost writes. */
 export const RECOVERY_REVISION_BUMP = 1_000_000;
 
 export interface IncarnationId {
