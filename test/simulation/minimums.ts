@@ -1,9 +1,13 @@
 /** What a hundred seeds must have met, each this often: a simulation that stops testing something is found out. */
 
+import { FEATURES } from "./deployment/setup.ts";
 import type { Coverage } from "./world/coverage.ts";
+import type { WorldChoice } from "./worlds.ts";
+
+type Minimums = Readonly<Record<string, number>>;
 
 /** In any hundred seeds; about a third of what is usual. */
-const MINIMUMS: Readonly<Record<string, number>> = {
+const MEMBERS: Minimums = {
   // Faults.
   "faults: bad links": 50,
   "faults: clock rate": 15,
@@ -120,14 +124,41 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   "judged: watches: resumptions": 600,
 };
 
+/**
+ * About a tenth of what is usual, since few seeds have each feature. Deployments recognize holds, actions and advice by
+ * the product's wording, and skip a check whose precondition is missing. Either can turn a check off unnoticed.
+ */
+const DEPLOYMENTS: Minimums = {
+  // Limits that were reached.
+  "bulk: written": 900,
+  "bulk: RESOURCE_EXHAUSTED": 180,
+  // The operator.
+  "advice followed: delete and compact": 2,
+  "advice followed: enlarge the volume": 1,
+  "advice followed: raise the memory limit": 0.5,
+  "advice followed: recover": 0.9,
+  "advice followed: resolve a conflict": 4,
+  // The autopilot.
+  "log: autopilot action: promote": 16,
+  "log: autopilot action: remove": 6,
+  "log: autopilot action: set_aside": 5,
+  // What the checks found to judge.
+  "holds tested in isolation": 0.8,
+  "leases, watches and transactions checked": 120,
+  "restores to a revision": 0.9,
+  "restores to a time": 4,
+  "rollback: exit code 0": 0.8,
+};
+
 /** Fewer seeds than that say nothing. */
 const SEEDS_MIN = 100;
 
 /** What was met too seldom, as texts. */
-export function checkMinimums(coverage: Coverage, seedCount: number): string[] {
-  if (seedCount < SEEDS_MIN) return [];
+export function checkMinimums(world: WorldChoice, coverage: Coverage, seedCount: number): string[] {
+  const lacksFeatures = world.kind === "deployments" && world.features.length < Object.keys(FEATURES).length;
+  if (seedCount < SEEDS_MIN || lacksFeatures) return [];
   const missing: string[] = [];
-  for (const [name, minimum] of Object.entries(MINIMUMS)) {
+  for (const [name, minimum] of Object.entries(world.kind === "members" ? MEMBERS : DEPLOYMENTS)) {
     const needed = Math.floor(minimum * seedCount / SEEDS_MIN);
     const count = coverage.counts.get(name) ?? 0;
     if (count < needed) missing.push(`${name}: ${count}, at least ${needed} in ${seedCount} seeds`);

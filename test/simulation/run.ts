@@ -40,7 +40,7 @@ export async function runSeeds({ world, seeds, jobs, stopsAtFailure }: RunOption
     failures.push(failure);
     if (stopsAtFailure) break;
   }
-  const missing = stopsAtFailure || world.kind !== "members" ? [] : checkMinimums(coverage, sums.seedCount);
+  const missing = stopsAtFailure ? [] : checkMinimums(world, coverage, sums.seedCount);
   if (!stopsAtFailure) {
     for (const [name, count] of [...coverage.counts].sort(([a], [b]) => a < b ? -1 : 1)) {
       console.log(`${String(count).padStart(10)}  ${name}`);
