@@ -99,7 +99,8 @@ test("a life with the packaged defaults compacts by itself, and has no tuning", 
 
 test("a life that is judged for safety counts only losses and crashes", () => {
   const kindsOf = (isSafetyOnly: boolean) => {
-    const story = new Story("/dev/null", isSafetyOnly);
+    const story = new Story("/dev/null");
+    if (isSafetyOnly) story.judgeSafetyOnly();
     story.violate(1, "loss", "");
     story.violate(2, "refusal", "");
     story.violate(3, CRASH, "");
@@ -125,9 +126,10 @@ test.each([
   ["an election long after starvation", { text: "leader changed", began: 20, failed: 20, starved: 12 }, "violation"],
   ["a request from before", { text: "unavailable", began: 9, failed: 11, starved: 0 }, "ignored"],
   ["a request that a fault has met", { text: "unavailable", began: 29, failed: 31, starved: 0 }, "ignored"],
+  ["an exception during a fault", { text: "Out of bounds access", began: 29, failed: 31, starved: 0 }, "violation"],
 ])("%s is judged", (_what, { text, began, failed, starved }, verdict) => {
   let now = 10;
-  const story = new Story("/dev/null", false), errors = new Errors(story, () => starved * 1000, () => now * 1000);
+  const story = new Story("/dev/null"), errors = new Errors(story, () => starved * 1000, () => now * 1000);
   errors.forbid();
   now = failed;
   if (now > 30) errors.allow();

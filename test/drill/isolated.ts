@@ -13,7 +13,7 @@ const TICKS_PER_SECOND = 100;
 const { subject, seed, without, task, id, outcomePath } = await Bun.stdin.json() as PlacedOrder;
 const settings = { subject, guest: undefined, seed, port: id, isLong: false, rounds: undefined };
 const context = new Context(`drill-${seed}`, settings), plan = planOf(seed, without);
-const { story, happened, registers, setup, site } = "steps" in task
+const { story, happened, verifiedCount, registers, setup, site } = "steps" in task
   ? await live(
     context,
     plan.setup,
@@ -25,7 +25,7 @@ const outcome: Outcome = {
   violations: story.violations,
   lines: story.lines,
   directory: context.directory,
-  pairs: pairsOf(happened, setup),
+  pairs: pairsOf(happened.slice(0, verifiedCount), setup),
   eventCount: happened.length,
   ending: story.ending,
   wholeSeconds: site.errors.wholeMs / 1000,

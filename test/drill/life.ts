@@ -49,6 +49,8 @@ export class Life {
   readonly workload: Workload;
   readonly hasLocks: boolean;
   readonly happened: Occurrence[] = [];
+  /** How many of those were followed by a verification. A life that ends early says nothing about the others. */
+  verifiedCount = 0;
   /** Snapshots of disks, each with the cluster's size then, and the sets of disks that an event has replaced together. */
   readonly copies: (OldDisk & { readonly size: number })[] = [];
   readonly replaced: OldDisk[][] = [];
@@ -135,6 +137,8 @@ export class Life {
     watchResources(this);
     await found(this);
     await this.verify();
+    // The founding is judged in full, or an executable that never starts would pass.
+    if (!this.hasLocks) this.story.judgeSafetyOnly();
     for (const [number, steps] of episodes.entries()) {
       this.story.endIfDataIsLost();
       if (isOver()) return;
@@ -149,6 +153,7 @@ export class Life {
       await this.#playAll(steps);
       await this.verify();
       await this.registers.judge();
+      this.verifiedCount = this.happened.length;
     }
   }
 
@@ -193,7 +198,7 @@ export async function live(
   setup: Setup,
   action: (life: Life) => Promise<void>,
 ): Promise<Life> {
-  const story = new Story(join(context.directory, "story.log"), setup.features.has("no locks"));
+  const story = new Story(join(context.directory, "story.log"));
   try {
     const life = await Life.create(context, setup, story);
     await action(life).catch((error) => {

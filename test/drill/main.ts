@@ -180,7 +180,9 @@ async function runAndReport(plan: Plan): Promise<boolean> {
       `${operationCount} register operations, whole for ${Math.round(wholeSeconds)} s): ${describeSetup(setup)}`,
   );
   if (excusedCount > 0) console.log(`     ${excusedCount} timeouts are excused, since a member got no CPU`);
-  if (ending !== undefined && violations.length === 0) console.log(`     it has ended early: ${ending}`);
+  if (ending !== undefined && violations.length === 0) {
+    console.log(`     it has ended early, and its last episode is not verified: ${ending}`);
+  }
   for (const { invariant, kind, text, step, atMs } of violations) {
     console.log(
       `     minute ${((atMs - beganMs) / 60_000).toFixed(1)}, by step ${step}, invariant ${invariant}: ${kind}`,

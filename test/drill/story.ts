@@ -17,7 +17,7 @@ export interface Violation {
 }
 
 /** A failed assertion is a matter of safety, too. */
-export const CRASH = "a member or a command crashes";
+export const CRASH = "a member, a command or the client crashes";
 
 /** Thrown to end a life that cannot continue. The reason is in the story. */
 export class LifeEnded extends Error {}
@@ -32,15 +32,18 @@ export class Story {
   /** Why the life has ended early. */
   ending: string | undefined;
   #isClosed = false;
+  #isSafetyOnly = false;
   readonly #kinds = new Set<string>();
-  readonly #isSafetyOnly: boolean;
   readonly #path: string;
   readonly #beganMs = performance.now();
 
-  /** With `isSafetyOnly`, only invariant 1 and crashes count. */
-  constructor(path: string, isSafetyOnly: boolean) {
-    this.#isSafetyOnly = isSafetyOnly;
+  constructor(path: string) {
     this.#path = path;
+  }
+
+  /** From now on, only invariant 1 and crashes count. */
+  judgeSafetyOnly(): void {
+    this.#isSafetyOnly = true;
   }
 
   command(where: string, words: string | readonly string[]): void {

@@ -3,7 +3,8 @@
  * only excuse is a timeout or an election after a member was measured to get no CPU.
  */
 import { readFileSync } from "node:fs";
-import type { Story } from "../story.ts";
+import { FAULT_TEXT } from "../../harness/fault_texts.ts";
+import { CRASH, type Story } from "../story.ts";
 
 /** What a member that stands still causes. */
 const STALL = /deadline exceeded|timed out|timeout|leader changed|no leader/i;
@@ -51,6 +52,8 @@ export class Errors {
   }
 
   judge(what: "a member" | "a request" | "a command" | "the TypeScript client", { text, ageMs }: Failure): void {
+    // The exception of a handler reaches only its client, as an ordinary error.
+    if (FAULT_TEXT.test(text)) return this.#story.violate(3, CRASH, text);
     const beganMs = this.#nowMs() - ageMs;
     if (this.#wholeSinceMs === undefined || beganMs < this.#wholeSinceMs) return;
     if (!STALL.test(text) || this.#starvedAtMs() < beganMs - AFTERMATH_MS) {

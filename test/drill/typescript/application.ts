@@ -8,7 +8,7 @@ import type { Failure } from "../invariants/errors.ts";
 import { patienceMs } from "../patience.ts";
 import { mountsOf } from "../site/programs.ts";
 import type { Site } from "../site/site.ts";
-import type { Violation } from "../story.ts";
+import { CRASH, type Violation } from "../story.ts";
 
 /** For the first round, and for the last one. */
 const ROUND_MS = 60_000;
@@ -51,7 +51,7 @@ export class Application {
     let child!: ChildProcess;
     const options = { environment: memberEnvironment, timeoutMs: 0, onStart: (given: ChildProcess) => child = given };
     const end = this.#pod.exec(command, options).then(({ code, errors }) => {
-      if (code !== 0 && this.#run?.child === child) story.violate(3, "the TypeScript client crashes", errors);
+      if (code !== 0 && this.#run?.child === child) story.violate(3, CRASH, `the TypeScript client: ${errors}`);
     });
     this.#run = { child, end };
     createInterface({ input: child.stdout! }).on("line", (line) => {
