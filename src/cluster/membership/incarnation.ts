@@ -5,6 +5,8 @@
  * A cluster ID alone does not identify one: etcd derives it from the command line, so repeating a restore repeats the ID.
  * Each initial member therefore draws a random mark at its first start, and members pass on the marks that they know. Two
  * different marks for one member prove two incarnations. Missing marks prove nothing: etcd and earlier releases have none.
+ * A disk that was copied during the founding, before its mark was drawn, draws another one. It is then a new incarnation with
+ * the same cluster ID, and the backup of the original does not stop it.
  *
  * As JSON this is on disk, in the backup and on the peer port (frozen). IDs are hexadecimal.
  */

@@ -42,6 +42,7 @@ export class DatabaseSpace {
     const count = ++this.#measureCount;
     const walSpace = await freeSpace(disk, directory.walPath);
     let space = await freeSpace(disk, directory.path);
+    // Two volumes of exactly the same size count as one. That only leaves space for the WAL where none is needed.
     const isShared = walSpace.totalSize === space.totalSize;
     const measured = () => ({
       capacity: this.#capacity(space.freeSize),
