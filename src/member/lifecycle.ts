@@ -186,6 +186,8 @@ export class Lifecycle {
     appliedWaits.expire(nowMs);
     tokenWaits.expire(nowMs);
     this.#parts.database.eviction.tick(nowMs);
+    // Not part of the upkeep: a member that waits for a quorum may be idle, and an election may follow a new connection at once.
+    this.#parts.integrity.forkGuard.tick();
     if (!loop.isIdle || this.#parts.space.capacity.isLimited || ++this.#idleTickCount % IDLE_UPKEEP_TICKS === 0) {
       this.#upkeep(nowMs);
     }
@@ -194,7 +196,6 @@ export class Lifecycle {
   #upkeep(nowMs: number): void {
     this.#parts.database.checkpointer.consider(nowMs);
     this.#parts.space.capacity.tick(nowMs);
-    this.#parts.integrity.forkGuard.tick();
     void this.#parts.bootstrapped.data.failover.saveNewTerm();
   }
 

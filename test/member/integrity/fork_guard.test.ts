@@ -81,6 +81,22 @@ test("a reverted quorum that has seen the intact disk does not elect itself, and
   await cluster.stopAll();
 });
 
+test.each([6000, 6200])("a reverted quorum that has been idle for %d ms sees the intact disk at once", async (ms) => {
+  const { cluster, a, b, intact } = await revertTwo();
+  cluster.network.filter = () => false;
+  // With the default election timeout, campaigns keep a member from becoming idle.
+  const options = { electionTicks: 70, advancesInitialElection: false };
+  for (const machine of [a, b]) await cluster.clock.run(cluster.begin(machine, options));
+  await cluster.clock.advance(ms);
+  await cluster.restart(intact);
+  await cluster.clock.advance(150);
+  await cluster.stop(intact);
+  cluster.network.filter = () => true;
+  await cluster.clock.advance(30_000);
+  expect(cluster.leader()?.name).toBeUndefined();
+  await cluster.stopAll();
+});
+
 test("the failover log outlives checkpoints and power losses, and comes with a snapshot", async () => {
   const cluster = await Cluster.start(3, { snapshotCount: 5, snapshotCatchUpEntries: 1, checkpointLogSize: 0 });
   for (let round = 0; round < 3; round++) {
