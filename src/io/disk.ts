@@ -64,8 +64,8 @@ export interface File {
    */
   readonly readUncached?: ((target: Uint8Array, position: number) => Promise<number>) | undefined;
   /**
-   * A hint that never waits or fails: "cache" reads the range into the page cache, as single pages; "drop" frees its clean
-   * pages.
+   * A hint that never fails: "cache" reads the range into the page cache, as single pages; "drop" frees its clean pages.
+   * The calling thread submits the reads, and does not wait for them. Blocks that were allocated and never written need none.
    */
   readonly advise?: ((advice: Advice, position: number, size: number) => void) | undefined;
   /** Writes all of `data` at `position`, not yet durable. `data` must not change until it resolves. */
