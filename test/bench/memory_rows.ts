@@ -1,5 +1,6 @@
 /** The rows about memory: what a member holds at most under loads of a small machine. */
 import { connect } from "../../src/client/grpc/mod.ts";
+import { delay } from "../harness/until.ts";
 import type { Server } from "../interop/process.ts";
 import { atMost, type Group, type Row } from "./definitions.ts";
 import { compact } from "./etcdctl.ts";
@@ -20,6 +21,11 @@ export const MEMORY_ROWS: Row[] = [
     name: "memory-compacted",
     title: "the same after a compaction",
     figures: { rss: { title: "RSS", unit: "MB", digits: 0, bar: atMost(1) } },
+  },
+  {
+    name: "memory-returned",
+    title: "the same after 30 idle seconds",
+    figures: { anonymous: { title: "RssAnon", unit: "MB", digits: 0 } },
   },
   { name: "memory-watchers", title: "100,000 watchers on 10 streams", figures: { peak: peak(1) } },
 ];
@@ -50,13 +56,16 @@ export const MEMORY_GROUPS: Group[] = [
     },
   },
   {
-    rows: ["memory-values", "memory-compacted"],
+    rows: ["memory-values", "memory-compacted", "memory-returned"],
     once: false,
-    async run(server) {
+    async run(server, scale, wanted) {
       await load(server, "put", [...CLIENTS, "--val-size", "4096", "--key-space-size", "100", "--total", "60000"]);
       const values = peakOf(server);
       await compact(server);
-      return { "memory-values": values, "memory-compacted": await settledMemory(server) };
+      const figures = { "memory-values": values, "memory-compacted": await settledMemory(server) };
+      if (!wanted("memory-returned")) return figures;
+      await delay(scale.idleSeconds * 1000);
+      return { ...figures, "memory-returned": { anonymous: memory(server.pid).anonymousMegabytes } };
     },
   },
   {
