@@ -27,6 +27,8 @@ export class PeerCapacity {
   readonly #reports = new Map<bigint, CapacityReport & { readonly endMs: number }>();
   #last = { isShort: false, atMs: -Infinity, done: Promise.resolve() };
   #isAsking = false;
+  /** The end of a shortage is repeated too: its report can be lost, or arrive before the last one of the shortage. */
+  #reportsUntilMs = -Infinity;
 
   constructor(parts: PeerCapacityParts) {
     this.#parts = parts;
@@ -39,7 +41,8 @@ export class PeerCapacity {
 
   tick(nowMs: number): void {
     for (const [id, { endMs }] of this.#reports) if (nowMs >= endMs) this.#reports.delete(id);
-    if (this.#last.isShort || this.#parts.own().isShort) void this.exchange();
+    if (this.#last.isShort || this.#parts.own().isShort) this.#reportsUntilMs = nowMs + 2 * REPORT_INTERVAL_MS;
+    if (nowMs < this.#reportsUntilMs) void this.exchange();
   }
 
   /** Resolves when the peers have had the chance to respond to a recent report. */
