@@ -39,6 +39,7 @@ import {
   hasAllWrites,
   isFreshRestore,
   isOnlyVoter,
+  isTakingPart,
   serves,
   type Sides,
   sidesOf,
@@ -98,7 +99,7 @@ function copied({ own, copies }: Sides): Decision | undefined {
   const original = copies.find((other) => other.state !== "stopped" && compareClaims(other, own) > 0);
   return original && stop(
     `${original.name} at ${original.peerUrl} has this member's ID ${own.memberId}, so one data directory is a copy of the ` +
-      "other. Stop the copy and empty its data directory; if this one is the original, then restart it",
+      "other. Stop the copy and move its data directory away; if this one is the original, then restart it",
   );
 }
 
@@ -198,7 +199,9 @@ function contested(sides: Sides): Decision | undefined {
   // These are about to be held by another row, or to wait by this one.
   const yields = (other: DataDisk): boolean =>
     !isFreshRestore(other) && (isFreshRestore(own) || descentOf(own, other) !== undefined);
-  const contestant = otherSide.find((other) => serves(other) || (!yields(other) && isQuorum(otherSide, other)));
+  // An only voter that was admitted elects itself before it looks around again.
+  const willServe = (other: DataDisk): boolean => serves(other) || (isOnlyVoter(other) && isTakingPart(other));
+  const contestant = otherSide.find((other) => willServe(other) || (!yields(other) && isQuorum(otherSide, other)));
   if (isServing || contestant === undefined) return undefined;
   return pause(
     sides,

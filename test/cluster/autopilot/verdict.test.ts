@@ -186,6 +186,7 @@ test.each<[string, Report[], string]>([
   ["a forked quorum is about to serve", [idle("c", AHEAD), idle("a", FORKED), idle("b", FORKED)], "waits"],
   ["a forked minority starts", [idle("a", FORKED), idle("b", FORKED), idle("c", AHEAD)], "continues"],
   ["two restores start together", [idle("a", RESTORED, FRESH), idle("b", RESTORED_ON_B, FRESH)], "waits"],
+  ["another is electing itself", [idle("a", RESTORED, FRESH), idle("b", RESTORED_ON_B, { state: "running" })], "waits"],
   ["it is the second restore", [idle("a", RESTORED, FRESH), idle("b", RESTORED_ON_B)], "continues"],
   ["it is the first of them", [idle("b", RESTORED_ON_B), idle("a", RESTORED, FRESH)], "waits"],
 ])("a member's verdict if %s", (_, reports, expected) => {
