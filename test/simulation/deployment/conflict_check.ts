@@ -28,7 +28,8 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
     const tokens = site.ledger.acknowledgedAmong(tokensOn(machine.computer.volume));
     const lacking = tokens.find((token) => !served.has(token));
     const isRelated = tokens.some((token) => served.has(token));
-    const isCopy = advice.includes(`the data directory of ${machine.name} is a copy`);
+    // It is stopped and named, and keeps its data.
+    const isCopy = new RegExp(`directory of ${machine.name} is a copy|${machine.name} at \\S+ has a copy`).test(advice);
     if (lacking !== undefined && isRelated && !isCopy && !episode.hadAnonymousRestore && !held.includes(machine)) {
       site.fail("fork", `${machine.name} is not held, although ${names} lacks its write ${lacking}\n${advice}`);
     }

@@ -6,7 +6,7 @@ import type { Clients } from "./clients.ts";
 import { checkConflict } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
-import { remediesIn, type Remedy } from "./operator.ts";
+import { remediesIn, type Remedy, UNDO_SHRINK } from "./operator.ts";
 import { SNAPSHOT_PATH } from "./procedures.ts";
 import { checkRequests } from "./request_check.ts";
 import type { Site } from "./site.ts";
@@ -133,6 +133,9 @@ export class Judge {
     const hasSpareSpace = episode.squeezed.size === 0 ||
       2 * episode.squeezed.union(episode.touched).size < episode.sizeMin;
     if (count === REMEDY_COUNT_MAX) return fail("advice", "the cluster is not whole after the operator's attempts");
+    // The member that was to stay has lost its disk, and lists only itself. So those that were to leave still serve.
+    const isStranded = isDown && site.replicas > site.size && episode.touched.size > 0;
+    if (isStranded && !isFailing && (await this.#clients.servingGroups()).length > 0) return UNDO_SHRINK;
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
     if (isRefusing && !/refuse|alarm/.test(advice)) return fail("silent", "writes are refused");
     // No compaction reaches a member that has no space for the entries before it.

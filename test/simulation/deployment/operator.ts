@@ -7,7 +7,7 @@ import { KV, Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import { BULK_PREFIX, type Clients, prefixRange } from "./clients.ts";
 import { isHeld } from "./conflict_check.ts";
-import { scale } from "./events/membership.ts";
+import { scale, undoShrink } from "./events/membership.ts";
 import type { Inspection } from "./inspection.ts";
 import { bestSurvivor, discardHeld, keepHeld, moveAway, recover, restore, whileStopped } from "./procedures.ts";
 import type { Site } from "./site.ts";
@@ -48,6 +48,14 @@ const REMEDIES: readonly Remedy[] = [
   // The member's log says why it does not start.
   { name: "read the log", words: /check its log|no member is listening/, concerns: "capacity", follow: giveSpace },
 ];
+
+/** For an operator who sees in `status` that the wrong members have stayed. */
+export const UNDO_SHRINK: Remedy = {
+  name: "undo the shrink",
+  words: /does not serve/,
+  concerns: "data",
+  follow: ({ site }) => undoShrink(site),
+};
 
 /** The remedies that the advice names. */
 export function remediesIn(advice: string): Remedy[] {

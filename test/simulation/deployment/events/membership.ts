@@ -31,8 +31,16 @@ async function resize({ site, random }: Scene): Promise<void> {
   const isStaged = size < site.replicas && (size === 1 || random.chance(0.5));
   episode.hadAbruptShrink = size < site.replicas && !isStaged;
   if (isStaged && !await site.until(SHRINK_MS, 1000, hasShrunk)) {
-    episode.afterwards.push(() => scale(site, size));
+    episode.afterwards.push(() => scale(site, site.size));
   } else await scale(site, size);
+}
+
+/** Returns to the size from before a shrink whose machines still run. */
+export async function undoShrink(site: Site): Promise<void> {
+  site.tell(() => `the size becomes ${site.replicas} again`);
+  site.size = site.replicas;
+  for (const machine of site.machines) machine.configureSize(site.size);
+  await applyList(site, site.replicas);
 }
 
 export async function scale(site: Site, replicas: number): Promise<void> {
