@@ -184,6 +184,7 @@ export class Judge {
   async #checkData(): Promise<void> {
     const site = this.#site, members = site.machines.slice(0, site.size);
     if (site.episode.hadStoreFault || site.hadSecondFounding) site.ledger.forgiveBackup();
+    if (!site.episode.mayNeedOperator) site.ledger.oweDoubted();
     const askedMs = site.nowMs;
     const served = await this.#clients.tokensServedBy(members[0]);
     if (served === undefined) return site.fail("refused", `a read of ${members[0].name} fails in a whole cluster`);

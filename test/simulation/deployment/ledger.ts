@@ -28,6 +28,8 @@ export interface Write {
 
 export class Ledger {
   readonly #writes = new Map<string, Write>();
+  /** Those that may have lost their last copy since the last `settle`. */
+  readonly #doubted = new Set<Write>();
 
   get count(): number {
     return this.#writes.size;
@@ -48,14 +50,25 @@ export class Ledger {
     return [...tokens].filter((token) => this.#writes.get(token)?.acknowledged !== undefined);
   }
 
+  /** The writes that a restore of a backup with these tokens must have. */
+  archivedAmong(backup: ReadonlySet<string>): Write[] {
+    return this.#committedAmong(backup, ARCHIVED_MS);
+  }
+
   /** `lost` were on a disk that is gone. `disks` are the tokens of those that remain, `backup` those of the backup. */
   onDestroyed(lost: ReadonlySet<string>, disks: readonly ReadonlySet<string>[], backup: ReadonlySet<string>): void {
     const onDisks = new Set(disks.flatMap((tokens) => this.#committedAmong(tokens, COMMIT_KNOWN_MS)));
-    const inBackup = new Set(this.#committedAmong(backup, ARCHIVED_MS));
+    const inBackup = new Set(this.archivedAmong(backup));
     for (const write of this.#writes.values()) {
       if (write.debt === "forgiven" || !lost.has(write.token) || onDisks.has(write)) continue;
       write.debt = inBackup.has(write) ? "backup" : "forgiven";
+      this.#doubted.add(write);
     }
+  }
+
+  /** A quorum has kept its disks, so it owes even the newest writes, which their bytes did not show as committed. */
+  oweDoubted(): void {
+    for (const write of this.#doubted) write.debt = "owed";
   }
 
   /** The backup was out of reach when it mattered, or an operator has decided against it. */
@@ -67,6 +80,7 @@ export class Ledger {
   settle(served: ReadonlySet<string>, askedMs: number): Write[] {
     const missing = this.owed.filter(({ token, acknowledged }) => acknowledged!.ms < askedMs && !served.has(token));
     for (const write of this.#writes.values()) if (served.has(write.token)) write.debt = "owed";
+    this.#doubted.clear();
     return missing;
   }
 

@@ -63,7 +63,8 @@ export async function recover(site: Site, survivor: Machine, usesArchive = true)
   const { episode } = site;
   if (result.code !== 0) {
     const isIntact = site.clusterId !== "" && !episode.touched.has(survivor) && !episode.hadReplacement;
-    if (isIntact && archive.length === 0 && !mayFail(site, result) && !NO_SURVIVOR.test(result.stderr)) {
+    const mayLackArchive = archive.length > 0 && episode.hadStoreFault;
+    if (isIntact && !mayLackArchive && !mayFail(site, result) && !NO_SURVIVOR.test(result.stderr)) {
       site.fail("command", `recover fails on ${survivor.name}, whose disk is intact: ${result.stderr}`);
     }
     return false;
@@ -87,10 +88,7 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
     ...["--data-dir", DATA_DIRECTORY, "--name", machine.name],
     ...["--initial-cluster", `${machine.name}=${url}`, "--initial-advertise-peer-urls", url],
   ];
-  if (source === "backup") {
-    const cluster = site.staging === undefined || site.clusterId === "" ? [] : ["--cluster", site.clusterId];
-    return (await machine.run(["backup", "restore", "--from", BACKUP_URL, ...cluster, ...member])).code === 0;
-  }
+  if (source === "backup") return await restoreBackup(site, machine, member);
   const snapshot = site.laptop.volume.peek(SNAPSHOT_PATH);
   if (!(snapshot instanceof Uint8Array)) return false;
   machine.computer.volume.place(SNAPSHOT_PATH, snapshot);
@@ -111,6 +109,24 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
     await disk.syncDirectory(`${DATA_DIRECTORY}/member`);
   }
   return code === 0;
+}
+
+/** `member` are the flags that say where to. */
+async function restoreBackup(site: Site, machine: Machine, member: readonly string[]): Promise<boolean> {
+  const cluster = site.staging === undefined || site.clusterId === "" ? [] : ["--cluster", site.clusterId];
+  const archived = site.ledger.archivedAmong(tokensIn(site.cloud.objects.values()));
+  const result = await machine.run(["backup", "restore", "--from", BACKUP_URL, ...cluster, ...member]);
+  const { episode } = site, isDone = result.code === 0;
+  const timelines = [...site.cloud.objects.keys()].flatMap((url) => /^(.*)\/(?:base|log)\//.exec(url)?.[1] ?? []);
+  const hasOneTimeline = new Set(timelines).size === 1;
+  if (archived.length === 0 || episode.hadStoreFault || mayFail(site, result)) return isDone;
+  if (!isDone) site.fail("command", `backup restore fails on ${machine.name}: ${result.stderr}`);
+  // Of several histories, the newest need not have the writes of the others.
+  if (!isDone || !hasOneTimeline) return isDone;
+  site.coverage.count("restores of a data directory from the backup");
+  const restored = tokensOn(machine.computer.volume), lost = archived.find(({ token }) => !restored.has(token));
+  if (lost !== undefined) site.fail("loss", `backup restore has dropped ${lost.token}`);
+  return isDone;
 }
 
 /**

@@ -13,7 +13,7 @@ import { Story } from "../world/story.ts";
 import { Episode } from "./episode.ts";
 import { Ledger, tokensIn, tokensOn } from "./ledger.ts";
 import { Machine, SERVICE_NAME } from "./machine.ts";
-import { AMPLE_SIZE, type Setup } from "./setup.ts";
+import type { Setup } from "./setup.ts";
 import { type Rule, Violation } from "./violation.ts";
 
 const MACHINE_COUNT = 5;
@@ -139,6 +139,8 @@ export class Site {
       return await caller.call(method, request, { signal: AbortSignal.timeout(timeoutMs) });
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
+      // The exception of a handler reaches only its client, as an ordinary error.
+      if (FAULT_TEXT.test(error.message)) this.fail("crash", `${method.path}: ${error.message}`);
       // The machine may be gone without a word, so later calls take a new connection.
       if (error.status === "DEADLINE_EXCEEDED" && this.#callers.get(address) === caller) {
         this.#callers.delete(address);
@@ -195,8 +197,8 @@ export class Site {
   }
 
   /** Why a member may end by itself. A state must fit again into the memory limit under which it was reached. */
-  #lacksResource({ volumeSize, memoryLimit }: Computer, error: string): boolean {
-    if (/no space left|ENOSPC/i.test(error)) return volumeSize < AMPLE_SIZE;
+  #lacksResource({ foreignSize, memoryLimit }: Computer, error: string): boolean {
+    if (/no space left|ENOSPC/i.test(error)) return foreignSize > 0;
     return error.includes("raise the memory limit") && memoryLimit < this.#memoryLimitMax;
   }
 
