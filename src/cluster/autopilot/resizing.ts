@@ -22,13 +22,17 @@ export function replaceWiped(roster: Roster): Decision | undefined {
 }
 
 export function shrink(roster: Roster): Decision | undefined {
-  const { voters, view: { own: { size } } } = roster;
+  const { voters, view: { own } } = roster, { size } = own;
   if (voters.length <= size) return undefined;
   const doubt = sizeDoubt(roster) ?? listingDoubt(roster);
   if (doubt !== undefined) return wait(`not shrinking to ${size}: ${doubt}`);
   const reason = `the cluster has ${voters.length} voters, and its size is ${size}`;
   const last = voters.toReversed();
   const departing = last.filter((seat) => isDeparting(roster, seat));
+  // The manual gives this priority to members that are to leave. They lead only while those that stay are away.
+  if (departing.length === 0 && own.priority === 0 && !own.hasStalled && voters.some(({ isUp }) => !isUp)) {
+    return wait(`${reason}; ${own.name} has --leader-priority 0, and removes no member while one is away`);
+  }
   // Removing another member first would leave the data on machines that the operator is about to delete.
   const candidates = departing.length > 0 ? [...departing.filter(({ isAway }) => isAway), ...departing] : [
     ...last.filter(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS),

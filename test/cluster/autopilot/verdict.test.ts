@@ -319,3 +319,19 @@ test("shrinking removes the member that no listed host leads to, and waits while
   expect(decide("b", "c", "d")).toMatchObject({ kind: "remove", id: "a" });
   expect(decide("b", "c", undefined).reason).toContain("http://host2 has not responded, and may be any of a, d");
 });
+
+test("a leader that is to leave does not remove a member that is away", () => {
+  const decide = (priority: number) => {
+    const reports = Array.from(
+      "bc",
+      (name) => ({ ...serving(name, {}, { isLeader: name === "b" }), size: 1, priority }),
+    );
+    const contacts = new Map([["a", { connectedMs: undefined, awayMs: 9000 }], ["c", {
+      connectedMs: 9000,
+      awayMs: 0,
+    }]]);
+    return decideMember(viewOf(reports, { contacts }));
+  };
+  expect(decide(1)).toMatchObject({ kind: "remove", id: "a" });
+  expect(decide(0).reason).toContain("b has --leader-priority 0, and removes no member while one is away");
+});
