@@ -135,10 +135,11 @@ export function neededMemory(unevictableSize: number): number {
   return RESERVE_SIZE + 2 * unevictableSize;
 }
 
-/** What the value cache may take beside `otherSize` bytes of state. */
-export function cacheSizeMax(options: MemberOptions, otherSize: number): number {
+/** What the value cache may take beside `otherSize` bytes of state. One delete can add all tombstones before it shrinks. */
+export function cacheSizeMax(options: MemberOptions, otherSize: number, tombstonesSize: number): number {
   const sizeMax = stateSize(memoryLimitOf(options));
-  const freeSize = Math.max(sizeMax - UNEVICTABLE_PEAK_FACTOR * otherSize, sizeMax * CACHE_SHARE_MIN);
+  const peakSize = Math.max(UNEVICTABLE_PEAK_FACTOR * otherSize, otherSize + tombstonesSize);
+  const freeSize = Math.max(sizeMax - peakSize, sizeMax * CACHE_SHARE_MIN);
   return Math.min(options.valueCacheSize ?? Infinity, freeSize);
 }
 

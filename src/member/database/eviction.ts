@@ -22,7 +22,7 @@ export function valueFileOf(database: Database, options: MemberOptions): ValueFi
 export function heldValueFile(held: HeldFile, path: string, options: MemberOptions): ValueFile {
   const { onFatal, onValueDamage } = options;
   return {
-    cacheSizeMax: (otherSize) => cacheSizeMax(options, otherSize),
+    cacheSizeMax: (otherSize, tombstonesSize) => cacheSizeMax(options, otherSize, tombstonesSize),
     read(target, position) {
       const error = errorOf(held.readNow(target, position), target);
       if (error !== undefined) throw error;

@@ -540,7 +540,8 @@ export class Store {
   /** Asks the newest file for the cache's limit, which falls as the store grows. `otherSize`: bytes to leave to another store. */
   resizeCache(otherSize = 0): void {
     const { files, cache } = this.#state.history;
-    if (files.newest !== undefined) cache.sizeMax = files.newest.file.cacheSizeMax(this.unevictableSize + otherSize);
+    if (files.newest === undefined) return;
+    cache.sizeMax = files.newest.file.cacheSizeMax(this.unevictableSize + otherSize, this.tombstonesSize);
   }
 
   /** Whether `evict` may have something to do. */

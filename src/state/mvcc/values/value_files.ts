@@ -26,7 +26,7 @@ export interface ValueDamage {
 /** A file whose bytes do not change while it is held. A read fails with CompactedError if the member has stopped. */
 export interface ValueFile {
   /** Bytes that the values of this file may take in memory, beside `otherSize` bytes that cannot be evicted. */
-  cacheSizeMax(otherSize: number): number;
+  cacheSizeMax(otherSize: number, tombstonesSize: number): number;
   /** Fills `target`, or throws. It blocks the thread. */
   read(target: Uint8Array, position: number): void;
   /** Fills `target` if that needs no disk I/O, and returns whether it did. It never throws. */
