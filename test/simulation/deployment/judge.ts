@@ -133,9 +133,9 @@ export class Judge {
     const hasSpareSpace = episode.squeezed.size === 0 ||
       2 * episode.squeezed.union(episode.touched).size < episode.sizeMin;
     if (count === REMEDY_COUNT_MAX) return fail("advice", "the cluster is not whole after the operator's attempts");
-    // The member that was to stay has lost its disk, and lists only itself. So those that were to leave still serve.
-    const isStranded = isDown && site.replicas > site.size && episode.touched.size > 0;
-    if (isStranded && !isFailing && (await this.#clients.servingGroups()).length > 0) return UNDO_SHRINK;
+    // The member that was to stay lists only itself, so after the loss of its disk it cannot find the others.
+    const isAlone = setup.discovery === "list" && site.size === 1 && site.replicas > 1;
+    if (isAlone && episode.touched.has(site.machines[0])) return UNDO_SHRINK;
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
     if (isRefusing && !/refuse|alarm/.test(advice)) return fail("silent", "writes are refused");
     // No compaction reaches a member that has no space for the entries before it.

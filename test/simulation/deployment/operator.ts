@@ -49,7 +49,7 @@ const REMEDIES: readonly Remedy[] = [
   { name: "read the log", words: /check its log|no member is listening/, concerns: "capacity", follow: giveSpace },
 ];
 
-/** For an operator who sees in `status` that the wrong members have stayed. */
+/** From docs/clustering.md#resize. */
 export const UNDO_SHRINK: Remedy = {
   name: "undo the shrink",
   words: /does not serve/,
@@ -128,8 +128,8 @@ async function resolveConflict(situation: Situation): Promise<void> {
 }
 
 /** The rows of docs/disaster-recovery.md: the best survivor, else the backup, else a new cluster. */
-function replaceCluster({ site }: Situation): Promise<void> {
-  const { running, episode } = site;
+function replaceCluster(situation: Situation): Promise<void> {
+  const { site } = situation, { running, episode } = site;
   const isSecondAttempt = episode.hadOperatorRecovery;
   episode.hadOperatorRecovery = true;
   return whileStopped(running, async () => {
@@ -147,6 +147,9 @@ function replaceCluster({ site }: Situation): Promise<void> {
       else if (machine !== kept) site.replaceVolume(machine);
     }
     if (kept !== undefined || !site.setup.features.has("backup") || await restore(site, running[0], "backup")) return;
+    // The command may have asked for space.
+    enlargeVolumes(situation);
+    if (await restore(site, running[0], "backup")) return;
     site.tell(() => "the operator gives up the backup");
     site.cloud.objects.clear();
   });

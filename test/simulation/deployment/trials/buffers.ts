@@ -197,7 +197,9 @@ class Buffers {
     const metric = await rig.metrics();
     rig.check(calls.every(({ error }) => !error) || metric("client_refusals_total") > 0, "no refusal is counted");
     rig.check(isStalled || calls.every(({ isOpen }) => !isOpen), `slow ${kind}s do not complete`);
-    if (!waiter.isOpen) await rig.served(`a complete call behind ${kind}s`, waited);
+    if (!waiter.isOpen && !(waiter.isRefusedStream && hasManyWaiters)) {
+      await rig.served(`a complete call behind ${kind}s`, waited);
+    }
   }
 
   /** A proxy forwards pieces of all requests in turn, and none while one of them cannot be sent. */

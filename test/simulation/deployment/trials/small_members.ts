@@ -1,4 +1,4 @@
-/** docs/capacity.md#the-way-back: one or two members of three have less disk or memory than the data needs. */
+/** docs/capacity.md#one-member-is-full-and-the-others-are-not: one or two members of three have less disk or memory than the data needs. */
 
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV, Maintenance } from "../../../../src/client/messages/mod.ts";
