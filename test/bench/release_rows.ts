@@ -5,14 +5,13 @@
 import { dirname, join } from "node:path";
 import { utf8 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { builtCheckoutOf } from "../drill/site/programs.ts";
+import { builtCheckoutOf, LAST_RELEASE } from "../drill/site/programs.ts";
 import { Server } from "../interop/process.ts";
 import { bytes } from "../processes/client.ts";
 import type { Group, Row, Scale } from "./definitions.ts";
 import { callLightly, type LightTarget, putRequest, watchLightly } from "./light_client.ts";
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 
-const LAST_RELEASE = "39dba083";
 /** Rounds differ by about 3 %, and so can two builds of one commit. */
 const RATIO_MAX = 1.05;
 /** Measured slices for each server. Half as many come first, for the compilers. */

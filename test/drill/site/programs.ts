@@ -6,7 +6,7 @@ import type { Mount } from "../../robustness/pods/pod.ts";
 import { installOnce } from "../../runner/cache.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY, runSetup } from "../../runner/mod.ts";
 
-const LAST_RELEASE = "e9063c1a";
+export const LAST_RELEASE = "39dba083";
 
 export type Program = "keelson" | "etcd" | "keelson-last-release";
 

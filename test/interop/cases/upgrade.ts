@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { builtCheckoutOf, commandOf } from "../../drill/site/programs.ts";
+import { builtCheckoutOf } from "../../drill/site/programs.ts";
 import { delay, until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { Trio } from "../cluster/trio.ts";
@@ -19,7 +19,7 @@ export const upgrade: Case = {
   name: "upgrade",
   about: "a self-managing cluster of 0.1.0 with a backup upgrades member by member under load, and goes back",
   nightly: NIGHTLY,
-  run: (context) => upgradeFrom(context, [...commandOf("keelson-last-release", [])]),
+  run: (context) => upgradeFrom(context, [join(builtCheckoutOf("e9063c1a"), "dist", "keelson")]),
 };
 
 export const upgradeFromSecondRelease: Case = {
