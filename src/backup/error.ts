@@ -11,6 +11,12 @@ export class DamagedObjectError extends Error {
   }
 }
 
+export class MissingObjectError extends DamagedObjectError {
+  constructor(object: string) {
+    super(object, "it is missing");
+  }
+}
+
 /** The request cannot be served; the message says what is available instead. */
 export class BackupError extends Error {
   constructor(message: string, options?: ErrorOptions) {

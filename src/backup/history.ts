@@ -2,7 +2,7 @@
 
 import type { TermRange } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
-import { unlessDamaged } from "./error.ts";
+import { MissingObjectError, unlessDamaged } from "./error.ts";
 import { type Break, type ChunkHead, endOf, type Manifest, type Note } from "./format.ts";
 import { separateHistories } from "./format1.ts";
 import type { ChainPosition } from "./link.ts";
@@ -54,7 +54,8 @@ export async function readHistories(archive: Archive, cluster?: string): Promise
 /** Empty for a timeline whose first base was never completed. */
 export async function readTimeline(timeline: Timeline): Promise<ArchivedHistory[]> {
   const damage = new Set<string>();
-  const onDamage = (error: Error) => void damage.add(error.message);
+  // Only listed objects are read, so a missing one has just been removed.
+  const onDamage = (error: Error): void => void (error instanceof MissingObjectError || damage.add(error.message));
   const bases = await timeline.bases(onDamage);
   const { chunks, heartbeats } = await timeline.log();
   if (bases.length + chunks.length + damage.size === 0) return [];

@@ -3,7 +3,7 @@
 import { equalBytes, hex } from "../base/bytes.ts";
 import type { Logger } from "../io/log.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../io/objects.ts";
-import { DamagedObjectError, unlessDamaged } from "./error.ts";
+import { MissingObjectError, unlessDamaged } from "./error.ts";
 import {
   type Chunk,
   CHUNK_ENTRIES_MAX,
@@ -168,7 +168,7 @@ export class Timeline {
 
   async #read(name: string, sizeMax?: number): Promise<Uint8Array> {
     const data = await this.parts.objects.read(name, sizeMax);
-    if (data === undefined) throw new DamagedObjectError(name, "it is missing");
+    if (data === undefined) throw new MissingObjectError(name);
     return data;
   }
 }

@@ -62,12 +62,17 @@ export async function verifyHistory(
   for (const [i, base] of bases.entries()) {
     const faults: string[] = [];
     await verifyBase(base, bases[i + 1], (kind, text) => kind === "problem" ? faults.push(text) : report(kind, text));
-    // The archiver removes a base's manifest before its pieces and its log.
-    const isExpired = faults.length > 0 && !(await timeline.list("base/")).some(({ name }) => name === base.name);
-    if (isExpired) report("note", `${describe(base)} has expired while it was being read`);
-    else for (const text of faults) report("problem", text);
+    if (faults.length > 0 && await isExpiring(history, base)) {
+      report("note", `${describe(base)} has expired while it was being read`);
+    } else for (const text of faults) report("problem", text);
   }
   return problems.size === 0;
+}
+
+/** The archiver first removes a base's manifest, or the end of the log after a timeline's last base. */
+async function isExpiring({ timeline, chunks }: ArchivedHistory, base: Manifest): Promise<boolean> {
+  const listed = new Set((await timeline.list("")).map(({ name }) => name));
+  return !listed.has(base.name) || chunks.slice(-1).some(({ name }) => !listed.has(name));
 }
 
 function agrees(base: Manifest, digest: StateDigest, replayed: StateDigest, report: Report): boolean {

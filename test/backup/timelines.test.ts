@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { type Finding, verifyHistory } from "../../src/backup/mod.ts";
 import { decodeChunk, encodeChunk, startOf } from "../../src/backup/format.ts";
 import {
   forceNewCluster,
@@ -143,3 +144,35 @@ test.each([true, false])(
     await world.server.stop();
   },
 );
+
+test("a timeline verifies at every step of its removal, also by a listing from before", async () => {
+  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
+  for (let i = 0; i < 6; i++) {
+    await world.pass(2, 3);
+    await world.archive(true);
+  }
+  await recreate(world);
+  await world.pass(2, 1);
+  const [before] = await world.histories(), { contents } = world.objects, steps: Map<string, Uint8Array>[] = [];
+  contents.delete = (name) => {
+    const wasThere = Map.prototype.delete.call(contents, name);
+    if (name.startsWith(before.timeline.name.folder)) steps.push(new Map(contents));
+    return wasThere;
+  };
+  await world.pass(30, 1);
+  await world.archive(true);
+  expect(await reasonsOf(world)).toEqual(["diverged"]);
+  expect(steps.length).toBeGreaterThan(5);
+  const problems: string[] = [];
+  for (const step of steps) {
+    contents.clear();
+    for (const [name, data] of step) contents.set(name, data);
+    const now = (await world.histories()).filter(({ id }) => id === before.id);
+    for (const history of [before, ...now]) {
+      const onFinding = ({ kind, text }: Finding) => void (kind === "problem" && problems.push(text));
+      await world.server.clock.run(verifyHistory(history, world.loadParts, onFinding));
+    }
+  }
+  expect(problems).toEqual([]);
+  await world.server.stop();
+});

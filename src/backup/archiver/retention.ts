@@ -63,7 +63,10 @@ async function expireTimelines(expiry: Expiry, cluster: string, hasOldSuccessor:
 async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
   const histories = await readTimeline(timeline);
   if (histories.some(({ spans }) => spans.some(({ to }) => to[2] > cutoffMs))) return;
-  const count = await removeAll(timeline, await timeline.list(""));
+  // This may take hours. The newest base goes last and its log from the end, so what is left can always be restored.
+  const older = (await timeline.list("base/")).filter(({ name }) => isManifestName(name)).slice(0, -1);
+  const count = await removeAll(timeline, [...older, ...(await timeline.list("log/")).toReversed()]) +
+    await removeAll(timeline, await timeline.list(""));
   if (count > 0) {
     timeline.parts.log.info("removed an expired timeline", { "timeline": timeline.name.folder, "objects": count });
   }
