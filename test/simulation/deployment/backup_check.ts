@@ -9,8 +9,8 @@ import { whileStopped } from "./procedures.ts";
 import { AMPLE_SIZE } from "./setup.ts";
 import type { Site } from "./site.ts";
 
-/** An archiver may have to take over from another, and to store a new base. */
-const CATCH_UP_MS = 90_000;
+/** An archiver may have to take over, and to store a new base. A timeline that overlapped counts as live for 2 minutes. */
+const CATCH_UP_MS = 140_000;
 /** The interval, the archiver's poll and the store's latency. */
 const STORED_MS = 4500;
 /** Until another member's archiver has noticed that the leader's hangs, and has stored a write. */

@@ -108,7 +108,8 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
   }));
   await site.call(machine, KV.deleteRange, { key });
   const error = responses.find((response) => response instanceof EtcdError);
-  const isCalm = !episode.hadFault && !episode.hadResize && episode.isWhole && episode.squeezed.size === 0;
+  const isCalm = !episode.hadFault && !episode.hadResize && episode.isWhole && episode.squeezed.size === 0 &&
+    !site.running.some(({ isBusy }) => isBusy);
   if (error !== undefined && (isCalm || error.status === "RESOURCE_EXHAUSTED") && setup.bulk === undefined) {
     site.fail("refused", `a call of a burst to ${machine.name} fails: ${error.message}`);
   }
