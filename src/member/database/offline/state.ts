@@ -118,6 +118,8 @@ export class OfflineState {
   /** Applies the next entry, as every member has done. Rejects with OldRequestError for what no version since 3.5 writes. */
   async apply(entry: Entry): Promise<void> {
     this.#state.apply(entry);
+    // The member freed that memory before it took the later writes.
+    this.#state.finishCompaction();
     this.#index = entry.index;
     this.#term = entry.term;
     const { store } = this.#keyspace;
