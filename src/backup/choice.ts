@@ -34,8 +34,10 @@ function inSuccession(histories: readonly ArchivedHistory[]): ArchivedHistory[] 
   const isUnclear = clusters.length > 1 &&
     clusters.some(({ fromMs }, i) => fromMs === Infinity || (i > 0 && clusters[i - 1].toMs > fromMs));
   if (!isUnclear) return clusters.flatMap(({ own }) => own);
-  const names = clusters.map(({ cluster }) => cluster).join(", ");
-  throw new BackupError(`the backup holds several clusters\nIt has ${names}: select one with --cluster.`);
+  const lines = clusters.map(({ cluster, fromMs, toMs }) =>
+    `  --cluster ${cluster}   ${fromMs === Infinity ? "no readable base" : `${timeText(fromMs)} to ${timeText(toMs)}`}`
+  );
+  throw new BackupError(["the backup holds several clusters", "Select one:", ...lines].join("\n"));
 }
 
 function lifetime(histories: readonly ArchivedHistory[]): { fromMs: number; toMs: number } {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { type Finding, verifyHistory } from "../../src/backup/mod.ts";
+import { chooseHistory } from "../../src/backup/choice.ts";
+import { type ArchivedHistory, type Finding, verifyHistory } from "../../src/backup/mod.ts";
 import { decodeChunk, encodeChunk, startOf } from "../../src/backup/format.ts";
 import {
   forceNewCluster,
@@ -102,6 +103,13 @@ test("a copy of the cluster that runs at the same time gets its own timeline, an
   );
   await expect(original.restore({ kind: "time", ms: original.wallMs - 9000 })).rejects.toThrow("several timelines");
   await expect(original.restore({ kind: "revision", revision: 9 })).rejects.toThrow("several timelines");
+  const clusters = (await original.histories()).map((history, i) => ({
+    ...history,
+    timeline: { name: { cluster: `c${i}` } },
+  })) as ArchivedHistory[];
+  expect(() => chooseHistory(clusters, { kind: "newest" })).toThrow(
+    /several clusters\nSelect one:\n +--cluster c0 +\S+Z to \S+Z\n +--cluster c1 +\S+Z to \S+Z$/,
+  );
   for (const [i, world] of [original, copy].entries()) {
     expect((await world.restore({ kind: "newest" }, i)).text).toBe(world.moments.at(-1)!.text);
     await world.server.stop();

@@ -16,9 +16,17 @@ import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
 import { Archive } from "../archive.ts";
 import { Detour } from "./detour.ts";
 import { BackupError, isDamage } from "../error.ts";
-import { encodeManifest, type Origin } from "../format.ts";
+import type { Origin } from "../format.ts";
 import { parseManifestName, timelineName } from "../names.ts";
-import { type BaseParts, copyPathOf, DECISION_MS, type NewBase, requireCurrent, uploadBase } from "./new_base.ts";
+import {
+  type BaseParts,
+  completeBase,
+  copyPathOf,
+  DECISION_MS,
+  type NewBase,
+  requireCurrent,
+  uploadBase,
+} from "./new_base.ts";
 import { Observer, type ObserverParts, type Seen } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
@@ -335,7 +343,7 @@ export class Archiver {
   }
 
   async #beginTimeline({ kind, message }: Detour): Promise<Writer> {
-    const { clock, crypto, entropy, log } = this.#options;
+    const { clock, entropy, log } = this.#options;
     this.#previous = undefined;
     this.#begunMs = this.#begunMs.filter((ms) => clock.monotonicMs() - ms < BASE_PAUSE_MS);
     if (this.#begunMs.length >= TIMELINES_MAX) {
@@ -362,7 +370,7 @@ export class Archiver {
     });
     // From here on the timeline may exist, even if the response is lost.
     this.#random = undefined;
-    await timeline.store(encodeManifest(crypto, base));
+    await completeBase(this.#options, timeline, base);
     this.#begunMs.push(clock.monotonicMs());
     this.#abandoned = undefined;
     this.#newestFolder = timeline.name.folder;
@@ -405,7 +413,7 @@ export class Archiver {
 
   /** A new base is uploaded next to the log: neither waits for the other. */
   async #considerBase(writer: Writer): Promise<void> {
-    const { baseIntervalMs, baseLogSize, clock, crypto, log } = this.#options;
+    const { baseIntervalMs, baseLogSize, clock, log } = this.#options;
     const { timeline, base, position, logSize } = writer.end;
     if (this.#background !== undefined) return;
     if (this.#uploaded !== undefined) {
@@ -414,7 +422,7 @@ export class Archiver {
       if (seen.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
         // Until the log has come this far, it would look as if entries were missing before the base.
         if (manifest.current[0] > position.index) return;
-        await timeline.store(encodeManifest(crypto, manifest));
+        await completeBase(this.#options, timeline, manifest);
         writer.setBase(manifest);
         this.#survey.atMs = -Infinity;
         this.#removeExpired(timeline);

@@ -5,7 +5,7 @@ import { endRangesAt, recentRanges, type TermRange } from "../../cluster/members
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
-import type { Manifest, Origin } from "../format.ts";
+import { encodeManifest, type Manifest, type Origin } from "../format.ts";
 import { NO_LINK } from "../link.ts";
 import { folderOf, manifestName } from "../names.ts";
 import type { Observer, ObserverParts, Seen } from "./observer.ts";
@@ -36,7 +36,7 @@ export async function uploadBase(
   timeline: Timeline,
   origin: Omit<Origin, "ms"> & Partial<Origin>,
 ): Promise<NewBase> {
-  const { disk, source, log, workDirectory } = parts;
+  const { disk, source, workDirectory } = parts;
   const path = copyPathOf(parts);
   await disk.makeDirectory(workDirectory);
   await disk.remove(path);
@@ -59,7 +59,6 @@ export async function uploadBase(
       await removePieces(timeline, name).catch(() => {});
       throw error;
     });
-    log.info("stored a base", { "revision": facts.revision, "entry": facts.index, "size": facts.size });
     const ranges = recentRanges(endRangesAt(await parts.rangesOf?.(seen.status) ?? [], facts));
     const { peerUrls } = seen.run;
     return {
@@ -70,6 +69,12 @@ export async function uploadBase(
     await file.close();
     await disk.remove(path);
   }
+}
+
+/** Makes an uploaded base count: a restore finds it by its manifest. */
+export async function completeBase({ log }: BaseParts, timeline: Timeline, manifest: Manifest): Promise<void> {
+  await timeline.store(encodeManifest(timeline.parts.crypto, manifest));
+  log.info("stored a base", { "revision": manifest.revision, "entry": manifest.index, "size": manifest.size });
 }
 
 export function copyPathOf({ workDirectory }: BaseParts): string {
