@@ -3,7 +3,7 @@
 import { parseManifestName } from "../../../src/backup/names.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
-import { tokensIn, type Write } from "./ledger.ts";
+import { tokensIn, tokensInBackup, type Write } from "./ledger.ts";
 import { BACKUP_URL, BASE_INTERVAL_MS, RETENTION_MS } from "./machine.ts";
 import { whileStopped } from "./procedures.ts";
 import { AMPLE_SIZE } from "./setup.ts";
@@ -71,7 +71,7 @@ function timelineOf(name: string): string | undefined {
 }
 
 function isStored(site: Site, { token }: Write): boolean {
-  return tokensIn(site.cloud.objects.values()).has(token);
+  return tokensInBackup(site.cloud.objects).has(token);
 }
 
 function checkTimelines(site: Site): void {

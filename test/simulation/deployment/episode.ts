@@ -30,6 +30,7 @@ export class Episode {
   hadFault = false;
   hadStoreFault = false;
   mayHaveForkedBackup = false;
+  hadWriteBurst = false;
   /** Machines whose free space another program has taken, or whose memory limit was lowered. It lasts. */
   readonly squeezed = new Set<Machine>();
   /** The names of the remedies that the operator has tried. */

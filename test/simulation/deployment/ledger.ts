@@ -4,6 +4,7 @@
  * write without asking the product. A write stops being owed only when an event or an operator destroys its last copy.
  */
 
+import { folderOf, isManifestName } from "../../../src/backup/names.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import type { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { DATA_DIRECTORY } from "./machine.ts";
@@ -95,6 +96,13 @@ export function tokensIn(files: Iterable<Uint8Array>): Set<string> {
   const tokens = new Set<string>();
   for (const bytes of files) for (const [, token] of latin1(bytes).matchAll(TOKEN)) tokens.add(token);
   return tokens;
+}
+
+/** Those of the backup. The pieces of a base count once its manifest is stored. */
+export function tokensInBackup(objects: ReadonlyMap<string, Uint8Array>): Set<string> {
+  const complete = new Set([...objects.keys()].filter(isManifestName).map(folderOf));
+  const counts = (url: string): boolean => !url.includes("/base/") || complete.has(folderOf(url));
+  return tokensIn([...objects].flatMap(([url, bytes]) => counts(url) ? [bytes] : []));
 }
 
 /** Those of the member's own data, and not of what it has set aside. */

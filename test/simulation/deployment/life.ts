@@ -112,9 +112,12 @@ class Life {
     await this.#judge.settle();
     for (const work of episode.afterwards) await work();
     if (episode.mayNeedOperator) site.generation++;
-    // A member that was away may have caught up by a snapshot, and then lacks the entries that the backup needs.
+    site.hadStrangeDisk ||= episode.hadStrangeDisk;
     // After a burst, a power loss may take the archiver's links to segments that the member has purged.
-    const mayLackEntries = episode.hadFault && (site.size > 1 || site.setup.features.has("bursts"));
+    // A member that was away may have caught up by a snapshot, and then lacks the entries that the backup needs.
+    // A burst may write more segments between two polls of the archiver than the member keeps.
+    const mayLackEntries = episode.hadWriteBurst ||
+      (episode.hadFault && (site.size > 1 || site.setup.features.has("bursts")));
     if (!episode.isWhole || mayLackEntries || episode.hadResize || site.setup.bulk) {
       site.mayHaveBackupGap = true;
       site.continuousSinceMs = site.nowMs + 30_000;

@@ -1,6 +1,7 @@
 /** The procedures of docs/disaster-recovery.md, as an operator types them. */
 
-import { tokensIn, tokensOn } from "./ledger.ts";
+import { isManifestName } from "../../../src/backup/names.ts";
+import { tokensIn, tokensInBackup, tokensOn } from "./ledger.ts";
 import { BACKUP_URL, DATA_DIRECTORY, type Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 
@@ -113,8 +114,9 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
 
 /** `member` are the flags that say where to. */
 async function restoreBackup(site: Site, machine: Machine, member: readonly string[]): Promise<boolean> {
-  const cluster = site.staging === undefined || site.clusterId === "" ? [] : ["--cluster", site.clusterId];
-  const archived = site.ledger.archivedAmong(tokensIn(site.cloud.objects.values()));
+  const mayHaveSeveral = site.staging !== undefined || site.hadStrangeDisk || site.episode.hadStrangeDisk;
+  const cluster = mayHaveSeveral && hasBase(site, site.clusterId) ? ["--cluster", site.clusterId] : [];
+  const archived = site.ledger.archivedAmong(tokensInBackup(site.cloud.objects));
   const result = await machine.run(["backup", "restore", "--from", BACKUP_URL, ...cluster, ...member]);
   const { episode } = site, isDone = result.code === 0;
   const timelines = [...site.cloud.objects.keys()].flatMap((url) => /^(.*)\/(?:base|log)\//.exec(url)?.[1] ?? []);
@@ -127,6 +129,10 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
   const restored = tokensOn(machine.computer.volume), lost = archived.find(({ token }) => !restored.has(token));
   if (lost !== undefined) site.fail("loss", `backup restore has dropped ${lost.token}`);
   return isDone;
+}
+
+function hasBase({ cloud }: Site, clusterId: string): boolean {
+  return [...cloud.objects.keys()].some((url) => url.startsWith(`${BACKUP_URL}/${clusterId}-`) && isManifestName(url));
 }
 
 /**

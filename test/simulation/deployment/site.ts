@@ -11,7 +11,7 @@ import { Coverage } from "../world/coverage.ts";
 import type { Random } from "../world/random.ts";
 import { Story } from "../world/story.ts";
 import { Episode } from "./episode.ts";
-import { Ledger, tokensIn, tokensOn } from "./ledger.ts";
+import { Ledger, tokensInBackup, tokensOn } from "./ledger.ts";
 import { Machine, SERVICE_NAME } from "./machine.ts";
 import type { Setup } from "./setup.ts";
 import { type Rule, Violation } from "./violation.ts";
@@ -39,8 +39,10 @@ export class Site {
   replicas: number;
   /** Counts the times that the cluster's data may have taken another course. */
   generation = 0;
-  /** A disk went back to the founding, and so began an incarnation to which no timeline of the backup belongs. */
+  /** A disk went back to a founding, or to one before the last: to an incarnation that has no timeline in the backup. */
   hadSecondFounding = false;
+  /** In an earlier episode, a second cluster may have run beside the first, and written to the same backup. */
+  hadStrangeDisk = false;
   /** In hexadecimal, when the cluster was last whole. */
   clusterId = "";
   /** From then on, nothing has given the backup a reason for a gap. */
@@ -161,7 +163,7 @@ export class Site {
 
   onDestroyed(lost: ReadonlySet<string>): void {
     const disks = this.running.map(({ computer }) => tokensOn(computer.volume));
-    this.ledger.onDestroyed(lost, disks, tokensIn(this.cloud.objects.values()));
+    this.ledger.onDestroyed(lost, disks, tokensInBackup(this.cloud.objects));
   }
 
   #onLog({ computer, args }: Process, { level, message, fields }: LogLine): void {

@@ -95,6 +95,7 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
   const value = new Uint8Array(random.pick([40_000, 90_000])).fill(3), key = utf8("/burst");
   // A write of this size would not fit into a small quota.
   const writes = setup.bulk === undefined && random.chance(0.5);
+  episode.hadWriteBurst ||= writes;
   await site.call(machine, KV.put, { key, value });
   const responses = await Promise.all(Array.from({ length: 40 }, async (_, i) => {
     for (const endMs = site.nowMs + BURST_MS;; await site.sleep(100)) {
