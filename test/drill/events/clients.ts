@@ -30,7 +30,7 @@ const burst: Event = {
       life.story.comment(`${TENANTS[tenant]} sends ${count} large reads and writes at once, on one connection`);
       await life.workload.order("burst", { tenant, count });
     };
-    // The last release refuses bursts.
+    // The last release lets fewer bursts wait, and is not under test.
     return life.setup.features.has("last release") ? withoutGuests(life, ["data"], send) : life.using(["data"], send);
   },
 };

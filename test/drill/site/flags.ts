@@ -10,7 +10,7 @@ import type { Program } from "./programs.ts";
 export const WAL_DIRECTORY = "/wal/wal";
 const PEER_PORT = 2380;
 const SMALL_CACHE_SIZE = 512 * KIB, SMALL_BUFFERS_SIZE = 16 * MIB, DEFAULT_BUFFERS_SIZE = 256 * MIB;
-/** etcd counts the pages of its file, and the last release counts compacted rows. Neither is under test. */
+/** etcd counts the pages of its file, and the last release has other thresholds. Neither is under test. */
 const GUEST_QUOTA_FACTOR = 8;
 /** Five segments that are kept, the current one and the next. */
 export const WAL_SIZE = 7 * 64_000_000;
