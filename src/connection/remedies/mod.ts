@@ -324,7 +324,7 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
   ],
   "keelson: this client holds too much memory (--max-buffered-bytes); read responses or end calls, then retry": [
     "Too many bytes are buffered for the client.",
-    "Read responses sooner, and request less data at once.",
+    "Read responses sooner, and request less data at once. Behind an HTTP proxy, raise --max-buffered-bytes.",
   ],
   "keelson: too many lock and election calls of this client are waiting; retry when some have ended": [
     "One client has thousands of pending lock and election calls.",
