@@ -74,6 +74,8 @@ export class Lifecycle {
     const { lineage, firstContact, quarantine } = this.#parts.integrity;
     await lineage.load();
     await quarantine.load();
+    // Before any entry is taken: the leader sends what this member has missed at once.
+    await this.#parts.database.space.measure();
     if (bootstrapped.breakage !== undefined) {
       const { replica } = this.#parts.core;
       replica.beginSteps();

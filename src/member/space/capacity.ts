@@ -100,8 +100,8 @@ export class Capacity {
   #stuckRevision: number | undefined;
   /** The end of its log when it last dropped an append for lack of space. It is behind while the log still ends there. */
   #droppedAtIndex = -1;
-  /** Bytes of committed entries that it may still take; Infinity unless it has missed some. */
-  #catchUpSize = Infinity;
+  /** Bytes of committed entries that it may still take; Infinity unless it has missed some, as it may have at its start. */
+  #catchUpSize: number;
   #waiters: { readonly call: Call; readonly cost: number; readonly resume: () => void }[] = [];
   /** Calls for which no compaction can make space in the quota. */
   readonly #futile = new WeakSet<Call>();
@@ -109,6 +109,7 @@ export class Capacity {
   constructor(core: Core, links: CapacityLinks) {
     const parts = this.#parts = { ...core, ...links };
     this.#backlogSizeMax = this.#valuesSizeMax = backlogSizeMax(core.options);
+    this.#catchUpSize = CATCH_UP_SHARE * links.walUnusedSize();
     const sizes = { file: links.fileSizes(), memory: this.#memorySizes() };
     this.#view = { ...INITIAL_STATE, sizes, refusal: undefined, isBehind: false };
     const own = () => {
@@ -128,7 +129,7 @@ export class Capacity {
 
   tick(nowMs: number): void {
     this.#backlogSizeMax = backlogSizeMax(this.#parts.options);
-    this.#hasManyEntries = this.#areEntriesOverLimit();
+    this.#hasManyEntries = this.#areEntriesOver(this.#backlogSizeMax);
     this.#assess(nowMs);
     this.#considerHandingOver(nowMs);
   }
@@ -205,17 +206,23 @@ export class Capacity {
    * So are those that it has missed, as far as they need no free space: of equal disks, one is always measured first.
    */
   dropsAppend({ entries, index, commit }: Message): boolean {
-    if (!isExhausted(this.#view) && !this.#hasBacklog) return false;
+    const { lastIndex } = this.#parts.raft.log;
+    // A member that catches up gets entries in bursts. Those that it has taken will add to the values.
+    const hasBacklog = this.#hasBacklog ||
+      (commit > index && this.#areEntriesOver(this.#backlogSizeMax - this.#valuesSize));
+    if (!isExhausted(this.#view) && !hasBacklog) return false;
     if (!entries.some((entry) => growthOfEntry(entry) === "values")) return false;
-    if (this.#hasBacklog) return true;
+    if (hasBacklog) return true;
     if (this.peers.hasQuorumSpace) {
       this.#catchUpSize = this.#view.memory === Level.EXHAUSTED ? 0 : CATCH_UP_SHARE * this.#parts.walUnusedSize();
     } else {
+      // Raft rejects an append that leaves a gap, so it takes no space and says nothing of what was missed.
+      if (index > lastIndex) return false;
       if (commit <= index) this.#catchUpSize = Infinity;
       for (const { data } of entries) this.#catchUpSize -= data.length + ENTRY_OVERHEAD_SIZE;
       if (this.#catchUpSize >= 0) return false;
     }
-    this.#droppedAtIndex = this.#parts.raft.log.lastIndex;
+    this.#droppedAtIndex = lastIndex;
     return true;
   }
 
@@ -360,21 +367,24 @@ export class Capacity {
   }
 
   get #hasManyValues(): boolean {
+    return this.#valuesSize > this.#valuesSizeMax;
+  }
+
+  /** Bytes of values that wait for a checkpoint. A broken state takes no further ones. */
+  get #valuesSize(): number {
     const { options, replica, isRepairing } = this.#parts;
-    if (replica.keyspace.store.unwrittenSize <= this.#valuesSizeMax) return false;
-    // A broken state takes no further values.
-    return options.keepsOldValues !== true && !replica.isBroken && !isRepairing();
+    return options.keepsOldValues || replica.isBroken || isRepairing() ? 0 : replica.keyspace.store.unwrittenSize;
   }
 
   /** A follower counts only committed entries: the others may need a later append to be committed or replaced. */
-  #areEntriesOverLimit(): boolean {
+  #areEntriesOver(sizeMax: number): boolean {
     const { raft: { log, role, commitIndex }, replica } = this.#parts;
-    if (log.size <= this.#backlogSizeMax) return false;
+    if (log.size <= sizeMax) return false;
     const lastIndex = role === "leader" ? log.lastIndex : commitIndex;
     let size = 0;
     for (let index = Math.max(replica.appliedIndex, log.offset) + 1; index <= lastIndex; index++) {
       size += log.entry(index).data.length;
-      if (size > this.#backlogSizeMax) return true;
+      if (size > sizeMax) return true;
     }
     return false;
   }

@@ -66,6 +66,21 @@ test("a short stall of checkpoints delays puts, and fails none", async () => {
   await cluster.stopAll();
 });
 
+test("a follower that catches up in one burst takes no more than its backlog and one append", async () => {
+  const { cluster, full, leader } = await start(3);
+  const [follower] = cluster.others(leader), value = "x".repeat(1 << 20);
+  cluster.isolate(follower);
+  // Each takes an append of its own. The first is the probe, and the others follow together.
+  for (const one of [VALUE, value, value]) expect(await put(cluster, leader, "key", one)).toBe("done");
+  full.add(follower);
+  cluster.network.heal();
+  await cluster.clock.advance(5000);
+  expect(follower.running.keyspace.store.unwrittenSize).toBeWithin(LIMIT, LIMIT + value.length);
+  full.clear();
+  await untilEqual(cluster);
+  await cluster.stopAll();
+});
+
 test("a follower stops taking puts without disturbing the leader, and catches up once it has space", async () => {
   const { cluster, full, leader } = await start(3);
   const [follower] = cluster.others(leader);

@@ -2,6 +2,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
+import { type Message, MessageType } from "../../../src/cluster/raft/mod.ts";
 import { DeleteRangeRequestSchema, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
@@ -138,6 +139,38 @@ test.each([
   await cluster.clock.advance(2000);
   expect([first.fatal, first.running.capacity.isBehind]).toEqual([[], !catchesUp]);
   expect(valueAt(first, "large") === undefined).toBe(catchesUp);
+  await cluster.stopAll();
+});
+
+test("an exhausted member that has missed too much stays behind when the leader has an uncommitted put", async () => {
+  const { cluster, leader, followers: [behind, other] } = await start();
+  await leaveFree(cluster, EXHAUSTED, behind);
+  for (let i = 0; i < 10; i++) expect(await put(cluster, leader, `key${i}`, "v".repeat(200_000))).toBe("done");
+  // An append from the end of the leader's log, as one that follows an accepted probe.
+  let last: Message | undefined;
+  cluster.network.filter = (message) => {
+    if (message.type === MessageType.APPEND && message.entries.length > 0 && message.to === other.running.id) {
+      last = { ...message, to: behind.running.id };
+    }
+    return true;
+  };
+  expect(await put(cluster, leader, "last", "1")).toBe("done");
+  await leaveFree(cluster, FULL, other);
+  cluster.network.endpoints.get(behind.running.id)!.handler.receive(last!);
+  await cluster.clock.advance(2000);
+  expect([behind.fatal, behind.running.capacity.isBehind]).toEqual([[], true]);
+  await cluster.stopAll();
+});
+
+test("an exhausted member that restarts does not take more of what it has missed than fits", async () => {
+  const { cluster, leader, followers: [follower] } = await start();
+  await leaveFree(cluster, EXHAUSTED, follower);
+  await cluster.stop(follower);
+  for (let i = 0; i < 10; i++) expect(await put(cluster, leader, `key${i}`, "v".repeat(100_000))).toBe("done");
+  follower.disk.capacity = 4e6;
+  await cluster.restart(follower);
+  await cluster.clock.advance(4000);
+  expect([follower.fatal, follower.running.capacity.isBehind]).toEqual([[], true]);
   await cluster.stopAll();
 });
 
