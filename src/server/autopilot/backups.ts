@@ -180,7 +180,9 @@ function run(
   const [program, ...own] = ownCommand();
   return new Promise((resolve) => {
     execFile(program, [...own, "backup", ...args], { timeout, signal }, (error, output, errors) => {
-      const problem = errors.trim().replace(/^Error: /, "").replaceAll("\n", "; ") || "no response";
+      const problem = error?.signal === "SIGKILL"
+        ? "the command was killed; if it ran out of memory, raise the memory limit"
+        : errors.trim().replace(/^Error: /, "").replaceAll("\n", "; ") || "no response";
       resolve(error === null ? { output } : { output, problem });
     });
   });

@@ -207,7 +207,9 @@ export class Site {
   #onExit({ computer, args, stderr }: Process, { code, signal }: Exit): void {
     const command = args[0]?.startsWith("--") ? "the member" : `keelson ${args.slice(0, 2).join(" ")}`;
     if (command === "the member") this.tell(() => `${computer.name} ends: ${signal ?? code}`);
-    if (signal === "out of memory") {
+    // A restore keeps all keys in memory, and they may have been written under a higher limit.
+    const mayNotFit = command === "keelson backup restore" && computer.memoryLimit < this.#memoryLimitMax;
+    if (signal === "out of memory" && !mayNotFit) {
       this.fail("memory", `${command} on ${computer.name} exceeds its limit of ${computer.memoryLimit} bytes`);
     }
     if (FAULT_TEXT.test(stderr.text) || /^\s+at |not simulated/m.test(stderr.text)) {

@@ -53,8 +53,9 @@ export const childProcess = {
     const kill = (): void => child.signal("SIGTERM");
     if (timeout) current!.time.after(timeout, kill);
     signal?.addEventListener("abort", kill);
-    void resultOf(child).then(({ code, stdout, stderr }) =>
-      callback(code === 0 ? null : new Error("the command failed"), stdout, stderr)
-    );
+    void resultOf(child).then(({ code, stdout, stderr }) => {
+      const signal = child.exit!.signal?.replace("out of memory", "SIGKILL");
+      callback(code === 0 ? null : Object.assign(new Error("the command failed"), { signal }), stdout, stderr);
+    });
   },
 };
