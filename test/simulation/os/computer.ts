@@ -78,7 +78,10 @@ export class Computer {
 
   /** What a snapshot of the volume would hold now. */
   snapshot(volume: SimulatedDisk = this.#volume): SimulatedDisk {
-    return volume.copy(this.#seeded());
+    const copy = volume.copy(this.#seeded());
+    copy.capacity = volume.capacity;
+    // A file system makes a removal durable before it reuses the blocks, so files never come back beyond its size.
+    return copy.room > 0 ? copy : volume.copy(this.#seeded(), 1);
   }
 
   /** Cuts the power, and puts another volume in. */
