@@ -153,10 +153,10 @@ class Shares {
     this.#rig.checkRange("the part of its share that a steady tenant gets", stored / share, 0.85, Infinity);
   }
 
-  /** The first tenant takes most of the quota while the others are idle. Then they begin. */
+  /** The first tenant takes most of the quota while the others are idle. Then they begin, with puts: space is reserved by growth. */
   async #lend(): Promise<void> {
     while ((await this.#usage()).used < 0.7) await this.#rig.served("a put beside idle tenants", this.put("first"));
-    for (const name of ["modest", "second"] as const) await this.#write(name);
+    for (const name of ["modest", "second"] as const) await this.#rig.served("a first put", this.put(name));
   }
 
   /** What is left goes to the others in proportion to their shares, however fast they write. */

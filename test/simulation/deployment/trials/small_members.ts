@@ -94,7 +94,8 @@ async function twoSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   let startMs = site.nowMs;
   for (let level = 0; !(await write() instanceof EtcdError); startMs = site.nowMs) {
     rig.check(level < 1 + resource.tolerance, `a put is admitted at ${level} of the ${resource.name} of a quorum`);
-    if (level > 0.85) await site.sleep(PROMPT_MS);
+    // Members learn of a shortage within a tick, and one that catches up can become full at once.
+    if (Math.min(...levels()) > 0.85) await site.sleep(PROMPT_MS);
     level = Math.min(...levels());
   }
   rig.checkRange(`the ${resource.name} at the first refusal`, Math.min(...levels()), 1 - resource.tolerance, Infinity);
