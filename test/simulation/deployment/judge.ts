@@ -158,7 +158,8 @@ export class Judge {
       // No compaction frees what another program has taken.
       return isShort && (name !== "delete and compact" || episode.squeezed.size === 0 || count > 0);
     });
-    const [first] = remedies;
+    // An operator who has twice given space in vain turns from a warning to the loss of data.
+    const first = remedies.find(({ concerns }) => count >= 2 && concerns === "data") ?? remedies[0];
     const choices = remedies.filter(({ name, concerns }) => concerns === "capacity" && name !== "read the log");
     const untried = choices.filter((remedy) => !episode.followed.has(remedy.name));
     if (choices.includes(first)) return site.random.pick(untried.length > 0 ? untried : choices);
