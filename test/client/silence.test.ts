@@ -1,8 +1,9 @@
 /** A client of two endpoints, of which the first stops responding without closing its connections. */
 
 import { afterAll, expect, test } from "bun:test";
-import { connect as connectGrpc } from "../../src/client/grpc/mod.ts";
-import { type Client, connect } from "../../src/client/mod.ts";
+import { connect as connectGrpc, openTransports } from "../../src/client/grpc/mod.ts";
+import { Cluster } from "../../src/client/messages/mod.ts";
+import { Caller, type Client, connect } from "../../src/client/mod.ts";
 import { delay, until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 import { CuttingProxy } from "./cutting_proxy.ts";
@@ -112,6 +113,28 @@ test.concurrent("a read leaves a member that responds to nothing but a plain hea
   });
   expect(await etcd.get("stalled")).toBeUndefined();
 });
+
+test.concurrent(
+  "while no member serves linearizable reads, other calls succeed within a command's timeout",
+  async () => {
+    const transports = openTransports([server.url, server.url], {});
+    for (const transport of transports) {
+      const open = transport.open.bind(transport),
+        silent = { send() {}, end() {}, pause() {}, resume() {}, cancel() {} };
+      transport.open = (path, ...rest) => path.endsWith("/Check") ? silent : open(path, ...rest);
+    }
+    const caller = new Caller(transports, {});
+    try {
+      const list = await caller.call(Cluster.memberList, { linearizable: false }, {
+        signal: AbortSignal.timeout(5000),
+      });
+      expect(list.members).toHaveLength(1);
+    } finally {
+      caller.close();
+    }
+  },
+  20_000,
+);
 
 test.concurrent("over Connect, calls leave an etcd member, and fail if there is no other kind", async () => {
   const other = "http://etcd.invalid", key = "wrong protocol";
