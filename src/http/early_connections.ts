@@ -9,8 +9,8 @@ import { isFromBrowser } from "./access.ts";
 const HTTP_EARLY_CONNECTIONS_MAX = 1024;
 /** The one request that does not wait, because it asks why the member is not ready. */
 const REPORT_REQUEST = /^GET \/readyz\?verbose\S* HTTP\/1\.[01]\r\n/;
-
 const PROBE_REQUEST = /^GET \/(livez|readyz|health|metrics)(?:[?/]\S*)? HTTP\/1\.[01]\r\n/;
+const PROBE_SIZE_MAX = 1024;
 
 /** Serves a connection from which `head` has been read. */
 type Serve = (stream: ByteStream, head: Uint8Array) => void;
@@ -20,7 +20,7 @@ export class EarlyConnections {
   reason: string | undefined;
   /** The page of `/metrics`, if waiting is this member's normal state. Probes then hear that it is alive, and not ready. */
   metrics: string | undefined;
-  readonly #held = new Map<ByteStream, { head: Uint8Array; readonly serve: Serve }>();
+  readonly #held = new Map<ByteStream, { readonly head: Uint8Array; readonly serve: Serve }>();
 
   /** Keeps the connection until `release` passes it to `serve`. */
   hold(stream: ByteStream, head: Uint8Array, serve: Serve): void {
@@ -31,9 +31,10 @@ export class EarlyConnections {
     if (this.#held.size >= HTTP_EARLY_CONNECTIONS_MAX) return stream.destroy();
     const held = { head: new Uint8Array(head), serve };
     this.#held.set(stream, held);
-    stream.pause();
+    // The head of a request may arrive in pieces.
+    if (head.length >= PROBE_SIZE_MAX || Buffer.from(head).includes("\r\n\r\n")) stream.pause();
     stream.listen({
-      onData: (bytes) => held.head = concatBytes([held.head, bytes]),
+      onData: (bytes) => this.#held.delete(stream) && this.hold(stream, concatBytes([held.head, bytes]), serve),
       onEnd: () => stream.destroy(),
       onDrain() {},
       onClose: () => this.#held.delete(stream),

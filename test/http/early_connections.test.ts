@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { ClientServer } from "../../src/http/mod.ts";
 import { systemNetwork } from "../../src/io/system/mod.ts";
+import { delay } from "../harness/until.ts";
 import { RawConnection, startDoors, tcpUrl } from "./support.ts";
 
 test("before the start only /readyz?verbose is answered, with the reason; the rest is served afterwards", async () => {
@@ -19,5 +20,20 @@ test("before the start only /readyz?verbose is answered, with the reason; the re
 
   await startDoors([], {}, undefined, undefined, server);
   for (const connection of waiting) expect(await connection.until((text) => text !== "")).toStartWith("HTTP/1.1 200");
+  await server.stop(0);
+});
+
+test("a request for the reason is answered wherever the network splits it", async () => {
+  const server = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
+  server.reportWaiting("waiting for a quorum");
+  const request = "GET /readyz?verbose HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  const reports = await Promise.all(Array.from({ length: request.length - 1 }, async (_, i) => {
+    const connection = new RawConnection(Number(server.addresses[0].address.split(":")[1]));
+    connection.send(request.slice(0, i + 1));
+    await delay(100);
+    connection.send(request.slice(i + 1));
+    return await connection.closed();
+  }));
+  for (const report of reports) expect(report).toEndWith("startup failed: waiting for a quorum\n");
   await server.stop(0);
 });
