@@ -6,6 +6,7 @@ import { createServer, IncomingMessage, ServerResponse, STATUS_CODES } from "nod
 import { BlockList, isIP } from "node:net";
 import { constants } from "node:os";
 import real from "node:process";
+import { utf8 } from "../../../src/base/bytes.ts";
 import { childProcess } from "./commands.ts";
 import { current } from "./current.ts";
 import { fs, fsPromises } from "./files.ts";
@@ -63,7 +64,7 @@ function get(url: string, { timeout }: { timeout: number }, onResponse: (respons
   const timer = current!.time.after(timeout, () => request.emit("timeout"));
   let text = "";
   const socket = openSocket({ host: hostname, port: Number(port) }, {
-    onOpen: () => socket.write(Buffer.from(`GET ${pathname}${search} HTTP/1.0\r\nHost: ${host}\r\n\r\n`)),
+    onOpen: () => socket.write(utf8(`GET ${pathname}${search} HTTP/1.0\r\nHost: ${host}\r\n\r\n`)),
     onData: (bytes) => text += Buffer.from(bytes).toString(),
     onClose(error) {
       timer.cancel();
