@@ -30,7 +30,9 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
     const isRelated = tokens.some((token) => served.has(token));
     // It is stopped and named, and keeps its data.
     const isCopy = new RegExp(`directory of ${machine.name} is a copy|${machine.name} at \\S+ has a copy`).test(advice);
-    if (lacking !== undefined && isRelated && !isCopy && !episode.hadAnonymousRestore && !held.includes(machine)) {
+    // Without proof that the two are related, it keeps its data and waits.
+    const isUnproven = episode.hadAnonymousRestore || (site.hasLostAncestors && isWaiting(machine, advice));
+    if (lacking !== undefined && isRelated && !isCopy && !isUnproven && !held.includes(machine)) {
       site.fail("fork", `${machine.name} is not held, although ${names} lacks its write ${lacking}\n${advice}`);
     }
     const isReplaced = episode.hasOnlyRecovered && groups[0].includes(episode.recovered[0]);
@@ -48,6 +50,10 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
 
 export function isHeld({ name }: Machine, advice: string): boolean {
   return new RegExp(`${name} at \\S+ is held`).test(advice);
+}
+
+export function isWaiting({ name }: Machine, advice: string): boolean {
+  return new RegExp(`${name} at \\S+ waits at .* has other data`).test(advice);
 }
 
 /** Two disks that take part under one member ID can vote twice in a term. */

@@ -3,7 +3,7 @@
 import { Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
-import { checkConflict } from "./conflict_check.ts";
+import { checkConflict, isWaiting } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
 import { remediesIn, type Remedy, UNDO_SHRINK } from "./operator.ts";
@@ -148,15 +148,22 @@ export class Judge {
     ) {
       return fail("refused", "writes stay refused, although a compaction would admit them");
     }
-    if (isDown && count === 0 && episode.hasIntactQuorum && !episode.hadResize && !isRefusing && hasSpareSpace) {
+    // The old disk of a smaller cluster is a quorum too. If both start together, nothing shows which one is wanted.
+    const isContested = episode.hadOldDisk && episode.hadStrangeDisk && episode.hadFault &&
+      site.running.every((machine) => isWaiting(machine, advice));
+    const isIntact = episode.hasIntactQuorum && !episode.hadResize && !isContested;
+    if (isDown && count === 0 && isIntact && !isRefusing && hasSpareSpace) {
       return fail("harm", "a quorum with intact disks takes no write");
     }
     if (isRefusing && episode.isWhole) await this.#saveSnapshot();
+    // Space is freed on one side of a fork only, so the other keeps refusing until it is given up.
+    const isOnlyOneSideRefusing = !isDown && advice.includes("other data is served by");
     const remedies = remediesIn(advice).filter(({ name, concerns }) => {
       if (concerns === "stranger") return episode.mayNeedOperator && !isDown;
-      if (concerns === "data") return episode.mayNeedOperator && !isRefusing && isFailing;
-      // No compaction frees what another program has taken.
-      return isShort && (name !== "delete and compact" || episode.squeezed.size === 0 || count > 0);
+      if (concerns === "data") return episode.mayNeedOperator && isFailing && (!isRefusing || isOnlyOneSideRefusing);
+      // A compaction needs a quorum, and does not free what another program has taken.
+      const mayCompact = (!isDown || isRefusing) && (episode.squeezed.size === 0 || count > 0);
+      return isShort && (name !== "delete and compact" || mayCompact);
     });
     // An operator who has twice given space in vain turns from a warning to the loss of data.
     const first = remedies.find(({ concerns }) => count >= 2 && concerns === "data") ?? remedies[0];

@@ -103,6 +103,7 @@ export async function restore(site: Site, machine: Machine, source: "snapshot" |
   }
   const disk = machine.computer.volume.attach({ seed: 0 });
   await disk.remove(SNAPSHOT_PATH);
+  site.hasLostAncestors ||= code === 0 && site.generation > 0;
   // As etcdutl leaves it, which records no ancestors.
   if (code === 0 && site.random.chance(0.3)) {
     site.episode.hadAnonymousRestore = true;

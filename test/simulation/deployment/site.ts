@@ -43,6 +43,8 @@ export class Site {
   hadSecondFounding = false;
   /** In an earlier episode, a second cluster may have run beside the first, and written to the same backup. */
   hadStrangeDisk = false;
+  /** A snapshot of a later generation was restored. It names its own members, but not the clusters before them. */
+  hasLostAncestors = false;
   /** In hexadecimal, when the cluster was last whole. */
   clusterId = "";
   /** From then on, nothing has given the backup a reason for a gap. */
