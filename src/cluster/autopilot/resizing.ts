@@ -29,19 +29,24 @@ export function shrink(roster: Roster): Decision | undefined {
   const reason = `the cluster has ${voters.length} voters, and its size is ${size}`;
   const last = voters.toReversed();
   const departing = last.filter((seat) => isDeparting(roster, seat));
-  // The manual gives this priority to members that are to leave. They lead only while those that stay are away.
-  if (departing.length === 0 && own.priority === 0 && !own.hasStalled && voters.some(({ isUp }) => !isUp)) {
+  // It leads because those that stay are away.
+  if (departing.length === 0 && isToLeave(own) && voters.some(({ isUp }) => !isUp)) {
     return wait(`${reason}; ${own.name} has --leader-priority 0, and removes no member while one is away`);
   }
   // Removing another member first would leave the data on machines that the operator is about to delete.
   const candidates = departing.length > 0 ? [...departing.filter(({ isAway }) => isAway), ...departing] : [
     ...last.filter(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS),
     // While a member is down, it may be the one that the operator has retired.
-    ...(voters.every(({ isUp }) => isUp) ? last : []),
+    ...(voters.every(({ isUp }) => isUp) ? [...last.filter(({ report }) => isToLeave(report!)), ...last] : []),
   ];
   const chosen = candidates.find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
   if (chosen !== undefined) return removal(roster, chosen, reason);
   return wait(`${reason}; waiting to see whether ${labelsOf(voters.filter(({ isUp }) => !isUp))} comes back`);
+}
+
+/** The manual gives `--leader-priority 0` to the members that are to leave. */
+function isToLeave({ priority, hasStalled }: Report): boolean {
+  return priority === 0 && !hasStalled;
 }
 
 /** Learners that run without `--cluster-peers` are the operator's, and are left alone while they are connected. */

@@ -335,3 +335,16 @@ test("a leader that is to leave does not remove a member that is away", () => {
   expect(decide(1)).toMatchObject({ kind: "remove", id: "a" });
   expect(decide(0).reason).toContain("b has --leader-priority 0, and removes no member while one is away");
 });
+
+test("members with priority 0 leave before those whose names sort last, whoever leads", () => {
+  const decide = (names: string, hasStalled = false) =>
+    decideMember(viewOf(Array.from(names, (name) => ({
+      ...serving(name, {}, { isLeader: name === names[0] }),
+      size: 1,
+      priority: name === "c" && !hasStalled ? 1 : 0,
+      hasStalled: name === "c" && hasStalled,
+    }))));
+  for (const names of ["abc", "cab"]) expect(decide(names)).toMatchObject({ kind: "remove", id: "b" });
+  expect(decide("abc", true)).toMatchObject({ kind: "remove", id: "b" });
+  expect(decide("bac").kind).toBe("transfer");
+});
