@@ -72,7 +72,7 @@ export async function verifyHistory(
 /** The archiver first removes a base's manifest, or the end of the log after a timeline's last base. */
 async function isExpiring({ timeline, chunks }: ArchivedHistory, base: Manifest): Promise<boolean> {
   const listed = new Set((await timeline.list("")).map(({ name }) => name));
-  return !listed.has(base.name) || chunks.slice(-1).some(({ name }) => !listed.has(name));
+  return !listed.has(base.name) || chunks.slice(-1).some(({ name, last }) => last > base.index && !listed.has(name));
 }
 
 function agrees(base: Manifest, digest: StateDigest, replayed: StateDigest, report: Report): boolean {

@@ -184,3 +184,17 @@ test("a timeline verifies at every step of its removal, also by a listing from b
   expect(problems).toEqual([]);
   await world.server.stop();
 });
+
+test("a damaged base is not taken for expired because the log before it is removed meanwhile", async () => {
+  const world = await BackupWorld.start(6, { baseIntervalMs: 5000 });
+  await world.pass(2, 3);
+  await world.pass(15);
+  const [history] = await world.histories(), { contents } = world.objects, base = history.bases.at(-1)!;
+  expect(history.chunks.at(-1)!.last).toBeLessThanOrEqual(base.index);
+  contents.delete(history.chunks.at(-1)!.name);
+  contents.set(base.pieces[0].name, new Uint8Array(100));
+  expect(await world.server.clock.run(verifyHistory({ ...history, bases: [base] }, world.loadParts, () => {}))).toBe(
+    false,
+  );
+  await world.server.stop();
+});
