@@ -8,8 +8,8 @@ import type { MemberDatabase } from "./database/mod.ts";
 
 /** Milliseconds between two looks at files that may be purged (etcd's value). */
 const PURGE_INTERVAL_MS = 30_000;
-/** Checkpoints and capacity follow from writes, so an idle member that has space looks at them only once in so many ticks. */
-const IDLE_UPKEEP_TICKS = 5;
+/** Checkpoints and capacity follow from writes, so an idle member that has space looks at them only this often. */
+const IDLE_UPKEEP_MS = 450;
 
 /** How a member ends. */
 export interface StopOptions {
@@ -28,7 +28,7 @@ export class Lifecycle {
   readonly #ready = Promise.withResolvers<void>();
   #onFailure: (reason: Error) => void = () => {};
   #hasFailed = false;
-  #idleTickCount = 0;
+  #upkeepMs = 0;
   #stopping: Promise<void> | undefined;
 
   constructor(parts: Subsystems, database: MemberDatabase) {
@@ -190,12 +190,13 @@ export class Lifecycle {
     this.#parts.database.eviction.tick(nowMs);
     // Not part of the upkeep: a member that waits for a quorum may be idle, and an election may follow a new connection at once.
     this.#parts.integrity.forkGuard.tick();
-    if (!loop.isIdle || this.#parts.space.capacity.isLimited || ++this.#idleTickCount % IDLE_UPKEEP_TICKS === 0) {
+    if (!loop.isIdle || this.#parts.space.capacity.isLimited || nowMs - this.#upkeepMs >= IDLE_UPKEEP_MS) {
       this.#upkeep(nowMs);
     }
   }
 
   #upkeep(nowMs: number): void {
+    this.#upkeepMs = nowMs;
     this.#parts.database.checkpointer.consider(nowMs);
     this.#parts.space.capacity.tick(nowMs);
     void this.#parts.bootstrapped.data.failover.saveNewTerm();
