@@ -7,12 +7,15 @@ PRODUCT=(src proto build.ts package-lock.json deploy)
 # They only prepare the machine, which may have changed since.
 ALWAYS=" install tools "
 
-record=
-if [ -z "$(git status --porcelain -- "${PRODUCT[@]}")" ]; then
-  record=.cache/ci/passed-$(git ls-tree HEAD -- "${PRODUCT[@]}" | sha256sum | cut -c 1-12)
-fi
+# The folder for the product as it is now. Empty if it has uncommitted changes, or if Git fails.
+current_record() {
+  local changes trees
+  changes=$(git status --porcelain -- "${PRODUCT[@]}") && trees=$(git ls-tree HEAD -- "${PRODUCT[@]}") || return 0
+  [ -n "$changes" ] || echo ".cache/ci/passed-$(sha256sum <<<"$trees" | cut -c 1-12)"
+}
+
 # A step runs in a process of its own, possibly after a later commit.
-export CI_RECORD=${CI_RECORD-$record} CI_COMMIT=${CI_COMMIT-$(git rev-parse --short HEAD)}
+export CI_RECORD=${CI_RECORD-$(current_record)} CI_COMMIT=${CI_COMMIT-$(git rev-parse --short HEAD)}
 
 has_passed() { [[ -n $CI_RECORD && $(tail -n 1 "$CI_RECORD/$1" 2>/dev/null) == passed* ]]; }
 
@@ -25,15 +28,19 @@ note_start() {
   if has_passed "$1"; then rm -f "$CI_PASSED_CASES"; fi
 }
 
-# note_result NAME passed|failed
+# note_result NAME passed|failed. If the product has changed meanwhile, neither this step nor a later one counts.
 note_result() {
+  if [[ -n $CI_RECORD && $(current_record) != "$CI_RECORD" ]]; then
+    rm -f "$CI_RECORD/$1.cases"
+    CI_RECORD=
+  fi
   [[ -z $CI_RECORD || $ALWAYS == *" $1 "* ]] || echo "$2 at $CI_COMMIT with seed $CI_SEED" >>"$CI_RECORD/$1"
 }
 
 # print_record NAME... A failure stays listed after a later attempt has passed. Fails if a step is outstanding.
 print_record() {
   local name attempts outstanding=()
-  [ -n "$CI_RECORD" ] || echo "nothing is recorded, because there are uncommitted changes in: ${PRODUCT[*]}"
+  [ -n "$CI_RECORD" ] || echo "nothing is recorded, because of uncommitted or new changes in: ${PRODUCT[*]}"
   for name in "$@"; do
     [[ $ALWAYS != *" $name "* ]] || continue
     has_passed "$name" || outstanding+=("$name")
