@@ -11,7 +11,9 @@
 import type { Random } from "../../world/random.ts";
 import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
+import { autopilot } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
+import { disturbedBackup, lastWrites } from "./backup.ts";
 import { buffers } from "./buffers.ts";
 import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
@@ -52,6 +54,9 @@ const TRIALS: readonly Trial[] = [
   { name: "fair shares", needs: "tenants", share: 1, run: fairShares },
   { name: "buffers", needs: "bursts", share: 1, run: buffers },
   { name: "client limits", needs: "bursts", share: 1, run: clientLimits },
+  { name: "disturbed backup", needs: "backup", share: 0.2, run: disturbedBackup },
+  { name: "last writes", needs: "backup", share: 0.2, run: lastWrites },
+  { name: "autopilot", needs: "membership", share: 0.25, run: autopilot },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

@@ -56,6 +56,12 @@ export class Rig {
 
   /** Starts a cluster with one member for each of `machines`. */
   async start(flags: Flags, machines: readonly Hardware[] = [{}]): Promise<void> {
+    this.launch(flags, machines);
+    for (const member of this.members) await this.awaitService(member);
+  }
+
+  /** As `start`, but does not wait until the members serve. */
+  launch(flags: Flags, machines: readonly Hardware[]): void {
     const { site } = this, names = machines.map((_, i) => `trial-${i}`);
     site.tell(() => `TRIAL ${this.#name}: ${JSON.stringify([flags, machines])}`);
     for (const [i, { memoryLimit = AMPLE_SIZE, freeSize }] of machines.entries()) {
@@ -78,14 +84,21 @@ export class Rig {
       const process = startCommand(computer, args, { isServer: true });
       this.members.push({ computer, args, process, admin: this.connect("operator", { computer }) });
     }
-    for (const member of this.members) await this.#awaitService(member);
   }
 
   async restart(member: Member): Promise<void> {
-    member.process.signal(this.random.pick(["SIGTERM", "SIGKILL"]));
-    await resultOf(member.process);
+    await this.stop(member);
+    this.relaunch(member);
+    await this.awaitService(member);
+  }
+
+  async stop({ process }: Member, signal = this.random.pick(["SIGTERM", "SIGKILL"])): Promise<void> {
+    process.signal(signal);
+    await resultOf(process);
+  }
+
+  relaunch(member: Member): void {
     member.process = startCommand(member.computer, member.args, { isServer: true });
-    await this.#awaitService(member);
   }
 
   close(): void {
@@ -181,7 +194,7 @@ export class Rig {
     this.check(await this.site.until(timeMs, 250, isDone), `${what} does not happen within ${timeMs} ms`);
   }
 
-  #awaitService(member: Member): Promise<void> {
+  awaitService(member: Member): Promise<void> {
     return this.eventually(`the start of ${member.computer.name}`, START_MS, async () => {
       member.admin.close();
       member.admin = this.connect("operator", member);

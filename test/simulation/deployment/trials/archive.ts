@@ -1,0 +1,67 @@
+/** The writes of a trial with a backup, and what that backup restores of them. */
+
+import { parseManifestName } from "../../../../src/backup/names.ts";
+import { KV } from "../../../../src/client/messages/mod.ts";
+import { LEDGER_PREFIX, tokensIn } from "../ledger.ts";
+import { type Flags, type Hardware, putOf, type Rig } from "./rig.ts";
+
+const URL = "s3://backups/trial";
+/** Until an archiver has begun a timeline, or has noticed that the object store works again, and has caught up. */
+const CATCH_UP_MS = 45_000;
+
+export class Archive {
+  /** In the order in which they were acknowledged. */
+  readonly writes: { readonly token: string; readonly revision: bigint }[] = [];
+  readonly #rig: Rig;
+
+  constructor(rig: Rig) {
+    this.#rig = rig;
+  }
+
+  get timelineCount(): number {
+    const names = [...this.#rig.site.cloud.objects.keys()].map((url) => url.slice(URL.length + 1));
+    return new Set(names.filter((name) => parseManifestName(name)).map((name) => name.split("/base/")[0])).size;
+  }
+
+  /** Starts the members, and resolves once their backup has a first write. */
+  async start(flags: Flags, machines?: readonly Hardware[]): Promise<void> {
+    this.#rig.site.cloud.objects.clear();
+    await this.#rig.start({ "backup-to": URL, ...flags }, machines);
+    await this.syncTimeline();
+  }
+
+  /** A member is unaffected by its backup, so the put must be served at once. */
+  async write(valueSize = 10, { admin } = this.#rig.members[0]): Promise<void> {
+    const token = `P${`${this.writes.length}`.padStart(5, "0")}`;
+    const { header } = await this.#rig.served("a put", admin.call(KV.put, putOf(LEDGER_PREFIX + token, valueSize)));
+    this.writes.push({ token, revision: header!.revision });
+  }
+
+  /** Writes, and waits until one of the newest objects has that write. */
+  async sync(): Promise<void> {
+    await this.write();
+    const { objects } = this.#rig.site.cloud, { token } = this.writes.at(-1)!;
+    const isStored = () => Promise.resolve(tokensIn([...objects.values()].slice(-4)).has(token));
+    await this.#rig.eventually("the upload of a write", CATCH_UP_MS, isStored);
+  }
+
+  /** The same where the write may be in the base of a new timeline, which counts only once it is complete. */
+  async syncTimeline(): Promise<void> {
+    await this.sync();
+    const hasAll = async (): Promise<boolean> => await this.restore([]) === this.writes.length;
+    this.#rig.check(await this.#rig.site.until(CATCH_UP_MS, 1000, hasAll), "the backup does not catch up");
+  }
+
+  /** How many writes that state has, or why it cannot be restored. The command has the first member's clock. */
+  async restore(target: readonly string[]): Promise<number | string> {
+    const rig = this.#rig, { laptop } = rig.site, output = `/tmp/trial-${rig.site.nowMs}.db`;
+    const skewMs = rig.members[0].computer.time.wallMs() - laptop.time.wallMs();
+    laptop.time.wallOffsetMs += skewMs;
+    const { code, stderr } = await rig.site.run(["backup", "restore", "--from", URL, ...target, "--output", output]);
+    laptop.time.wallOffsetMs -= skewMs;
+    if (code !== 0) return stderr;
+    const tokens = tokensIn([laptop.volume.peek(output) as Uint8Array]);
+    rig.check(this.writes.slice(0, tokens.size).every(({ token }) => tokens.has(token)), "a restore skips a write");
+    return tokens.size;
+  }
+}

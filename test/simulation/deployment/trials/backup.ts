@@ -1,0 +1,222 @@
+/** docs/backup.md#times and #verify-and-monitor: what a backup restores after each event of those tables. */
+
+import type { Process } from "../../os/mod.ts";
+import { DATA_DIRECTORY } from "../machine.ts";
+import { AMPLE_SIZE } from "../setup.ts";
+import { Archive } from "./archive.ts";
+import { type Member, type Rig, times } from "./rig.ts";
+import { isLeader } from "./small_members.ts";
+
+/** A restored state may be a second older than its time, and a poll takes a moment. */
+const POLL_MS = 1500;
+/** More than the 3 s without polls after which the times of changes are unknown. */
+const ABSENCE_MS = 4000;
+const JUMP_MS = 5000;
+const RESTART_MS = 30_000;
+const LAST_ROUND_MS = 12_000;
+/** The 64 MB of a WAL segment, in a deployment. */
+const SEGMENT_SIZE = 64_000;
+const HOLD_SEGMENT_COUNT = 10;
+
+interface Moment {
+  readonly what: string;
+  /** On the member's clock. */
+  readonly wallMs: number;
+  /** The writes that its state has. */
+  readonly count: number;
+  readonly outcome: "restored" | "refused" | "either";
+}
+
+export async function disturbedBackup(rig: Rig): Promise<void> {
+  const archive = new Archive(rig);
+  await archive.start({
+    ...{ "backup-interval": "1s", "backup-hold-bytes": HOLD_SEGMENT_COUNT * SEGMENT_SIZE },
+    ...{ "max-wals": 1, "snapshot-count": 4, "snapshot-catchup-entries": 2 },
+  });
+  await new Disturbances(rig, archive).run();
+}
+
+/** A member that gets SIGTERM first stores what it has acknowledged, also if no other archiver is left to do that. */
+export async function lastWrites(rig: Rig): Promise<void> {
+  const { site, random } = rig, archive = new Archive(rig);
+  await archive.start({ "backup-interval": "5s" }, times(random.pick([1, 3]), () => ({})));
+  const member = random.pick(rig.members), outageMs = random.pick([0, 0, 700, Infinity]);
+  site.tell(() => `the object store fails for ${outageMs} ms`);
+  if (random.chance(0.5)) await site.sleep(random.between(0, 2 * POLL_MS));
+  for (let count = random.within(1, 4); count > 0; count--) await archive.write(random.pick([10, 20_000]), member);
+  const role = await isLeader(rig, member) ? "leader" : "follower";
+  for (const other of rig.members) if (other !== member) other.computer.losePower();
+  if (outageMs > 0) site.cloud.storeFailureRate = 1;
+  if (outageMs < Infinity) void site.sleep(outageMs).then(() => site.cloud.storeFailureRate = 0);
+  const startMs = site.nowMs;
+  await rig.stop(member, "SIGTERM");
+  site.cloud.storeFailureRate = 0;
+  rig.checkRange("the time until the member exits", site.nowMs - startMs, 0, 2 * LAST_ROUND_MS);
+  if (outageMs === Infinity) return;
+  const count = await archive.restore([]);
+  rig.check(count === archive.writes.length, `of a ${role}'s ${archive.writes.length} writes, it restores ${count}`);
+}
+
+class Disturbances {
+  readonly #rig: Rig;
+  readonly #archive: Archive;
+  readonly #member: Member;
+  readonly #moments: Moment[] = [];
+
+  constructor(rig: Rig, archive: Archive) {
+    this.#rig = rig;
+    this.#archive = archive;
+    [this.#member] = rig.members;
+  }
+
+  async run(): Promise<void> {
+    const rig = this.#rig, archive = this.#archive, { random } = rig;
+    const events = [
+      () => this.#outage(),
+      () => this.#idleAbsence(),
+      () => this.#busyAbsence(),
+      () => this.#clockJump(),
+      () => this.#restart(),
+    ];
+    for (const event of times(3, () => events.splice(random.below(events.length), 1)[0])) {
+      await event();
+      await archive.sync();
+    }
+    await this.#note("a calm time", "restored");
+    await archive.sync();
+    rig.checkRange("the timelines", archive.timelineCount, 1, 1);
+    const index = random.below(archive.writes.length), { revision } = archive.writes[index];
+    if (random.chance(0.4)) await this.#outageWithGap();
+    await archive.syncTimeline();
+    const count = await archive.restore(["--to-revision", `${revision}`]);
+    rig.check(count === index + 1, `revision ${revision} has ${index + 1} writes, and the restore gives ${count}`);
+    for (const moment of this.#moments) await this.#checkMoment(moment);
+  }
+
+  /** The archiver keeps the WAL that the member purges, and goes on polling. */
+  async #outage(): Promise<void> {
+    const rig = this.#rig, { site, random } = rig, isKilled = random.chance(0.3);
+    site.tell(() => "the object store fails");
+    site.cloud.storeFailureRate = 1;
+    const startMs = site.nowMs;
+    await this.#writeSegments(HOLD_SEGMENT_COUNT / 2);
+    // Its notes of the times end with it.
+    await this.#note("a time at which the object store failed", isKilled ? "either" : "restored");
+    const metric = await rig.metrics(), lagMs = 1000 * metric("backup_lag_seconds");
+    rig.checkRange("the lag", lagMs, site.nowMs - startMs - 3 * POLL_MS, site.nowMs - startMs + POLL_MS);
+    rig.checkRange("counted failures", metric("backup_failures_total"), 1, Infinity);
+    if (isKilled) {
+      await this.#replaceArchiver();
+      // A new archiver renews its links, and loses a segment that the member purges at that moment.
+      await site.sleep(POLL_MS / 2);
+    }
+    await this.#archive.write();
+    await site.sleep(POLL_MS);
+    site.cloud.storeFailureRate = 0;
+  }
+
+  /** It keeps no more than its limit, and nothing on a disk that is short. A new timeline follows the gap. */
+  async #outageWithGap(): Promise<void> {
+    const rig = this.#rig, { site, random } = rig, { computer } = this.#member;
+    site.cloud.storeFailureRate = 1;
+    await this.#writeSegments(HOLD_SEGMENT_COUNT + 3);
+    await site.sleep(POLL_MS);
+    rig.checkRange("the held segments", await this.#heldCount(), HOLD_SEGMENT_COUNT - 1, HOLD_SEGMENT_COUNT);
+    if (random.chance(0.5)) {
+      // The reserve, and less than the manual asks for beyond it.
+      const freeSize = 4 * SEGMENT_SIZE + Number((await rig.status()).dbSize);
+      computer.resizeVolume(AMPLE_SIZE, computer.volume.room - freeSize);
+      await site.sleep(POLL_MS / 2);
+      await rig.eventually("the release of the held WAL", POLL_MS, async () => await this.#heldCount() < 2);
+      computer.resizeVolume(AMPLE_SIZE, 0);
+    }
+    site.cloud.storeFailureRate = 0;
+  }
+
+  /** A period without polls can be restored if the cluster has not changed in it. */
+  async #idleAbsence(): Promise<void> {
+    const rig = this.#rig, { raftIndex } = await rig.status();
+    await rig.site.sleep(POLL_MS);
+    await this.#withoutArchiver(async () => {
+      await this.#note("an idle time without polls", "restored");
+      await rig.site.sleep(ABSENCE_MS - POLL_MS);
+    });
+    await rig.site.sleep(POLL_MS);
+    if ((await rig.status()).raftIndex !== raftIndex) this.#moments.pop();
+  }
+
+  #busyAbsence(): Promise<void> {
+    return this.#withoutArchiver(async () => {
+      await this.#archive.write();
+      await this.#note("a time between changes without polls", "refused");
+      await this.#archive.write();
+      await this.#rig.site.sleep(ABSENCE_MS - POLL_MS);
+    });
+  }
+
+  /** The clock skips a time, or shows it twice, with different states. */
+  async #clockJump(): Promise<void> {
+    const { site, random } = this.#rig, { time } = this.#member.computer, jumpMs = random.pick([JUMP_MS, -JUMP_MS]);
+    await site.sleep(Math.max(0, -jumpMs) + POLL_MS);
+    site.tell(() => `the clock jumps by ${jumpMs} ms`);
+    this.#moments.push({ what: "a time in a jump", wallMs: time.wallMs() + jumpMs / 2, count: 0, outcome: "refused" });
+    time.wallOffsetMs += jumpMs;
+    await this.#archive.write();
+    await site.sleep(Math.max(0, -jumpMs) + POLL_MS);
+  }
+
+  /** The next archiver continues where the timeline ends. */
+  async #restart(): Promise<void> {
+    await this.#archive.write();
+    await this.#rig.restart(this.#member);
+  }
+
+  get #archiver(): Process | undefined {
+    return [...this.#member.computer.processes].find(({ args }) => args[1] === "run");
+  }
+
+  /** The archiver hangs meanwhile, and then continues or is replaced. */
+  async #withoutArchiver(work: () => Promise<void>): Promise<void> {
+    const { site, random } = this.#rig, isKilled = random.chance(0.5);
+    site.tell(() => `the archiver hangs, and ${isKilled ? "is killed" : "continues"}`);
+    this.#archiver!.time.pauseUntil(site.nowMs + ABSENCE_MS + 100);
+    await work();
+    if (isKilled) await this.#replaceArchiver();
+    await site.sleep(POLL_MS);
+  }
+
+  async #replaceArchiver(): Promise<void> {
+    this.#archiver!.signal("SIGKILL");
+    await this.#rig.eventually("a new archiver", RESTART_MS, () => Promise.resolve(this.#archiver !== undefined));
+  }
+
+  /** So slowly that the archiver sees each segment before the member can purge it. */
+  async #writeSegments(count: number): Promise<void> {
+    for (let i = 0; i < 2 * count; i++) {
+      await this.#archive.write(SEGMENT_SIZE / 2);
+      await this.#rig.site.sleep(POLL_MS / 2);
+    }
+  }
+
+  async #heldCount(): Promise<number> {
+    const disk = this.#member.process.disk, directory = `${DATA_DIRECTORY}/backup`;
+    const [held] = (await disk.list(directory)).filter((name) => name.startsWith("log-"));
+    return (await disk.list(`${directory}/${held}`)).length;
+  }
+
+  /** Waits until the last write has had its poll, and notes that time. */
+  async #note(what: string, outcome: Moment["outcome"]): Promise<void> {
+    const { site } = this.#rig;
+    await site.sleep(POLL_MS);
+    const wallMs = this.#member.computer.time.wallMs() - 100;
+    this.#moments.push({ what, wallMs, count: this.#archive.writes.length, outcome });
+  }
+
+  async #checkMoment({ what, wallMs, count, outcome }: Moment): Promise<void> {
+    const found = await this.#archive.restore(["--to-time", `@${(wallMs / 1000).toFixed(3)}`]);
+    const isRight = typeof found === "string"
+      ? outcome !== "restored" && found.includes("--to-revision")
+      : outcome !== "refused" && found === count;
+    this.#rig.check(isRight, `${what}, after ${count} writes, should be ${outcome}; the restore gives ${found}`);
+  }
+}
