@@ -38,6 +38,34 @@ export async function buffers(rig: Rig): Promise<void> {
   await new Buffers(rig, parties, clientLimit).run();
 }
 
+/** docs/protocols.md#bursts-of-large-puts: the refusals that end a proxy's stall spare the waiting calls of other clients. */
+export async function stalledNeighbor(rig: Rig): Promise<void> {
+  const { site, random } = rig;
+  await rig.start({ "max-buffered-bytes": LIMIT });
+  const waitingCount = async () => (await rig.metrics())("buffer_waiting_calls");
+  const uploadUntilWait = async (party: Party): Promise<Transfer[]> => {
+    const transfers: Transfer[] = [], countBefore = await waitingCount();
+    do {
+      transfers.push(...times(random.within(3, 5), () => begin("upload", rig.connect(party))));
+      await site.sleep(50);
+    } while (await waitingCount() === countBefore && transfers.length < 50);
+    return transfers;
+  };
+  const stalled = await uploadUntilWait("greedy"), slow = await uploadUntilWait("modest");
+  for (const endMs = site.nowMs + BLOCKED_MS + NOTICE_MS; site.nowMs < endMs; await site.sleep(PIECE_MS)) {
+    for (const { move } of slow) move(PIECE_SIZE);
+  }
+  rig.check(stalled.some(({ call }) => call.isRefusedStream), "no request of a stalled burst is refused");
+  for (const { call } of stalled) call.cancel();
+  for (const { call, move } of slow) if (call.isOpen) move(LARGE_SIZE);
+  await rig.eventually(
+    "the end of the uploads",
+    NOTICE_MS,
+    () => Promise.resolve(slow.every(({ call }) => !call.isOpen)),
+  );
+  for (const { call: { error } } of slow) rig.check(!error, `an upload of another client fails: ${error?.message}`);
+}
+
 class Buffers {
   readonly #rig: Rig;
   readonly #parties: Parties;

@@ -14,7 +14,7 @@ import type { Site } from "../site.ts";
 import { autopilot } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
 import { disturbedBackup, lastWrites } from "./backup.ts";
-import { buffers } from "./buffers.ts";
+import { buffers, stalledNeighbor } from "./buffers.ts";
 import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
 import { fullMember } from "./full_member.ts";
@@ -23,6 +23,7 @@ import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
 import { smallMembers } from "./small_members.ts";
 import { steadyUpdates } from "./steady_updates.ts";
+import { awaitedCompaction, shortStall, slowRewrite } from "./waiting_puts.ts";
 
 interface Trial {
   readonly name: string;
@@ -57,6 +58,10 @@ const TRIALS: readonly Trial[] = [
   { name: "disturbed backup", needs: "backup", share: 0.2, run: disturbedBackup },
   { name: "last writes", needs: "backup", share: 0.2, run: lastWrites },
   { name: "autopilot", needs: "membership", share: 0.25, run: autopilot },
+  { name: "short stall", needs: "memory", share: 0.5, run: shortStall },
+  { name: "slow rewrite", needs: "disk", share: 0.4, run: slowRewrite },
+  { name: "awaited compaction", needs: "quota", share: 0.3, run: awaitedCompaction },
+  { name: "stalled neighbor", needs: "bursts", share: 0.5, run: stalledNeighbor },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {
