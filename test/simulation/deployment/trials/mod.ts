@@ -55,12 +55,12 @@ const TRIALS: readonly Trial[] = [
   { name: "fair shares", needs: "tenants", share: 1, run: fairShares },
   { name: "buffers", needs: "bursts", share: 1, run: buffers },
   { name: "client limits", needs: "bursts", share: 1, run: clientLimits },
-  { name: "disturbed backup", needs: "backup", share: 0.2, run: disturbedBackup },
-  { name: "last writes", needs: "backup", share: 0.2, run: lastWrites },
-  { name: "autopilot", needs: "membership", share: 0.25, run: autopilot },
+  { name: "disturbed backup", needs: "backup", share: 0.4, run: disturbedBackup },
+  { name: "last writes", needs: "backup", share: 0.4, run: lastWrites },
+  { name: "autopilot", needs: "membership", share: 0.5, run: autopilot },
   { name: "short stall", needs: "memory", share: 0.5, run: shortStall },
   { name: "slow rewrite", needs: "disk", share: 0.4, run: slowRewrite },
-  { name: "awaited compaction", needs: "quota", share: 0.3, run: awaitedCompaction },
+  { name: "awaited compaction", needs: "quota", share: 0.4, run: awaitedCompaction },
   { name: "stalled neighbor", needs: "bursts", share: 0.5, run: stalledNeighbor },
 ];
 
