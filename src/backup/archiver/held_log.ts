@@ -46,7 +46,7 @@ export class HeldLog {
     try {
       if (await disk.stat(this.directory) === undefined) await disk.makeDirectory(this.directory);
       const present = await segmentsIn(disk, walDirectory);
-      if (!this.#isRelinked) await this.#releaseForeign(present[0]?.sequence ?? 0);
+      if (!this.#isRelinked) await this.#releaseForeign(present);
       const held = await segmentsIn(disk, this.directory);
       const all = new Map([...held, ...present].map((segment) => [segment.name, segment]));
       const sorted = [...all.values()].sort((a, b) => a.sequence - b.sequence);
@@ -85,15 +85,18 @@ export class HeldLog {
     this.#isTrusted = true;
   }
 
-  /** Releases the links of other members, and those that the member's own segments will replace. */
-  async #releaseForeign(firstPresent: number): Promise<void> {
-    const { disk, workDirectory } = this.#parts;
+  /** Releases the links of other members, and replaces those that overlap the member's own segments. */
+  async #releaseForeign(present: readonly { readonly name: string; readonly sequence: number }[]): Promise<void> {
+    const { disk, walDirectory, workDirectory } = this.#parts;
     for (const name of await disk.list(workDirectory)) {
       const path = `${workDirectory}/${name}`;
       if (/^log-[0-9a-f]+-[0-9a-f]+$/.test(name) && path !== this.directory) await disk.removeDirectory(path);
     }
     for (const { name, sequence } of await segmentsIn(disk, this.directory)) {
-      if (sequence >= firstPresent) await disk.remove(`${this.directory}/${name}`);
+      const path = `${this.directory}/${name}`;
+      if (present.some((segment) => segment.name === name)) {
+        await relink(disk, `${walDirectory}/${name}`, path, `${this.directory}/link.tmp`);
+      } else if (sequence >= (present[0]?.sequence ?? 0)) await disk.remove(path);
     }
     this.#isRelinked = true;
   }
@@ -110,13 +113,23 @@ export class HeldLog {
   }
 }
 
-/** Does nothing if the member has just purged the segment. */
-async function link(disk: Disk, from: string, to: string): Promise<void> {
+/** Returns false if the member has just purged the segment. */
+async function link(disk: Disk, from: string, to: string): Promise<boolean> {
   try {
     await disk.link(from, to);
+    return true;
   } catch (error) {
     if (!(error instanceof DiskError && error.code === "ENOENT")) throw error;
+    return false;
   }
+}
+
+/** Replaces `to` in one step, because the member may purge the segment at any moment. */
+async function relink(disk: Disk, from: string, to: string, temporary: string): Promise<void> {
+  await disk.remove(temporary);
+  if (await link(disk, from, temporary)) await disk.rename(temporary, to);
+  // A rename between two links to one file leaves both.
+  await disk.remove(temporary);
 }
 
 async function segmentsIn(disk: Disk, directory: string) {

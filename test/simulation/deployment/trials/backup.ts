@@ -105,11 +105,7 @@ class Disturbances {
     const metric = await rig.metrics(), lagMs = 1000 * metric("backup_lag_seconds");
     rig.checkRange("the lag", lagMs, site.nowMs - startMs - 3 * POLL_MS, site.nowMs - startMs + POLL_MS);
     rig.checkRange("counted failures", metric("backup_failures_total"), 1, Infinity);
-    if (isKilled) {
-      await this.#replaceArchiver();
-      // A new archiver renews its links, and loses a segment that the member purges at that moment.
-      await site.sleep(POLL_MS / 2);
-    }
+    if (isKilled) await this.#replaceArchiver();
     await this.#archive.write();
     await site.sleep(POLL_MS);
     site.cloud.storeFailureRate = 0;
