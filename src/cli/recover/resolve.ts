@@ -23,7 +23,8 @@ export async function resolve({ flags, console }: Invocation): Promise<number> {
     if (file.record.supersededBy === undefined) {
       throw new CommandError(
         ExitCode.ERROR,
-        `the member in ${directory} is not held; \`keelson status\` names those that are`,
+        `the member in ${directory} is not held; \`keelson status\` names those that are\n` +
+          "If it names this one, its disk is too full to record the hold: make space, and run this again.",
       );
     }
     await file.resolve(resolution);

@@ -8,6 +8,8 @@ import type { Site } from "./site.ts";
 export const SNAPSHOT_PATH = "/tmp/snapshot.db";
 /** The command promises that the member acts on it within seconds. */
 const DISCARD_MS = 8000;
+/** A disk with less space may not take even the small files of `resolve`. */
+const FULL_ROOM_SIZE = 4096;
 /** Why `recover` may refuse a member whose disk is intact. */
 const NO_SURVIVOR = /nothing is lost|nothing to recover|not in the cluster's member list|not installed it yet/;
 
@@ -29,8 +31,14 @@ export function moveAway(site: Site, machine: Machine): void {
 
 /** Gives up the data of a held member that runs. */
 export async function discardHeld(site: Site, machine: Machine): Promise<void> {
-  const lost = tokensOn(machine.computer.volume);
-  const { code, stderr } = await machine.run(["resolve", "--data-dir", DATA_DIRECTORY, "--discard"]);
+  const { computer } = machine, lost = tokensOn(computer.volume);
+  const discard = () => machine.run(["resolve", "--data-dir", DATA_DIRECTORY, "--discard"]);
+  let { code, stderr } = await discard();
+  if (code !== 0 && computer.volume.room < FULL_ROOM_SIZE) {
+    computer.resizeVolume(2 * computer.volumeSize, 0);
+    await site.sleep(DISCARD_MS);
+    ({ code, stderr } = await discard());
+  }
   if (code !== 0) return site.fail("advice", `resolve --discard fails on ${machine.name}: ${stderr}`);
   site.episode.touched.add(machine);
   await site.sleep(DISCARD_MS);
