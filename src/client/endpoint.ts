@@ -20,8 +20,6 @@ const PATIENCE_MS = 15_000;
 /** Milliseconds after its last response for which an endpoint gets writes without a probe. */
 const TRUST_MS = 5000;
 const PROBE_MS_MAX = 5000;
-/** After a handshake. While a leader cannot commit, no probe returns, and `status` must still choose a member in time. */
-const FIRST_PROBE_MS_MAX = 1500;
 /** A health check of the service "linearizable". It needs no login, and is exempt from rate limits and the audit log. */
 const PROBE_PATH = "/grpc.health.v1.Health/Check", PROBE = utf8("\n\x0clinearizable");
 /** For etcd, which knows no such service: a linearizable member list. It completes the read before it checks the login. */
@@ -166,7 +164,7 @@ export class Endpoint implements Transport {
   async #ask(): Promise<boolean> {
     const transport = this.#transport, isNew = transport.isConnected === false;
     if (isNew) await transport.connect?.();
-    const deadline = AbortSignal.timeout(isNew ? FIRST_PROBE_MS_MAX : PROBE_MS_MAX);
+    const deadline = AbortSignal.timeout(PROBE_MS_MAX);
     const ask = (path: string, request: Uint8Array) =>
       callUnary(transport, path, request, REQUIRES_LEADER, deadline, SUSPICION_MS);
     try {

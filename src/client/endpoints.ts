@@ -7,6 +7,9 @@ import { failuresText, firstServing, isHopeless } from "./reach.ts";
 import type { Headers, Transport } from "./transport.ts";
 import { pause, unlessAborted } from "./waiting.ts";
 
+/** After this long, a repeatable call takes an endpoint that has only completed its handshake. */
+const SEARCH_PATIENCE_MS = 1500;
+
 export const CLOSED_TEXT = "the client was closed";
 
 export interface Attempts<Result> {
@@ -80,7 +83,19 @@ export class Endpoints {
       (first) => void (this.#current = first),
       (error) => Promise.reject(this.closed.aborted ? abortError(this.closed) : error),
     ).finally(() => this.#reaching = undefined);
-    return unlessAborted(this.#reaching, signal);
+    const reaching = unlessAborted(this.#reaching, signal);
+    return isRepeatable ? this.#orConnected(reaching) : reaching;
+  }
+
+  /** While a leader cannot commit, no probe returns. A call such as Status needs no quorum, and can be repeated elsewhere. */
+  async #orConnected(reaching: Promise<void>): Promise<void> {
+    const over = new AbortController();
+    const settle = (): Promise<void> | void => {
+      const connected = this.#inTurn(this.#current).find(({ isConnected }) => isConnected);
+      if (connected === undefined) return reaching;
+      this.#current = connected;
+    };
+    await Promise.race([reaching, pause(SEARCH_PATIENCE_MS, over.signal).then(settle)]).finally(() => over.abort());
   }
 
   /** A call has waited long. Only a comparison tells a failed member from a slow request, or from a slow network. */

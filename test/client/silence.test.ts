@@ -2,7 +2,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { connect as connectGrpc, openTransports } from "../../src/client/grpc/mod.ts";
-import { Cluster } from "../../src/client/messages/mod.ts";
+import { Cluster, KV } from "../../src/client/messages/mod.ts";
 import { Caller, type Client, connect } from "../../src/client/mod.ts";
 import { delay, until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
@@ -129,6 +129,29 @@ test.concurrent(
         signal: AbortSignal.timeout(5000),
       });
       expect(list.members).toHaveLength(1);
+    } finally {
+      caller.close();
+    }
+  },
+  20_000,
+);
+
+test.concurrent(
+  "a write waits for the members that serve after a slow election, and avoids a stalled one",
+  async () => {
+    const transports = openTransports([server.url, server.url], {}), servesMs = performance.now() + 2500;
+    const [stalled, slow] = transports, open = slow.open.bind(slow);
+    stalled.open = () => ({ send() {}, end() {}, pause() {}, resume() {}, cancel() {} });
+    slow.open = (path, headers, listener) =>
+      open(path, headers, {
+        onMessage: (message) =>
+          setTimeout(() => listener.onMessage(message), Math.max(0, servesMs - performance.now())),
+        onEnd: (error) => setTimeout(() => listener.onEnd(error), Math.max(0, servesMs - performance.now()) + 5),
+      });
+    const caller = new Caller(transports, {});
+    try {
+      const { header } = await caller.call(KV.put, { key: Uint8Array.of(1) }, { signal: AbortSignal.timeout(12_000) });
+      expect(header!.revision).toBeGreaterThan(1n);
     } finally {
       caller.close();
     }
