@@ -13,7 +13,7 @@ export interface Report {
   /** The number of voters that it is configured for. */
   readonly size: number;
   readonly priority: number;
-  /** Recently its disk has stalled, or its disk or memory was full. `priority` is then 0, whatever is configured. */
+  /** Recently its disk has stalled, or its disk or memory was full. That, and not the configuration, has made `priority` 0. */
   readonly hasStalled?: boolean | undefined;
   /** "starting": it has durably decided to found or join a cluster, or is opening its data. */
   readonly stage: "empty" | "starting" | "member";

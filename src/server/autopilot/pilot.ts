@@ -301,7 +301,7 @@ export class Pilot {
   #report(askerId: string): Report {
     const { config, settings } = this.#parts;
     const { record: { disk, plan, stage }, hasWal, wasMember } = this.#state;
-    const hasStalled = this.#controls?.canLead === false;
+    const hasStalled = this.#controls?.canLead === false && settings.priority > 0;
     const urls = config.initialAdvertisePeerUrls;
     const cluster = this.#controls?.report(askerId);
     return {
