@@ -73,8 +73,10 @@ export class Ledger {
   }
 
   /** The backup was out of reach when it mattered, or an operator has decided against it. */
-  forgiveBackup(): void {
-    for (const write of this.#writes.values()) if (write.debt === "backup") write.debt = "forgiven";
+  forgiveBackup(only?: ReadonlySet<string>): void {
+    for (const write of this.#writes.values()) {
+      if (write.debt === "backup" && (only?.has(write.token) ?? true)) write.debt = "forgiven";
+    }
   }
 
   /** `served` was read at `askedMs`, and is owed from now on. Returns the writes that it should have had. */

@@ -1,6 +1,6 @@
 /** A computer with a member on it, and the supervisor that starts that member again whenever it ends. */
 
-import { utf8 } from "../../../src/base/bytes.ts";
+import { latin1, utf8 } from "../../../src/base/bytes.ts";
 import { type CommandResult, Computer, type Process, resultOf, startCommand } from "../os/mod.ts";
 import type { Site } from "./site.ts";
 
@@ -57,6 +57,12 @@ export class Machine {
 
   get hasData(): boolean {
     return this.computer.volume.peek(`${DATA_DIRECTORY}/member/wal`) !== undefined;
+  }
+
+  /** Of its data, in hexadecimal. */
+  get clusterId(): string | undefined {
+    const history = this.computer.volume.peek(`${DATA_DIRECTORY}/member/history`);
+    return history instanceof Uint8Array ? /"clusterId":"(\w+)"/.exec(latin1(history))?.[1] : undefined;
   }
 
   /** It has agreed to found a cluster, and has not started as its member yet. */

@@ -140,7 +140,7 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
   return isDone;
 }
 
-function hasBase({ cloud }: Site, clusterId: string): boolean {
+export function hasBase({ cloud }: Site, clusterId: string): boolean {
   return [...cloud.objects.keys()].some((url) => url.startsWith(`${BACKUP_URL}/${clusterId}-`) && isManifestName(url));
 }
 

@@ -49,9 +49,10 @@ export async function scale(site: Site, replicas: number): Promise<void> {
   site.replicas = replicas;
   for (const machine of machines.slice(replicas, before)) {
     machine.disable();
-    site.onDestroyed(tokensOn(machine.computer.volume));
+    const lost = tokensOn(machine.computer.volume);
+    site.onDestroyed(lost);
     // It may have served a cluster of its own, which the operator gives up with it.
-    if (episode.hadStrangeDisk) site.ledger.forgiveBackup();
+    if (episode.hadStrangeDisk) site.ledger.forgiveBackup(lost);
     // Its volume is kept only if the cluster is sure to stay the one that it belongs to.
     episode.afterwards.push(() => {
       if (!episode.isWhole || site.random.chance(0.5)) machine.computer.mount(machine.computer.newVolume());

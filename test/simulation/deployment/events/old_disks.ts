@@ -1,9 +1,9 @@
 /** Disks that go back in time: snapshots of volumes that are restored, volumes that turn up again, and clones. */
 
-import { isManifestName } from "../../../../src/backup/names.ts";
 import type { SimulatedDisk } from "../../../harness/simulated_disk.ts";
 import type { Random } from "../../world/random.ts";
 import type { Machine } from "../machine.ts";
+import { hasBase } from "../procedures.ts";
 import type { Site } from "../site.ts";
 import { type Event, exclusively, type Scene } from "./event.ts";
 import { separate } from "./faults.ts";
@@ -13,8 +13,6 @@ import { moveSome } from "./membership.ts";
 interface Moment {
   readonly ms: number;
   readonly generation: number;
-  /** The backup had no base yet. */
-  readonly isUnarchived: boolean;
   readonly volumes: ReadonlyMap<Machine, SimulatedDisk>;
 }
 
@@ -36,12 +34,11 @@ export class OldDisks {
 
   /** Keeps the volumes of these machines as they are now. */
   keep(...machines: readonly Machine[]): void {
-    const { nowMs: ms, generation, setup, episode, cloud } = this.#site;
+    const { nowMs: ms, generation, setup, episode } = this.#site;
     if (!setup.features.has("old-disks")) return;
     const volumes = new Map(machines.map((machine) => [machine, machine.computer.snapshot()]));
-    const isUnarchived = ![...cloud.objects.keys()].some(isManifestName);
     // While the course of the data is open, the snapshot may be of a branch that will be given up.
-    this.#moments.push({ ms, volumes, isUnarchived, generation: episode.mayNeedOperator ? -1 : generation });
+    this.#moments.push({ ms, volumes, generation: episode.mayNeedOperator ? -1 : generation });
     if (this.#moments.length > MOMENTS_MAX) this.#moments.splice(this.#random.below(MOMENTS_MAX), 1);
   }
 
@@ -50,14 +47,16 @@ export class OldDisks {
     const site = this.#site;
     const moments = this.#moments.filter(({ volumes }) => volumes.has(machines[0]));
     if (moments.length === 0) return [];
-    const { ms, generation, isUnarchived, volumes } = this.#random.pick(moments);
+    const { ms, generation, volumes } = this.#random.pick(moments);
     const reverted = machines.filter((machine) => volumes.has(machine));
     site.tell(() => `${reverted.map(({ name }) => name)} go back to ${ms.toFixed(0)} ms`);
     site.episode.hadOldDisk = true;
     site.episode.hadStrangeDisk ||= generation !== site.generation;
     for (const machine of reverted) site.replaceVolume(machine, machine.computer.snapshot(volumes.get(machine)));
     if (reverted.some(({ isFounding }) => isFounding)) site.hadSecondFounding = site.episode.hadStrangeDisk = true;
-    site.hadSecondFounding ||= isUnarchived && generation !== site.generation;
+    const isUnarchived = ({ clusterId }: Machine): boolean =>
+      clusterId !== undefined && clusterId !== site.clusterId && !hasBase(site, clusterId);
+    site.hadSecondFounding ||= site.running.every((machine) => reverted.includes(machine) && isUnarchived(machine));
     return reverted;
   }
 
