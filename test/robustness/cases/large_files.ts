@@ -19,6 +19,8 @@ const DISK_SIZE = 900 * MIB;
 const RESERVE_SIZE = 45 * MIB;
 const DATA_SIZE = 80 * MIB;
 const FLAGS = ["--value-cache-bytes=8MiB", "--quota-backend-bytes=8000000000"];
+/** Otherwise the member makes space by purging WAL segments. */
+const WITHOUT_PURGE = [...FLAGS, "--max-wals=0"];
 const WAIT_MS_MAX = 240_000;
 const WAITING = { timeoutMs: WAIT_MS_MAX, pollMs: 100 };
 
@@ -28,9 +30,11 @@ export const rewriteSpace: Case = {
   async run(context) {
     requireNamespaces();
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
-    // Otherwise the member makes space by purging WAL segments.
-    const flags = [...FLAGS, "--max-wals=0"];
-    const server = context.server({ wrapper: disk.wrapper, dataDirectory: join(disk.path, "data"), flags });
+    const server = context.server({
+      wrapper: disk.wrapper,
+      dataDirectory: join(disk.path, "data"),
+      flags: WITHOUT_PURGE,
+    });
     await server.start();
     const client = await Client.open(server.port);
     context.onEnd(() => client.close());
@@ -69,7 +73,11 @@ export const rewriteEarly: Case = {
   async run(context) {
     requireNamespaces();
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE);
-    const server = context.server({ wrapper: disk.wrapper, dataDirectory: join(disk.path, "data"), flags: FLAGS });
+    const server = context.server({
+      wrapper: disk.wrapper,
+      dataDirectory: join(disk.path, "data"),
+      flags: WITHOUT_PURGE,
+    });
     await server.start();
     const client = await Client.open(server.port);
     context.onEnd(() => client.close());
