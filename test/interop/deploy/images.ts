@@ -1,5 +1,5 @@
 /** The release's images, built around the executable under test, and a containerd that runs them. */
-import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { imagePackages, makeImages } from "../../../src/build/release/image.ts";
 import { until } from "../../harness/until.ts";
@@ -57,7 +57,10 @@ export async function startContainerd(sandbox: Sandbox): Promise<string> {
     copyFileSync(join(PROJECT_DIRECTORY, "LICENSE"), join(bin, name));
   }
   await makeImages(bin, PACKAGES, sandbox.directory, VERSION, "amd64", new Date(0));
-  for (const [name, { path }] of Object.entries(PROGRAMS)) symlinkSync(path, join(bin, name));
+  // Not as links: a launcher finds its program by its own path.
+  for (const [name, { path }] of Object.entries(PROGRAMS)) {
+    writeFileSync(join(bin, name), `#!/bin/sh\nexec "${path}" "$@"\n`, { mode: 0o755 });
+  }
   const path = `PATH=${bin}:/usr/sbin:/usr/bin:/sbin:/bin`;
   // Its socket and files have their usual paths, which are private to the sandbox.
   const config = join(sandbox.directory, "containerd.toml");
