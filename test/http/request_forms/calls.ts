@@ -215,7 +215,9 @@ export async function differences(
     for (const { call, form } of trials) {
       const [expected, actual] = await Promise.all([expectedOf(call, form), outcomeOf(target, protocol, call, form)]);
       const [wanted, got] = [expected, actual].map((outcome) => JSON.stringify(outcome));
-      const hasFailed = actual.status !== "200" && ["", expected.stored].includes(actual.stored);
+      // HTTP/1.0 cannot show that a stream was cut off after its first message.
+      const isCutOff = form.name.includes("version 1.0") && expected.said.startsWith(actual.said.replace(/]$/, ","));
+      const hasFailed = (actual.status !== "200" || isCutOff) && ["", expected.stored].includes(actual.stored);
       if (wanted === got || form.mayFail && hasFailed) continue;
       found.push(
         `${protocol.name}, ${call.name}, ${form.name}: expected ${wanted.slice(0, 160)}, got ${got.slice(0, 160)}`,
