@@ -33,7 +33,8 @@ export async function checkBackup(site: Site, clients: Clients): Promise<void> {
   const calmMs = site.nowMs;
   await checkCalm(site, clients);
   await checkTime(site, calmMs);
-  await site.random.pick([checkLastWrites, checkLastWrites, checkTakeover, checkRepair, checkExpiry])(site, clients);
+  if (site.setup.hasShortRetention && site.random.chance(0.5)) return await checkExpiry(site);
+  await site.random.pick([checkLastWrites, checkLastWrites, checkTakeover, checkRepair])(site, clients);
 }
 
 function sourceOf(site: Site): string[] {
@@ -157,7 +158,6 @@ async function checkRepair(site: Site): Promise<void> {
 
 /** Bases keep coming, and what has expired is removed. */
 async function checkExpiry(site: Site): Promise<void> {
-  if (!site.setup.hasShortRetention) return;
   await site.sleep(RETENTION_MS + 2 * BASE_INTERVAL_MS);
   const ages = objectsOf(site).flatMap((name) => parseManifestName(name) ?? [])
     .map(({ ms }) => Math.round(site.laptop.time.wallMs() - ms));

@@ -7,7 +7,7 @@ import { checkConflict, isWaiting } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
 import { STAGING_MARK } from "./ledger.ts";
 import { remediesIn, type Remedy, UNDO_SHRINK } from "./operator.ts";
-import { SNAPSHOT_PATH } from "./procedures.ts";
+import { hasOneTimeline, SNAPSHOT_PATH } from "./procedures.ts";
 import { checkRequests } from "./request_check.ts";
 import type { Site } from "./site.ts";
 
@@ -136,6 +136,10 @@ export class Judge {
     // The member that was to stay lists only itself, so after the loss of its disk it cannot find the others.
     const isAlone = setup.discovery === "list" && site.size === 1 && site.replicas > 1;
     if (isAlone && episode.touched.has(site.machines[0])) return UNDO_SHRINK;
+    if (advice.includes("all members are empty, but") && hasOneTimeline(site)) {
+      if (setup.restoresIfEmpty) return fail("harm", "empty members do not restore the only timeline of their backup");
+      if (advice.includes("To choose")) return fail("advice", "the operator is to choose, but there is one timeline");
+    }
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
     if (isRefusing && !/refuse|alarm/.test(advice)) return fail("silent", "writes are refused");
     // No compaction reaches a member that has no space for the entries before it.

@@ -128,16 +128,18 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
   const archived = site.ledger.archivedAmong(tokensInBackup(site.cloud.objects));
   const result = await machine.run(["backup", "restore", "--from", BACKUP_URL, ...cluster, ...member]);
   const { episode } = site, isDone = result.code === 0;
-  const timelines = [...site.cloud.objects.keys()].flatMap((url) => /^(.*)\/(?:base|log)\//.exec(url)?.[1] ?? []);
-  const hasOneTimeline = new Set(timelines).size === 1;
   if (archived.length === 0 || episode.hadStoreFault || mayFail(site, result)) return isDone;
   if (!isDone) site.fail("command", `backup restore fails on ${machine.name}: ${result.stderr}`);
   // Of several histories, the newest need not have the writes of the others.
-  if (!isDone || !hasOneTimeline) return isDone;
+  if (!isDone || !hasOneTimeline(site)) return isDone;
   site.coverage.count("restores of a data directory from the backup");
   const restored = tokensOn(machine.computer.volume), lost = archived.find(({ token }) => !restored.has(token));
   if (lost !== undefined) site.fail("loss", `backup restore has dropped ${lost.token}`);
   return isDone;
+}
+
+export function hasOneTimeline({ cloud }: Site): boolean {
+  return new Set([...cloud.objects.keys()].flatMap((url) => /^(.*)\/(?:base|log)\//.exec(url)?.[1] ?? [])).size === 1;
 }
 
 export function hasBase({ cloud }: Site, clusterId: string): boolean {
