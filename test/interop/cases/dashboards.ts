@@ -5,6 +5,7 @@ import { executeOrThrow } from "../../processes/execute.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { Traffic } from "../cluster/traffic.ts";
+import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
 import { goProgram, INTEROP_DIRECTORY, programPath, PROJECT_DIRECTORY } from "../tools.ts";
 
@@ -31,12 +32,16 @@ export const dashboards: Case = {
     // The metrics of namespaces have no series without one.
     const definition = { key: btoa("__keelson/namespaces/idle"), value: btoa('{"prefix":"/idle/","keys":10}') };
     await gateway(cluster.members[0]!.url, "kv/put", definition);
+    // The metrics of the autopilot exist only with --cluster-peers.
+    const piloted = new Trio(context), address = piloted.address(0);
+    piloted.start(0, ["--cluster-peers", address, "--cluster-address", address, "--cluster-size=1"]);
+    await piloted.voters("m0");
     const traffic = await Traffic.start(context, cluster);
     const { stdout: module } = await executeOrThrow("go", ["list", "-m", "-f", "{{.Dir}}", "go.etcd.io/etcd/v3"], {
       directory: INTEROP_DIRECTORY,
     });
     const asked = executeOrThrow(programPath("prometheus"), [
-      ...["-targets", urls.join(","), "-seconds", String(SCRAPED_SECONDS)],
+      ...["-targets", [...urls, `http://${piloted.endpoint(0)}`].join(","), "-seconds", String(SCRAPED_SECONDS)],
       ...["-alerts", join(PROJECT_DIRECTORY, "deploy", "alerts.yml")],
       ...["-dashboard", join(PROJECT_DIRECTORY, "deploy", "dashboard.json")],
       ...["-mixin", join(module.trim(), "contrib", "mixin")],
