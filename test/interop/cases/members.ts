@@ -223,6 +223,8 @@ function withoutChance(text: string): string {
     .replaceAll(/ +/g, " ")
     .replaceAll(/─+/g, "─")
     .replace(/Member [0-9a-f]+ added/, "Member added")
+    // etcdctl prints EOF if a learner refuses the stream before the request is sent.
+    .replace(/(?<=keep-alive --once .*\n+Error: )EOF/, "etcdserver: rpc not supported for learner")
     .replaceAll(/("raft_term":|"RaftTerm" : )\d+/g, "$1<term>")
     .replace(/("member":\{"ID":)\d+/, "$1<new>")
     .replace(/(?<=ETCD_INITIAL_CLUSTER=")[^"]*/, (members) => members.split(",").sort().join(","))
