@@ -83,7 +83,9 @@ function checkTimelines(site: Site): void {
 /** Earlier generations have other timelines, and a gap is allowed while the store or the disks fail. */
 function restorableWrites(site: Site): Write[] {
   const keptMs = site.setup.hasShortRetention ? site.nowMs - RETENTION_MS + STORED_MS : 0;
-  const oldestMs = Math.max(site.continuousSinceMs, keptMs);
+  // Faults may delay the founding, and the first writes then precede the first base.
+  const firstBaseMs = (site.ledger.owed[0]?.sentMs ?? 0) + STORED_MS;
+  const oldestMs = Math.max(site.continuousSinceMs, keptMs, firstBaseMs);
   return site.ledger.owed.filter(({ sentMs }) => sentMs > oldestMs && sentMs < site.nowMs - 2 * STORED_MS);
 }
 
