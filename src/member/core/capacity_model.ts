@@ -83,12 +83,11 @@ export interface CapacityState {
 export const INITIAL_STATE: CapacityState = { disk: Level.OK, memory: Level.OK, exhaustedSize: Infinity };
 
 export function assess(file: FileSizes, memory: MemorySizes, before: CapacityState): CapacityState {
-  const { size, pendingSize, freshSize, usedSize, capacity, reserveSize } = file;
-  const freeSize = capacity - size - pendingSize;
+  const { usedSize, capacity, reserveSize } = file, freeSize = freeSizeAfterAppend(file);
   const isLow = capacity < neededCapacity(file);
   // A rewrite gives the reserve back, if it fits now and will fit again.
   const isFull = freeSize < reserveSize * (before.disk >= Level.FULL ? 1 + MARGIN : 1) &&
-    capacity < Math.max(DISK_SIZE_FACTOR * usedSize, size + freshSize);
+    (!fitsRewrite(file) || capacity < DISK_SIZE_FACTOR * usedSize);
   assert(isLow || !isFull, "a disk is low before it is full");
 
   const sizeMax = unevictableSizeMax(memory), totalSize = memory.unevictableSize + memory.tombstonesSize;
@@ -154,6 +153,14 @@ export function backlogSizeMax(options: MemberOptions): number {
 
 export function withMargin(size: number): number {
   return (1 + MARGIN) * size;
+}
+
+export function freeSizeAfterAppend({ size, pendingSize, capacity }: FileSizes): number {
+  return capacity - size - pendingSize;
+}
+
+export function fitsRewrite({ size, freshSize, capacity }: FileSizes): boolean {
+  return size + freshSize <= capacity;
 }
 
 /** The capacity with which this much data can be updated indefinitely. */
@@ -239,9 +246,9 @@ export interface Use {
 
 /** In retained bytes, up to those whose rewrite is sure to fit. Beyond that, up to those whose rewrite may still fit. */
 export function diskUse(sizes: FileSizes): Use {
-  const { size, pendingSize, freshSize, usedSize, capacity } = sizes;
+  const { freshSize, usedSize, capacity } = sizes;
   const limitOf = (space: number): number =>
-    usedSize + Math.min(space / 2, capacity - size - pendingSize) / (1 + MARGIN) - freshSize;
+    usedSize + Math.min(space / 2, freeSizeAfterAppend(sizes)) / (1 + MARGIN) - freshSize;
   const limit = limitOf(rewriteCapacity(sizes));
   return { used: usedSize, limits: usedSize < limit ? [limit] : [limit, limitOf(capacity)] };
 }

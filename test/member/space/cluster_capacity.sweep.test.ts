@@ -79,6 +79,41 @@ test("without a quorum that has space every member refuses puts and says why, an
   await cluster.stopAll();
 });
 
+test("a trickle of deletes does not use up the reserve of full disks", async () => {
+  const { cluster, leader, followers } = await start(), client = new ClusterClient(cluster, leader);
+  for (let i = 0; i < 20; i++) await put(cluster, leader, `key${i}`, "1");
+  await cluster.clock.advance(4000);
+  await leaveFree(cluster, FULL, leader, ...followers);
+  for (let i = 0; i < 20; i++) {
+    await client.call(KV.method.deleteRange, { key: utf8(`key${i}`) });
+    await cluster.clock.advance(3000);
+  }
+  expect(leader.disk.room).toBeGreaterThan(0.99 * FULL);
+  await cluster.stopAll();
+});
+
+test.each([
+  ["rewrite at once, however long their checkpoints have failed", 100_000, "done"],
+  ["stay full if not even an empty database fits", 10_000, "disk_full"],
+])("after a compaction, full members %s", async (_, freeSize, result) => {
+  const { cluster, leader, followers } = await start({ snapshotCount: 1, checkpointLogSize: 1 });
+  const client = new ClusterClient(cluster, leader), machines = [leader, ...followers];
+  for (const { disk } of machines) disk.capacity = 4e6;
+  await put(cluster, leader, "other", "v".repeat(300_000));
+  await cluster.clock.advance(4000);
+  await leaveFree(cluster, 0, ...machines);
+  await client.call(KV.method.deleteRange, { key: utf8("other") });
+  await cluster.clock.advance(140_000);
+  await leaveFree(cluster, freeSize, ...machines);
+  const { header } = await client.call(KV.method.deleteRange, { key: utf8("large") });
+  await client.call(KV.method.compact, { revision: header!.revision });
+  await cluster.clock.advance(2000);
+  for (const { running } of machines) expect(running.databaseSizes.total < 100_000).toBe(result === "done");
+  // Small puts would pass, on the way to the next compaction.
+  expect(await put(cluster, leader, "key", "v".repeat(300_000))).toBe(result);
+  await cluster.stopAll();
+});
+
 test("a full member does not count on a peer that is down, and neither does the third", async () => {
   const { cluster, leader, followers: [full, down] } = await start();
   await leaveFree(cluster, FULL, full);

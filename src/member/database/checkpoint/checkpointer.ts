@@ -10,7 +10,7 @@
  *      record that is committed counts
  *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
- * A refresh ends after step 2, and releases nothing.
+ * A refresh ends after step 2, and releases nothing. So it does not take from the reserve of a full disk.
  *
  * `consider` starts every checkpoint, one at a time. The exception is a long rewrite: it pauses while later checkpoints
  * pass it by appending to the old file, and keeps them out from the end of each round until it has caught up or has
@@ -31,6 +31,8 @@ import {
   databaseSizes,
   exceedsQuota,
   fitsBesideRewrite,
+  fitsRewrite,
+  freeSizeAfterAppend,
   sizeFields,
   StateBroken,
   StateReplaced,
@@ -96,7 +98,9 @@ export class Checkpointer {
   #passing: Promise<void> | undefined;
   /** From when a checkpoint may pass the running one; Infinity: none may. */
   #passAtMs = Infinity;
+  /** The pause after a failure. It ends early if a rewrite begins to fit, since puts are then accepted again. */
   #retryAtMs = 0;
+  #didRewriteFit = true;
   #measureAtMs = 0;
   /** Checkpoints begun so far, other than those that passed, and the number of the last one that succeeded. */
   #startCount = 0;
@@ -270,7 +274,7 @@ export class Checkpointer {
       this.#measureAtMs = nowMs + PAUSE_MS;
       void space.measure();
     }
-    if (cause === undefined && nowMs < this.#retryAtMs) {
+    if (cause === undefined && nowMs < this.#retryAtMs && (this.#didRewriteFit || !fitsRewrite(space.sizes))) {
       // The compaction may be what frees space. But it forces a rewrite, for which a large file may have none.
       if (!file.isCompactionHeld || file.isLarge) return;
       file.stopRetaining();
@@ -280,7 +284,7 @@ export class Checkpointer {
     // A compaction or a fuller disk can make a rewrite due although the file lacks nothing.
     const mayShrink = isMeasuring && replica.appliedIndex > this.#rewritten.index;
     if (mayShrink && this.#writer.wantsRewrite({ ...space.sizes, pendingSize: 0 })) cause ??= "due";
-    if (cause === undefined) return;
+    if (cause === undefined || (cause === "refresh" && this.#wouldTakeReserve)) return;
     const mayWait = cause !== "snapshot" && nowMs < this.#rewritten.atMs + PATIENCE_MS && !this.#schedule.hasManyValues;
     if (mayWait && this.#writer.awaitsSpace(cause === "defragmentation")) return;
     this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
@@ -298,6 +302,11 @@ export class Checkpointer {
       this.#passAtMs = Math.max(this.#passAtMs, this.#nowMs + Math.max(REWRITE_STRETCH_MS, this.#nowMs - nowMs));
       if (this.#mayPass && this.#parts.replica.phase !== "installing") this.#resolveRequests();
     });
+  }
+
+  get #wouldTakeReserve(): boolean {
+    const { sizes } = this.#parts.space;
+    return freeSizeAfterAppend(sizes) < sizes.reserveSize && !fitsRewrite(sizes);
   }
 
   /** The quota yields when memory is short: the alternative is to refuse writes. */
@@ -445,6 +454,7 @@ export class Checkpointer {
   #logFailure(error: Error): void {
     const waitMs = this.#backoff.next();
     this.#retryAtMs = this.#nowMs + waitMs;
+    this.#didRewriteFit = fitsRewrite(this.#parts.space.sizes);
     this.#parts.options.log.error(
       "cannot write a checkpoint; no data is lost, but the WAL grows and a restart takes longer",
       {

@@ -108,7 +108,8 @@ export class CheckpointFile {
     const liveSizeMax = PAGE_OVERHEAD_MAX * (storedSize + this.#leasesSize) + SMALL_BUCKETS_SIZE;
     const overhead = Math.max(0, (this.#isPacked ? liveSize : Math.min(liveSize, liveSizeMax)) - storedSize);
     const scaled = retainedSize < storedSize ? overhead * retainedSize / storedSize : overhead;
-    return retainedSize + Math.max(scaled, this.#leasesSize);
+    // Leases and the small buckets do not shrink with the keys.
+    return retainedSize + Math.max(scaled, this.#leasesSize, Math.min(overhead, SMALL_BUCKETS_SIZE));
   }
 
   /** A compaction waits for the file to have what it is going to remove. */
