@@ -92,10 +92,12 @@ test("a trickle of deletes does not use up the reserve of full disks", async () 
   await cluster.stopAll();
 });
 
-test.each([
-  ["rewrite at once, however long their checkpoints have failed", 100_000, "done"],
-  ["stay full if not even an empty database fits", 10_000, "disk_full"],
-])("after a compaction, full members %s", async (_, freeSize, result) => {
+test.each(
+  [
+    ["rewrite at once, however long their checkpoints have failed", 100_000, "done"],
+    ["stay full if not even an empty database fits", 10_000, "disk_full"],
+  ] as const,
+)("after a compaction, full members %s", async (_, freeSize, result) => {
   const { cluster, leader, followers } = await start({ snapshotCount: 1, checkpointLogSize: 1 });
   const client = new ClusterClient(cluster, leader), machines = [leader, ...followers];
   for (const { disk } of machines) disk.capacity = 4e6;
