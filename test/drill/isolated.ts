@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { Context } from "../robustness/context.ts";
-import type { Outcome, PlacedOrder } from "./isolation.ts";
+import { lifeNameOf, type Outcome, type PlacedOrder } from "./isolation.ts";
 import { live } from "./life.ts";
 import { pairsOf } from "./pairs.ts";
 import { planOf, withSteps } from "./plan.ts";
@@ -12,7 +12,7 @@ const TICKS_PER_SECOND = 100;
 
 const { subject, seed, without, task, id, outcomePath } = await Bun.stdin.json() as PlacedOrder;
 const settings = { subject, guest: undefined, seed, port: id, isLong: false, rounds: undefined };
-const context = new Context(`drill-${seed}`, settings), plan = planOf(seed, without);
+const context = new Context(lifeNameOf(seed), settings), plan = planOf(seed, without);
 const { story, happened, verifiedCount, registers, setup, site } = "steps" in task
   ? await live(
     context,

@@ -4,15 +4,18 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryCgroup } from "../bench/memory_cgroup.ts";
 import { until } from "../harness/until.ts";
+import { directoryOf } from "../robustness/context.ts";
 import type { Feature } from "./setup.ts";
 import { cgroupNameOf } from "./site/machine.ts";
 import { CLONE_INDEX } from "./site/site.ts";
-import type { Story } from "./story.ts";
+import { type Story, STORY_FILE } from "./story.ts";
+
+const TAIL_LINES = 40;
 
 export interface Order {
   readonly subject: readonly string[];
@@ -44,6 +47,10 @@ export interface Outcome {
   readonly cpuSeconds: number;
 }
 
+export function lifeNameOf(seed: number): string {
+  return `drill-${seed}`;
+}
+
 export class Isolation {
   isInterrupted = false;
   readonly #children = new Set<ChildProcess>();
@@ -57,7 +64,7 @@ export class Isolation {
     }
   }
 
-  /** Undefined if the life was interrupted, or if the drill itself has failed and printed why. */
+  /** Undefined if the life was interrupted, or if the drill itself has failed. The end of its story is then printed. */
   async run(order: Order): Promise<Outcome | undefined> {
     const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
     const script = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
@@ -70,6 +77,8 @@ export class Isolation {
     try {
       const [status] = await once(child, "exit") as [number | null];
       if (status === 0) return JSON.parse(readFileSync(outcomePath, "utf8")) as Outcome;
+      const storyPath = join(directoryOf(child.pid!, lifeNameOf(order.seed)), STORY_FILE);
+      if (existsSync(storyPath)) console.log(readFileSync(storyPath, "utf8").split("\n").slice(-TAIL_LINES).join("\n"));
       // Only cgroups outlive the namespaces.
       await until(() => removeCgroups(child.pid!), "the processes of a life to end");
       return undefined;

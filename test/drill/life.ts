@@ -18,7 +18,7 @@ import type { Disk } from "./site/disk.ts";
 import type { Machine } from "./site/machine.ts";
 import { Operator } from "./site/operator.ts";
 import { Site } from "./site/site.ts";
-import { LifeEnded, Story } from "./story.ts";
+import { LifeEnded, Story, STORY_FILE } from "./story.ts";
 import { Application } from "./typescript/application.ts";
 import { Unserved, type Workload } from "./workload.ts";
 
@@ -198,7 +198,7 @@ export async function live(
   setup: Setup,
   action: (life: Life) => Promise<void>,
 ): Promise<Life> {
-  const story = new Story(join(context.directory, "story.log"));
+  const story = new Story(join(context.directory, STORY_FILE));
   try {
     const life = await Life.create(context, setup, story);
     await action(life).catch((error) => {

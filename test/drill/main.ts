@@ -156,7 +156,8 @@ async function drill(): Promise<number> {
       if (!await runAndReport(plan)) brokenCount++;
     }
   }));
-  console.log(pairs.report());
+  // The report is long, and would hide why a life has no verdict.
+  if (brokenCount === 0) console.log(pairs.report());
   console.log(`${lifeCount} lives in ${minutesSince(beganMs).toFixed(1)} minutes, ${brokenCount} without a verdict`);
   console.log(kinds.size === 0 ? "no violations" : `${kinds.size} kinds of violation: ${[...kinds].join("; ")}`);
   return kinds.size === 0 && brokenCount === 0 ? 0 : 1;

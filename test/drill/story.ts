@@ -22,6 +22,8 @@ export const CRASH = "a member, a command or the client crashes";
 /** Thrown to end a life that cannot continue. The reason is in the story. */
 export class LifeEnded extends Error {}
 
+export const STORY_FILE = "story.log";
+
 const OUTPUT_LINES_MAX = 20, LINE_LENGTH_MAX = 400;
 
 export class Story {

@@ -32,6 +32,10 @@ export interface ServerSettings {
   readonly flags?: readonly string[];
 }
 
+export function directoryOf(port: number, name: string): string {
+  return join(PROJECT_DIRECTORY, ".cache", "robustness", String(port), name);
+}
+
 export class Context {
   readonly settings: Settings;
   readonly directory: string;
@@ -42,7 +46,7 @@ export class Context {
 
   constructor(name: string, settings: Settings) {
     this.settings = settings;
-    this.directory = join(PROJECT_DIRECTORY, ".cache", "robustness", String(settings.port), name);
+    this.directory = directoryOf(settings.port, name);
     this.random = new Random(settings.seed);
     this.#nextPort = settings.port;
     rmSync(this.directory, { recursive: true, force: true });
