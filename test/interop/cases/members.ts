@@ -223,7 +223,7 @@ function withoutChance(text: string): string {
     .replaceAll(/ +/g, " ")
     .replaceAll(/─+/g, "─")
     .replace(/Member [0-9a-f]+ added/, "Member added")
-    // etcdctl prints EOF if a learner refuses the stream before the request is sent.
+    // etcdctl prints EOF if a learner refuses the stream before the request is sent. cluster.test.ts checks the refusal.
     .replace(/(?<=keep-alive --once .*\n+Error: )EOF/, "etcdserver: rpc not supported for learner")
     .replaceAll(/("raft_term":|"RaftTerm" : )\d+/g, "$1<term>")
     .replace(/("member":\{"ID":)\d+/, "$1<new>")

@@ -5,7 +5,7 @@ import { EtcdError } from "../../../src/client/mod.ts";
 import type { Clients } from "./clients.ts";
 import { tokensIn, tokensInBackup, type Write } from "./ledger.ts";
 import { BACKUP_URL, BASE_INTERVAL_MS, RETENTION_MS } from "./machine.ts";
-import { whileStopped } from "./procedures.ts";
+import { timelinesOf, whileStopped } from "./procedures.ts";
 import { AMPLE_SIZE } from "./setup.ts";
 import type { Site } from "./site.ts";
 
@@ -67,25 +67,20 @@ function objectsOf(site: Site): string[] {
   return names.filter((name) => name.startsWith(`${site.clusterId}-`)).sort();
 }
 
-function timelineOf(name: string): string | undefined {
-  return /^(.*)\/(?:base|log|verified)\//.exec(name)?.[1];
-}
-
 function isStored(site: Site, { token }: Write): boolean {
   return tokensInBackup(site.cloud.objects).has(token);
 }
 
 function checkTimelines(site: Site): void {
-  const timelines = new Set(objectsOf(site).filter((name) => parseManifestName(name)).map(timelineOf));
+  const timelines = timelinesOf(objectsOf(site).filter((name) => parseManifestName(name)));
   if (timelines.size > 1 && !site.mayHaveBackupGap) site.fail("backup", `it has timelines ${[...timelines]}`);
 }
 
 /** Earlier generations have other timelines, and a gap is allowed while the store or the disks fail. */
 function restorableWrites(site: Site): Write[] {
   const keptMs = site.setup.hasShortRetention ? site.nowMs - RETENTION_MS + STORED_MS : 0;
-  // Faults may delay the founding, and the first writes then precede the first base.
-  const firstBaseMs = (site.ledger.owed[0]?.sentMs ?? 0) + STORED_MS;
-  const oldestMs = Math.max(site.continuousSinceMs, keptMs, firstBaseMs);
+  const foundedMs = site.ledger.owed[0]?.acknowledged!.ms ?? 0;
+  const oldestMs = Math.max(site.continuousSinceMs ?? foundedMs + STORED_MS, keptMs);
   return site.ledger.owed.filter(({ sentMs }) => sentMs > oldestMs && sentMs < site.nowMs - 2 * STORED_MS);
 }
 

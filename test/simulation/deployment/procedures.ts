@@ -138,8 +138,12 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
   return isDone;
 }
 
+export function timelinesOf(names: Iterable<string>): Set<string> {
+  return new Set([...names].flatMap((name) => /^(.*)\/(?:base|log)\//.exec(name)?.[1] ?? []));
+}
+
 export function hasOneTimeline({ cloud }: Site): boolean {
-  return new Set([...cloud.objects.keys()].flatMap((url) => /^(.*)\/(?:base|log)\//.exec(url)?.[1] ?? [])).size === 1;
+  return timelinesOf(cloud.objects.keys()).size === 1;
 }
 
 export function hasBase({ cloud }: Site, clusterId: string): boolean {

@@ -47,8 +47,8 @@ export class Site {
   hasLostAncestors = false;
   /** In hexadecimal, when the cluster was last whole. */
   clusterId = "";
-  /** From then on, nothing has given the backup a reason for a gap. */
-  continuousSinceMs = 5000;
+  /** From then on, nothing has given the backup a reason for a gap. Undefined: since its first base. */
+  continuousSinceMs: number | undefined;
   /** Something has happened after which the archiver may begin another timeline. */
   mayHaveBackupGap = false;
   /** Of the autopilots of `machines`, by their logs. */
