@@ -38,8 +38,7 @@ func (t *tenant) session() {
 	var queuedAt int64
 	era, queue := t.forkedAt(), t.prefix+leasedPart+"lock/"
 	// ask takes the loss of the lease for the end of the session, and checks that it was due.
-	ask := func(what string, request func(context.Context, *clientv3.Client) error) error {
-		m := t.members.any()
+	ask := func(m *member, what string, request func(context.Context, *clientv3.Client) error) error {
 		return t.call(m, t.name, what, func(ctx context.Context, client *clientv3.Client) error {
 			err := request(ctx, client)
 			if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -53,7 +52,8 @@ func (t *tenant) session() {
 		})
 	}
 	send := func(what string, request func(context.Context, *clientv3.Client) error) {
-		t.unlessHeld(func() { ask(what, request) })
+		m := t.members.any()
+		t.unlessHeld(func() { ask(m, what, request) })
 	}
 	send("a lease", func(ctx context.Context, client *clientv3.Client) error {
 		aliveUntil = time.Now().Add(leaseTTL * time.Second)
@@ -75,7 +75,7 @@ func (t *tenant) session() {
 		time.Sleep(keepAliveInterval)
 		// Also while the tenant is held: its leases outlive a rollback.
 		asked := time.Now()
-		err := ask("a keep-alive", func(ctx context.Context, client *clientv3.Client) error {
+		err := ask(t.members.any(), "a keep-alive", func(ctx context.Context, client *clientv3.Client) error {
 			_, err := client.KeepAliveOnce(ctx, id)
 			return err
 		})

@@ -73,7 +73,7 @@ func (t *tenant) start() {
 	t.startLeases()
 }
 
-// unlessHeld runs requests that a hold must wait for.
+// unlessHeld runs requests that a hold must wait for. They must not wait for a member: a hold may begin while none runs.
 func (t *tenant) unlessHeld(requests func()) {
 	t.busy.Add(1)
 	defer t.busy.Add(-1)
