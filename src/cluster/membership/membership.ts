@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { latin1, type Pair, utf8, utf8Text } from "../../base/bytes.ts";
 import { CLUSTER_VERSION } from "../../base/version.ts";
 import { type ChangeError, ChangeType, judgeChange, type MembershipChange } from "./change.ts";
@@ -134,6 +135,7 @@ export class Membership {
       this.#removed.add(id);
       return;
     }
+    assert(!this.#removed.has(id), "a removed ID never comes back");
     const member = this.#members.get(id);
     // Raft goes by the type. If the context's word counted, who votes would change with the next restart.
     const isLearner = type === ChangeType.ADD_LEARNER_NODE;
