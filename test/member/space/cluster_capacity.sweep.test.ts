@@ -126,6 +126,19 @@ test("a full member does not count on a peer that is down, and neither does the 
   await cluster.stopAll();
 });
 
+test("a member forgets the shortage of a peer that has restarted with space, and so reports nothing", async () => {
+  const { cluster, leader, followers: [full, down] } = await start();
+  await leaveFree(cluster, FULL, full);
+  await cluster.stop(full);
+  full.disk.capacity = Infinity;
+  await cluster.restart(full);
+  await cluster.clock.advance(5000);
+  await cluster.stop(down);
+  await cluster.clock.advance(5000);
+  expect(await put(cluster, leader, "key", "1")).toBe("done");
+  await cluster.stopAll();
+});
+
 test("an exhausted follower falls behind instead of dying, and catches up once it has space", async () => {
   const { cluster, leader, followers: [follower] } = await start();
   await leaveFree(cluster, EXHAUSTED, follower);

@@ -18,7 +18,7 @@ interface StatusReport {
 export interface Inspection {
   /** Undefined if `status` printed only an error. */
   readonly report: StatusReport | undefined;
-  /** It has exited with an error, or calls the cluster unhealthy. */
+  /** It has exited with an error. */
   readonly isFailing: boolean;
   /** Its findings and errors, with their remedies. */
   readonly advice: string;
@@ -47,8 +47,7 @@ export async function inspect(site: Site, clients: Clients): Promise<Inspection>
   const report = stdout === "" ? undefined : JSON.parse(stdout) as StatusReport;
   const findings = (report?.findings ?? []).filter(({ severity }) => severity !== "fine");
   const lines = findings.map(({ about, text, remedy = "" }) => `${about}: ${text} (${remedy})`);
-  const isFailing = code !== 0 || report!.summary.startsWith("Unhealthy");
-  const inspection = { report, isFailing, advice: [...lines, stderr].join("\n"), errors, tenantErrors };
+  const inspection = { report, isFailing: code !== 0, advice: [...lines, stderr].join("\n"), errors, tenantErrors };
   site.tell(() => `inspection: ${textOf(inspection)}`);
   return inspection;
 }

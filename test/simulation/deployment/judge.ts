@@ -141,11 +141,12 @@ export class Judge {
       if (advice.includes("To choose")) return fail("advice", "the operator is to choose, but there is one timeline");
     }
     if (isDown && !isFailing) return fail("silent", "no member takes a write");
-    if (isRefusing && !/refuse|alarm/.test(advice)) return fail("silent", "writes are refused");
+    // A tenant's own limit starts no compaction, and is no fault of the cluster.
+    const isOnlyLimited = errors.size === 0 && tenantErrors.every(({ message }) => message.includes("of history"));
+    const isReported = /refuse|alarm/.test(advice) && (isFailing || isOnlyLimited);
+    if (isRefusing && !isReported) return fail("silent", "writes are refused");
     // No compaction reaches a member that has no space for the entries before it.
     const isOnlySqueezed = errors.size > 0 && [...errors.keys()].every((machine) => episode.squeezed.has(machine));
-    // A tenant's own limit starts no compaction.
-    const isOnlyLimited = errors.size === 0 && tenantErrors.every(({ message }) => message.includes("of history"));
     if (
       isRefusing && !isOnlySqueezed && !isOnlyLimited && setup.hasAutoCompaction && !setup.bulk?.isHeavy &&
       hasSpareSpace
