@@ -2,10 +2,11 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { DeleteRangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { DeleteRangeRequestSchema, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { ClusterClient } from "../../harness/cluster_client.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, untilEqual } from "../cluster_support.ts";
 import { damageValue, isWell, loadValue, proposeUseOf, valueOf } from "../integrity/damage_support.ts";
@@ -63,6 +64,34 @@ test("a short stall of checkpoints delays puts, and fails none", async () => {
   full.clear();
   await cluster.until(() => held.answer !== undefined);
   expect(held.answer).toBe("done");
+  await cluster.stopAll();
+});
+
+test("puts that wait for the sake of a rewrite make it due, however rare refreshes are", async () => {
+  const cluster = await Cluster.start(1, { valueCacheSize: 1, walSegmentSize: 1 << 18 }), [machine] = cluster.machines;
+  // A refresh pauses 20 times as long as the last one took.
+  const latency = async ({ kind, path }: Operation) => {
+    if (kind.startsWith("sync") && path.endsWith("/db")) {
+      await new Promise<void>((end) => cluster.clock.after(400, end));
+    }
+  };
+  cluster.crash(machine, { seed: 1, latency });
+  await cluster.restart(machine);
+  await cluster.untilLeader();
+  machine.disk.capacity = 12e6;
+  // These dead bytes are worth a rewrite only when it is the last that fits.
+  for (const value of ["x".repeat(150_000), "x"]) {
+    await put(cluster, machine, "dead", value);
+    await cluster.clock.advance(5000);
+  }
+  await new ClusterClient(cluster, machine).call(KV.method.compact, { revision: 3n });
+  await cluster.clock.advance(5000);
+  const answers = new Set();
+  for (let i = 0; i < 50; i++) {
+    answers.add(await put(cluster, machine, `key${i}`, "x".repeat(100_000)));
+    await cluster.clock.advance(100);
+  }
+  expect(answers).toEqual(new Set(["done"]));
   await cluster.stopAll();
 });
 

@@ -33,6 +33,7 @@ import {
   fitsBesideRewrite,
   fitsRewrite,
   freeSizeAfterAppend,
+  rewriteBacklogSize,
   sizeFields,
   StateBroken,
   StateReplaced,
@@ -281,9 +282,7 @@ export class Checkpointer {
       return onReleased();
     }
     cause ??= this.#schedule.dueCause(nowMs, file.isCompactionHeld);
-    // A compaction or a fuller disk can make a rewrite due although the file lacks nothing.
-    const mayShrink = isMeasuring && replica.appliedIndex > this.#rewritten.index;
-    if (mayShrink && this.#writer.wantsRewrite({ ...space.sizes, pendingSize: 0 })) cause ??= "due";
+    if (isMeasuring && replica.appliedIndex > this.#rewritten.index && this.#isDueForSpace) cause ??= "due";
     if (cause === undefined || (cause === "refresh" && this.#wouldTakeReserve)) return;
     const mayWait = cause !== "snapshot" && nowMs < this.#rewritten.atMs + PATIENCE_MS && !this.#schedule.hasManyValues;
     if (mayWait && this.#writer.awaitsSpace(cause === "defragmentation")) return;
@@ -302,6 +301,12 @@ export class Checkpointer {
       this.#passAtMs = Math.max(this.#passAtMs, this.#nowMs + Math.max(REWRITE_STRETCH_MS, this.#nowMs - nowMs));
       if (this.#mayPass && this.#parts.replica.phase !== "installing") this.#resolveRequests();
     });
+  }
+
+  /** A compaction or a fuller disk can make a rewrite due although the file lacks nothing, and puts may wait for one. */
+  get #isDueForSpace(): boolean {
+    const { space: { sizes }, replica: { keyspace: { store } } } = this.#parts;
+    return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || store.unwrittenSize > rewriteBacklogSize(sizes);
   }
 
   get #wouldTakeReserve(): boolean {
