@@ -50,6 +50,8 @@ export class Judge {
       computer.resizeVolume(computer.volumeSize, 0);
       computer.memoryLimit = Math.max(computer.memoryLimit, site.setup.memoryLimit);
     }
+    // The members measure their limits periodically.
+    if (site.episode.squeezed.size > 0) await site.sleep(CALM_MS);
   }
 
   /** A whole cluster that is left alone changes nothing, and has nothing to report. */
