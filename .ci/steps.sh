@@ -130,5 +130,7 @@ main() {
   echo "seed $CI_SEED"
   steps
   print_record $names
-  summarize
+  local outstanding=$?
+  # A run of all steps must also leave none outstanding.
+  summarize && [[ ${#chosen[@]} -gt 0 || $outstanding -eq 0 ]]
 }

@@ -123,7 +123,7 @@ async function runChosen<Case extends CaseDescription>(suite: Suite<Case>, chose
   });
   if (flags.prepare) return report.hasFailures ? 1 : 0;
 
-  const subject = flags.subject ?? process.env["KEELSON_COMMAND"] ?? builtExecutable();
+  const subject = flags.subject ?? builtExecutable();
   console.log(`seed ${seed}, subject ${subject}`);
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {

@@ -1,0 +1,58 @@
+/** The record of .ci/nightly, in a repository with one step. */
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { PROJECT_DIRECTORY } from "./mod.ts";
+
+const NIGHTLY = `source "$(dirname "$0")/steps.sh"; source .ci/record.sh
+export MAIN=\${MAIN:-$$}
+step_only() { eval "$STEP"; }
+steps() { step only 1; }
+main "$@"`;
+
+let directory: string;
+
+function run(script: string, step = "true") {
+  const env = { PATH: process.env["PATH"], STEP: step };
+  const { status, stdout } = spawnSync("bash", ["-c", script], { cwd: directory, env, encoding: "utf8" });
+  return { status, stdout };
+}
+
+function commitOf(file: string): string {
+  return `echo x >>${file} && git add . && git -c user.name=test -c user.email=test@example.com commit -qm change`;
+}
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "keelson-record-"));
+  cpSync(join(PROJECT_DIRECTORY, ".ci"), join(directory, ".ci"), { recursive: true });
+  writeFileSync(join(directory, ".ci/nightly"), NIGHTLY);
+  writeFileSync(join(directory, ".gitignore"), ".cache\n");
+  expect(run(`git init -q && mkdir test && ${commitOf("package.json")} && bash .ci/nightly`).status).toBe(0);
+});
+
+afterEach(() => rmSync(directory, { recursive: true }));
+
+test("a step that has passed is not repeated", () => {
+  expect(run("bash .ci/nightly", "false").status).toBe(0);
+});
+
+test.each([["failed", "false"], ["unfinished", "kill $MAIN; sleep 10"]])(
+  "a repetition that is %s makes the step outstanding, and stays listed",
+  (word, step) => {
+    run("bash .ci/nightly only", step);
+    expect(run("bash .ci/nightly --status").status).toBe(1);
+    const stdout = expect.stringMatching(new RegExp(`only: passed .*; then ${word} .*; then passed `));
+    expect(run("bash .ci/nightly")).toEqual({ status: 0, stdout });
+  },
+);
+
+test.each([["package.json", 1], ["tsconfig.json", 1], ["README.md", 0], ["test/a.ts", 0]])(
+  "after a change of %s, --status exits with %i",
+  (file, status) => expect(run(`${commitOf(file)} && bash .ci/nightly --status`).status).toBe(status),
+);
+
+test("a run fails if the product changes meanwhile", () => {
+  expect(run(`${commitOf("a.ts")} && bash .ci/nightly`, commitOf("a.ts")).status).toBe(1);
+});
