@@ -43,6 +43,8 @@ const WITHOUT_STATFS: readonly string[] = ["ENOSYS", "ENOTSUP", "EOPNOTSUPP", "E
 const NO_SIZE = { type: 0, bavail: 0, bfree: 0, blocks: 0, bsize: 0 };
 /** statfs's type of ext2, ext3 and ext4. Elsewhere, blocks that are free but not available are not root's either. */
 const EXT_TYPE = 0xef53;
+/** ext4 keeps up to so many free blocks for its own metadata. Not even root can write them. */
+const EXT_OWN_BLOCKS_MAX = 4096;
 
 type SystemError = Error & { code?: string };
 
@@ -368,7 +370,7 @@ class SystemDisk implements Disk {
       (done) => fs.statfs(path, done),
     )
       .catch((error: DiskError) => WITHOUT_STATFS.includes(error.code) ? NO_SIZE : Promise.reject(error));
-    const freeBlocks = type === EXT_TYPE && isHostRoot() ? bfree : bavail;
+    const freeBlocks = type === EXT_TYPE && isHostRoot() ? Math.max(bavail, bfree - EXT_OWN_BLOCKS_MAX) : bavail;
     return { freeSize: blocks === 0 ? Infinity : freeBlocks * bsize, totalSize: blocks * bsize };
   }
 
