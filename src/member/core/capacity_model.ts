@@ -155,8 +155,13 @@ export function withMargin(size: number): number {
   return (1 + MARGIN) * size;
 }
 
-export function freeSizeAfterAppend({ size, pendingSize, capacity }: FileSizes): number {
+function freeSizeAfterAppend({ size, pendingSize, capacity }: FileSizes): number {
   return capacity - size - pendingSize;
+}
+
+/** Whether an append leaves less than a full disk needs to accept puts again. */
+export function lacksReserve(sizes: FileSizes): boolean {
+  return freeSizeAfterAppend(sizes) < withMargin(sizes.reserveSize);
 }
 
 export function fitsRewrite({ size, freshSize, capacity }: FileSizes): boolean {
@@ -183,12 +188,10 @@ export function rewriteCapacity({ capacity, walGrowthSize }: FileSizes): number 
  * that it copies no more than has died; and near a limit, where the data may be copied 16 times for that.
  */
 export function isRewriteDue(sizes: FileSizes): boolean {
-  const { size, pendingSize, freshSize, capacity } = sizes;
+  const { size, pendingSize, freshSize } = sizes;
   const deadSize = size + pendingSize - freshSize;
   if (deadSize > freshSize + DEAD_SIZE_MIN) return true;
-  if (deadSize < BATCH_SHARE / 2 * DEAD_SIZE_MIN) return false;
-  const isLastChance = size + pendingSize + withMargin(freshSize) > capacity;
-  return isLastChance || (deadSize >= BATCH_SHARE / 2 * freshSize && isNearLimit(sizes));
+  return deadSize >= BATCH_SHARE / 2 * Math.max(freshSize, DEAD_SIZE_MIN) && isNearLimit(sizes);
 }
 
 /** Beyond half of the capacity, the new file might not fit beside the old one. */

@@ -120,7 +120,7 @@ export class Wal {
   readonly #metadata: WalMetadata;
   readonly #writer: RecordWriter;
   /** Locked, oldest first; the last one is appended to. */
-  #segments: Segment[];
+  readonly #segments: Segment[];
   /** End of what was written to the last segment; the writer's buffer belongs there. */
   #offset: number;
   #hardState: HardState;
@@ -344,12 +344,13 @@ export class Wal {
    * As etcd, the last segment that may hold earlier entries is kept.
    */
   async releaseTo(index: number): Promise<void> {
+    for (const { file } of this.#segments.splice(0, this.releasableCount(index))) await file.close();
+  }
+
+  /** The segments that `releaseTo` would give up. */
+  releasableCount(index: number): number {
     const later = this.#segments.findIndex((segment) => segment.name.firstIndex >= index);
-    const kept = later === -1 ? this.#segments.length - 1 : later - 1;
-    if (kept <= 0) return;
-    const released = this.#segments.slice(0, kept);
-    this.#segments = this.#segments.slice(kept);
-    for (const { file } of released) await file.close();
+    return Math.max(0, (later === -1 ? this.#segments.length : later) - 1);
   }
 
   /** Writes buffered records, removes the preallocated segment and gives up the locks. */
@@ -495,8 +496,9 @@ export class Wal {
     const path = `${this.#options.directory}/${this.#nextCount % 2}.tmp`;
     let file: File | undefined;
     try {
-      // A crash may have left a file of this name with the head of a segment in it.
+      // A crash may have left a file of this name with the head of a segment in it, or one of the other that takes space.
       await this.#disk.remove(path);
+      if (this.#nextCount === 0) await this.#disk.remove(`${this.#options.directory}/1.tmp`);
       file = await this.#disk.open(path, { write: true, create: true });
       await lock(file, path);
       await file.allocate(this.#segmentSize);

@@ -47,7 +47,11 @@ describe("a file", () => {
     ["is rewritten above that", sizes(116, 100, { capacity: 230 }), true],
     ["is rewritten earlier if the WAL may grow meanwhile", sizes(114, 100, { capacity: 230, wal: 10 }), true],
     ["but leaves the WAL only a quarter of a small disk", sizes(86, 70, { capacity: 230, wal: 256 }), false],
-    ["is rewritten for any gain if it is the last chance", sizes(101, 100, { pending: 2, capacity: 204 }), true],
+    [
+      "is not rewritten for a small gain, even at the last chance",
+      sizes(101, 100, { pending: 2, capacity: 204 }),
+      false,
+    ],
   ])("%s", (_name, file, isDue) => expect(isRewriteDue(file)).toBe(isDue));
 
   test.each([

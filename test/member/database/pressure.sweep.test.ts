@@ -79,8 +79,8 @@ test("puts that wait for the sake of a rewrite make it due, however rare refresh
   await cluster.restart(machine);
   await cluster.untilLeader();
   machine.disk.capacity = 12e6;
-  // These dead bytes are worth a rewrite only when it is the last that fits.
-  for (const value of ["x".repeat(150_000), "x"]) {
+  // These dead bytes are worth a rewrite only when the file nears half of the disk.
+  for (const value of ["x".repeat(400_000), "x"]) {
     await put(cluster, machine, "dead", value);
     await cluster.clock.advance(5000);
   }
@@ -92,6 +92,19 @@ test("puts that wait for the sake of a rewrite make it due, however rare refresh
     await cluster.clock.advance(100);
   }
   expect(answers).toEqual(new Set(["done"]));
+  await cluster.stopAll();
+});
+
+test("a full member releases the WAL that a checkpoint makes unnecessary, and accepts puts again", async () => {
+  const cluster = await Cluster.start(1, { walSegmentSize: 1 << 18 }), machine = await cluster.untilLeader();
+  for (let i = 0; i < 60; i++) await put(cluster, machine, `key${i}`, VALUE);
+  await cluster.clock.advance(4000);
+  // The reserve is 200 kB.
+  machine.disk.capacity = 4e6;
+  const other = await cluster.wait(machine.disk.open("other", { write: true, create: true }));
+  await cluster.wait(other.allocate(machine.disk.room - 150_000));
+  await cluster.clock.advance(4000);
+  expect(await put(cluster, machine, "key", VALUE)).toBe("done");
   await cluster.stopAll();
 });
 

@@ -271,3 +271,11 @@ test("a WAL is created and locked where a directory with an open file cannot be 
   await Wal.open(disk, openOptions, visitor);
   expect(visitor.entries).toEqual([entry(1, 10)]);
 });
+
+test("opening removes the preallocated segments that a crash has left, under either name", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  await (await Wal.create(disk, { ...options, metadata })).close();
+  for (const name of ["0.tmp", "1.tmp"]) disk.place(`wal/${name}`, new Uint8Array(options.segmentSize));
+  await (await Wal.open(disk, openOptions, collect())).wal.close();
+  expect(await disk.list("wal")).toEqual(["0000000000000000-0000000000000000.wal"]);
+});

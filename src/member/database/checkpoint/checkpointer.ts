@@ -32,7 +32,7 @@ import {
   exceedsQuota,
   fitsBesideRewrite,
   fitsRewrite,
-  freeSizeAfterAppend,
+  lacksReserve,
   rewriteBacklogSize,
   sizeFields,
   StateBroken,
@@ -267,7 +267,7 @@ export class Checkpointer {
   }
 
   #considerStarting(nowMs: number): void {
-    const { file, space, replica, onReleased } = this.#parts;
+    const { file, space, onReleased } = this.#parts;
     this.#resolveRequests();
     let cause = this.#requests.at(0)?.cause;
     const isMeasuring = nowMs >= this.#measureAtMs;
@@ -282,8 +282,9 @@ export class Checkpointer {
       return onReleased();
     }
     cause ??= this.#schedule.dueCause(nowMs, file.isCompactionHeld);
-    if (isMeasuring && replica.appliedIndex > this.#rewritten.index && this.#isDueForSpace) cause ??= "due";
-    if (cause === undefined || (cause === "refresh" && this.#wouldTakeReserve)) return;
+    if (cause === "refresh" && lacksReserve(space.sizes) && !fitsRewrite(space.sizes)) cause = undefined;
+    if (isMeasuring && this.#wouldFreeSpace) cause ??= "due";
+    if (cause === undefined) return;
     const mayWait = cause !== "snapshot" && nowMs < this.#rewritten.atMs + PATIENCE_MS && !this.#schedule.hasManyValues;
     if (mayWait && this.#writer.awaitsSpace(cause === "defragmentation")) return;
     this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
@@ -303,15 +304,14 @@ export class Checkpointer {
     });
   }
 
-  /** A compaction or a fuller disk can make a rewrite due although the file lacks nothing, and puts may wait for one. */
-  get #isDueForSpace(): boolean {
-    const { space: { sizes }, replica: { keyspace: { store } } } = this.#parts;
+  /** Puts may be waiting for space, and then nothing else would make a checkpoint due. */
+  get #wouldFreeSpace(): boolean {
+    const { space: { sizes }, replica: { appliedIndex, keyspace: { store } }, wal, file } = this.#parts;
+    const releasesWal = appliedIndex > file.state.recordedIndex && wal.releasableCount(appliedIndex) > 0;
+    if (releasesWal && lacksReserve(sizes)) return true;
+    if (appliedIndex <= this.#rewritten.index) return false;
+    // A compaction or a fuller disk can make a rewrite due although the file lacks nothing.
     return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || store.unwrittenSize > rewriteBacklogSize(sizes);
-  }
-
-  get #wouldTakeReserve(): boolean {
-    const { sizes } = this.#parts.space;
-    return freeSizeAfterAppend(sizes) < sizes.reserveSize && !fitsRewrite(sizes);
   }
 
   /** The quota yields when memory is short: the alternative is to refuse writes. */
@@ -413,7 +413,10 @@ export class Checkpointer {
     const refreshMs = cause === "refresh" && !isRewrite ? this.#nowMs - startMs : undefined;
     this.#schedule.onWritten(this.#nowMs, logSize, refreshMs);
     if (cause === "refresh") {
-      log.debug("refreshed the database file", { "written-bytes": size });
+      log[isRewrite ? "info" : "debug"]("refreshed the database file", {
+        "written-bytes": size,
+        "rewritten": isRewrite,
+      });
       return saved;
     }
     await saveSnapshot({ index, term, confState, data: v2Store });
