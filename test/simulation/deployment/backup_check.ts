@@ -79,7 +79,7 @@ function checkTimelines(site: Site): void {
 /** Earlier generations have other timelines, and a gap is allowed while the store or the disks fail. */
 function restorableWrites(site: Site): Write[] {
   const keptMs = site.setup.hasShortRetention ? site.nowMs - RETENTION_MS + STORED_MS : 0;
-  const foundedMs = site.ledger.owed[0]?.acknowledged!.ms ?? 0;
+  const foundedMs = site.ledger.owed[0]?.acknowledged?.ms ?? 0;
   const oldestMs = Math.max(site.continuousSinceMs ?? foundedMs + STORED_MS, keptMs);
   return site.ledger.owed.filter(({ sentMs }) => sentMs > oldestMs && sentMs < site.nowMs - 2 * STORED_MS);
 }
