@@ -65,7 +65,8 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   if (level() < 1.08 && resource.name === "memory") {
     await rig.served("a put to a full member", small.admin.call(KV.put, putOf("key", 10)));
   }
-  await writeUntil("exhausted", isBehind);
+  // It may still free some of its WAL, and then catches up.
+  await writeUntil("exhausted", async () => await isBehind() && await site.sleep(2 * NOTICE_MS).then(isBehind));
   rig.checkRange(
     `the ${resource.name} of a member that is behind`,
     level(),
