@@ -92,15 +92,22 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
 async function twoSmall(rig: Rig, resource: Resource, write: () => Promise<unknown>): Promise<void> {
   const { site, random, members } = rig, smallOnes = members.slice(1);
   const levels = (): number[] => smallOnes.map((member) => resource.levels(member).full);
-  let startMs = site.nowMs;
+  let startMs = site.nowMs, waitStartMs = Infinity;
   for (let level = 0; !(await write() instanceof EtcdError); startMs = site.nowMs) {
+    // As for a single member, a put continues the wait of one that a checkpoint has let pass.
+    waitStartMs = site.nowMs - startMs > PROMPT_MS / 2 ? Math.min(waitStartMs, startMs) : Infinity;
     rig.check(level < 1 + resource.tolerance, `a put is admitted at ${level} of the ${resource.name} of a quorum`);
     // Members learn of a shortage within a tick, and one that catches up can become full at once.
     if (Math.min(...levels()) > 0.85) await site.sleep(PROMPT_MS);
     level = Math.min(...levels());
   }
   rig.checkRange(`the ${resource.name} at the first refusal`, Math.min(...levels()), 1 - resource.tolerance, Infinity);
-  rig.checkRange("the wait of the first refused put", site.nowMs - startMs, WAIT_MS - 1000, 2 * WAIT_MS);
+  rig.checkRange(
+    "the wait of the first refused put",
+    site.nowMs - Math.min(startMs, waitStartMs),
+    WAIT_MS - 1000,
+    2 * WAIT_MS,
+  );
   // The state lasts, although reports of it expire.
   await site.sleep(2 * WAIT_MS);
   for (const [i, member] of members.entries()) {
