@@ -1,38 +1,65 @@
 # Makes .ci/nightly resumable. steps.sh calls these functions, and has versions of them that do nothing.
 #
-# A result holds for one state of the product: every file but tests and documents. Each state has a folder with a file for
-# each step, with one line for each attempt, and a file with the cases of that step that have passed. While the product has
-# uncommitted changes, nothing is recorded or skipped.
+# A step is outstanding until it has passed at the current commit. Results are kept for each state of the product, in a
+# folder with a file for each step that has a line for each attempt. While any file has uncommitted changes, nothing is
+# recorded or skipped.
 PRODUCT=(. ':!test' ':!.ci' ':!docs' ':!*.md')
 # They only prepare the machine, which may have changed since.
 ALWAYS=" install tools "
 
-# The folder for the product as it is now. Empty if it has uncommitted changes, or if Git fails.
+# The folder for the product as it is now. Empty if there are uncommitted changes, or if Git fails.
 current_record() {
-  local changes trees
-  changes=$(git status --porcelain -- "${PRODUCT[@]}") && trees=$(git ls-files --stage -- "${PRODUCT[@]}") || return 0
-  [ -n "$changes" ] || echo ".cache/ci/passed-$(sha256sum <<<"$trees" | cut -c 1-12)"
+  local changes files
+  changes=$(git status --porcelain) && files=$(git ls-files --stage -- "${PRODUCT[@]}") || return 0
+  [ -n "$changes" ] || echo ".cache/ci/passed-$(sha256sum <<<"$files" | cut -c 1-12)"
 }
+current_commit() { git rev-parse --short=8 HEAD; }
 
 # A step runs in a process of its own, possibly after a later commit.
-export CI_RECORD=${CI_RECORD-$(current_record)} CI_COMMIT=${CI_COMMIT-$(git rev-parse --short HEAD)}
+export CI_RECORD=${CI_RECORD-$(current_record)} CI_COMMIT=${CI_COMMIT-$(current_commit)}
 
-has_passed() { [[ -n $CI_RECORD && $(tail -n 1 "$CI_RECORD/$1" 2>/dev/null) == passed* ]]; }
+last_attempt() { [ -z "$CI_RECORD" ] || tail -n 1 "$CI_RECORD/$1" 2>/dev/null; }
+has_passed() { [[ $(last_attempt "$1") == "passed at $CI_COMMIT "* ]]; }
 
-# note_start NAME. A step that has passed and is named again starts from its first case, and is outstanding until it ends.
+# plan_run NAME...: for a run of all steps. Sets `skipped`, and the seed of a step that is to be repeated.
+#
+# Steps that have passed before a change of tests or documents wait until all others have passed. So the repair of one
+# test does not start the tier again from its first step.
+plan_run() {
+  if [ -z "$CI_RECORD" ]; then
+    echo "a run of all steps is recorded, so commit or remove these files first:" >&2
+    git status --short >&2
+    exit 2
+  fi
+  local name attempt passed_now=() passed_ever=() is_complete=true
+  for name in "$@"; do
+    [[ $ALWAYS != *" $name "* ]] || continue
+    attempt=$(last_attempt "$name")
+    if has_passed "$name"; then passed_now+=("$name"); fi
+    if [[ $attempt == passed* ]]; then
+      passed_ever+=("$name")
+    else
+      is_complete=false
+      CI_SEED=${CI_SEED:-${attempt##* }}
+    fi
+  done
+  if $is_complete; then skipped=("${passed_now[@]}"); else skipped=("${passed_ever[@]}"); fi
+}
+
+# note_start NAME. Its cases that have passed at this commit are skipped, unless the whole step has.
 note_start() {
   export CI_PASSED_CASES=
   [[ -n $CI_RECORD && $ALWAYS != *" $1 "* ]] || return 0
   mkdir -p "$CI_RECORD"
-  CI_PASSED_CASES=$CI_RECORD/$1.cases
+  CI_PASSED_CASES=$CI_RECORD/$1.$CI_COMMIT.cases
   if has_passed "$1"; then rm -f "$CI_PASSED_CASES"; fi
   echo "unfinished at $CI_COMMIT with seed $CI_SEED" >>"$CI_RECORD/$1"
 }
 
-# note_result NAME passed|failed. If the product has changed meanwhile, neither this step nor a later one counts.
+# note_result NAME passed|failed. If a file has changed meanwhile, neither this step nor a later one counts.
 note_result() {
-  if [[ -n $CI_RECORD && $(current_record) != "$CI_RECORD" ]]; then
-    rm -f "$CI_RECORD/$1.cases"
+  if [[ -n $CI_RECORD && ($(current_record) != "$CI_RECORD" || $(current_commit) != "$CI_COMMIT") ]]; then
+    rm -f "$CI_RECORD/$1.$CI_COMMIT.cases"
     CI_RECORD=
   fi
   [[ -z $CI_RECORD || $ALWAYS == *" $1 "* ]] || sed -i "\$s/^unfinished/$2/" "$CI_RECORD/$1"
@@ -41,7 +68,7 @@ note_result() {
 # print_record NAME... A failure stays listed after a later attempt has passed. Fails if a step is outstanding.
 print_record() {
   local name attempts outstanding=()
-  [ -n "$CI_RECORD" ] || echo "nothing is recorded, because the product has uncommitted or new changes"
+  [ -n "$CI_RECORD" ] || echo "nothing is recorded, because files have uncommitted or new changes"
   for name in "$@"; do
     [[ $ALWAYS != *" $name "* ]] || continue
     has_passed "$name" || outstanding+=("$name")
@@ -49,6 +76,6 @@ print_record() {
     attempts=$(paste -s -d ';' "$CI_RECORD/$name")
     echo "$name: ${attempts//;/; then }"
   done
-  echo "outstanding: ${outstanding[*]:-none}"
+  echo "outstanding at $CI_COMMIT: ${outstanding[*]:-none}"
   [ ${#outstanding[@]} -eq 0 ]
 }

@@ -3,7 +3,7 @@
 #   .ci/run                 all steps
 #   .ci/run lint interop    only these, without `install` unless it is named
 #   .ci/run --list          the names of the steps
-#   .ci/nightly             the steps that have not passed yet on these sources: see record.sh
+#   .ci/nightly             the steps that are outstanding at this commit: see record.sh
 #   .ci/nightly --status    what has passed at which commit, and what is outstanding
 #
 # A step is a function step_NAME, and passes if it exits with 0. No step runs twice. CI_SEED repeats an earlier run's
@@ -13,7 +13,6 @@ script=$(realpath "$0")
 cd "$(dirname "$script")/.."
 
 export PATH="$PWD/node_modules/.bin:$PATH"
-export CI_SEED=${CI_SEED:-$(date +%s)}
 # A test whose requirement is missing fails instead of being skipped.
 export KEELSON_NO_SKIP=1
 # No test may ask the instance metadata service of this machine for credentials.
@@ -25,6 +24,7 @@ CASE_LINES='^(ok|FAIL|skip):? '
 
 passed=0
 failed=()
+skipped=()
 declare -A process_ids=() start_times=()
 
 # For a download or an installation, never for a test: runs it once more if it fails.
@@ -35,7 +35,7 @@ set_up() {
 }
 
 # record.sh replaces these.
-has_passed() { false; }
+plan_run() { :; }
 note_start() { :; }
 note_result() { :; }
 print_record() { :; }
@@ -48,7 +48,7 @@ start() {
     list) echo "$1" ;;
     run)
       [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" $1 "* ]] || return 0
-      if [ ${#chosen[@]} -eq 0 ] && has_passed "$1"; then return 0; fi
+      [[ " ${skipped[*]} " != *" $1 "* ]] || return 0
       note_start "$1"
       timeout --kill-after 10 "$2m" bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
       process_ids[$1]=$!
@@ -123,6 +123,8 @@ main() {
     echo "no step is called \"$name\"; the steps are:" $names >&2
     exit 2
   done
+  [ ${#chosen[@]} -gt 0 ] || plan_run $names
+  export CI_SEED=${CI_SEED:-$(date +%s)}
   mode=run
   logs=.cache/ci/$(date +%Y%m%d-%H%M%S)-${script##*/}-$$
   mkdir -p "$logs"

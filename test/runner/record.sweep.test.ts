@@ -1,4 +1,4 @@
-/** The record of .ci/nightly, in a repository with one step. */
+/** The record of .ci/nightly, in a repository with two steps. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -9,7 +9,8 @@ import { PROJECT_DIRECTORY } from "./mod.ts";
 const NIGHTLY = `source "$(dirname "$0")/steps.sh"; source .ci/record.sh
 export MAIN=\${MAIN:-$$}
 step_only() { eval "$STEP"; }
-steps() { step only 1; }
+step_other() { :; }
+steps() { step other 1; step only 1; }
 main "$@"`;
 
 let directory: string;
@@ -38,7 +39,7 @@ test("a step that has passed is not repeated", () => {
   expect(run("bash .ci/nightly", "false").status).toBe(0);
 });
 
-test.each([["failed", "false"], ["unfinished", "kill $MAIN; sleep 10"]])(
+test.each([["failed", "false"], ["unfinished", "kill $MAIN; sleep 3"]])(
   "a repetition that is %s makes the step outstanding, and stays listed",
   (word, step) => {
     run("bash .ci/nightly only", step);
@@ -48,10 +49,24 @@ test.each([["failed", "false"], ["unfinished", "kill $MAIN; sleep 10"]])(
   },
 );
 
-test.each([["package.json", 1], ["tsconfig.json", 1], ["README.md", 0], ["test/a.ts", 0]])(
-  "after a change of %s, --status exits with %i",
-  (file, status) => expect(run(`${commitOf(file)} && bash .ci/nightly --status`).status).toBe(status),
-);
+test.each(["package.json", "README.md", "test/a.ts"])("a commit to %s makes the step outstanding", (file) => {
+  expect(run(`${commitOf(file)} && bash .ci/nightly --status`).status).toBe(1);
+  expect(run("bash .ci/nightly").status).toBe(0);
+});
+
+test("after the repair of a test, the failed step comes first, with its seed and all of its cases", () => {
+  run("CI_SEED=7 bash .ci/nightly only", 'echo a >"$CI_PASSED_CASES"; false');
+  const { status, stdout } = run(`${commitOf("test/a.ts")} && bash .ci/nightly`, 'test ! -e "$CI_PASSED_CASES"');
+  expect(stdout).toMatch(/^seed 7\n--- only\nok .*outstanding at \w+: other\n/s);
+  expect(status).toBe(1);
+  expect(run("bash .ci/nightly", "false").status).toBe(0);
+});
+
+test("nothing is recorded with an uncommitted test, and a run of all steps is refused", () => {
+  run("bash .ci/nightly only", "false");
+  expect(run("touch test/a.ts; bash .ci/nightly only; bash .ci/nightly").status).toBe(2);
+  expect(run("rm test/a.ts; bash .ci/nightly --status").status).toBe(1);
+});
 
 test("a run fails if the product changes meanwhile", () => {
   expect(run(`${commitOf("a.ts")} && bash .ci/nightly`, commitOf("a.ts")).status).toBe(1);
