@@ -4,6 +4,9 @@
 # folder with a file for each step that has a line for each attempt. While any file has uncommitted changes, nothing is
 # recorded or skipped.
 PRODUCT=(. ':!test' ':!.ci' ':!docs' ':!*.md')
+# For each step, the seeds with which it has begun and not passed. They outlast any commit, so they test a fix.
+OPEN_SEEDS=.cache/ci/open-seeds
+GIVEN_SEED=${CI_SEED:-}
 # They only prepare the machine, which may have changed since.
 ALWAYS=" install tools "
 
@@ -19,9 +22,10 @@ current_commit() { git rev-parse --short=8 HEAD; }
 export CI_RECORD=${CI_RECORD-$(current_record)} CI_COMMIT=${CI_COMMIT-$(current_commit)}
 
 last_attempt() { [ -z "$CI_RECORD" ] || tail -n 1 "$CI_RECORD/$1" 2>/dev/null; }
-has_passed() { [[ $(last_attempt "$1") == "passed at $CI_COMMIT "* ]]; }
+has_passed() { [[ $(last_attempt "$1") == "passed at $CI_COMMIT "* && ! -s $OPEN_SEEDS/$1 ]]; }
+seed_of() { if [[ -z $GIVEN_SEED && -s $OPEN_SEEDS/$1 ]]; then head -n 1 "$OPEN_SEEDS/$1"; else echo "$CI_SEED"; fi; }
 
-# plan_run NAME...: for a run of all steps. Sets `skipped`, and the seed of a step that is to be repeated.
+# plan_run NAME...: for a run of all steps. Sets `skipped`.
 #
 # Steps that have passed before a change of tests or documents wait until all others have passed. So the repair of one
 # test does not start the tier again from its first step.
@@ -31,44 +35,50 @@ plan_run() {
     git status --short >&2
     exit 2
   fi
-  local name attempt passed_now=() passed_ever=() is_complete=true
+  local name passed_now=() passed_ever=() is_complete=true
   for name in "$@"; do
     [[ $ALWAYS != *" $name "* ]] || continue
-    attempt=$(last_attempt "$name")
     if has_passed "$name"; then passed_now+=("$name"); fi
-    if [[ $attempt == passed* ]]; then
+    if [[ $(last_attempt "$name") == passed* && ! -s $OPEN_SEEDS/$name ]]; then
       passed_ever+=("$name")
     else
       is_complete=false
-      CI_SEED=${CI_SEED:-${attempt##* }}
     fi
   done
   if $is_complete; then skipped=("${passed_now[@]}"); else skipped=("${passed_ever[@]}"); fi
 }
 
-# note_start NAME. Its cases that have passed at this commit are skipped, unless the whole step has.
+# note_start NAME. The cases that have passed in an earlier attempt with this commit and seed are skipped.
 note_start() {
   export CI_PASSED_CASES=
   [[ -n $CI_RECORD && $ALWAYS != *" $1 "* ]] || return 0
-  mkdir -p "$CI_RECORD"
-  CI_PASSED_CASES=$CI_RECORD/$1.$CI_COMMIT.cases
-  if has_passed "$1"; then rm -f "$CI_PASSED_CASES"; fi
-  echo "unfinished at $CI_COMMIT with seed $CI_SEED" >>"$CI_RECORD/$1"
+  mkdir -p "$CI_RECORD" "$OPEN_SEEDS"
+  CI_PASSED_CASES=$CI_RECORD/$1.$CI_COMMIT.${seeds[$1]}.cases
+  grep -qsxF "${seeds[$1]}" "$OPEN_SEEDS/$1" || echo "${seeds[$1]}" >>"$OPEN_SEEDS/$1"
+  echo "unfinished at $CI_COMMIT with seed ${seeds[$1]}" >>"$CI_RECORD/$1"
 }
 
-# note_result NAME passed|failed. If a file has changed meanwhile, neither this step nor a later one counts.
+# note_result NAME passed|failed. If a file has changed meanwhile, the step does not count, and no further one starts.
 note_result() {
-  if [[ -n $CI_RECORD && ($(current_record) != "$CI_RECORD" || $(current_commit) != "$CI_COMMIT") ]]; then
-    rm -f "$CI_RECORD/$1.$CI_COMMIT.cases"
-    CI_RECORD=
+  [[ -n $CI_RECORD && $ALWAYS != *" $1 "* ]] || return 0
+  local cases=$CI_RECORD/$1.$CI_COMMIT.${seeds[$1]}.cases
+  if [[ $(current_record) != "$CI_RECORD" || $(current_commit) != "$CI_COMMIT" ]]; then
+    echo "the run ends, and $1 is not recorded, because the checkout has changed:"
+    git status --short
+    rm -f "$cases"
+    mode=stopped
+    return
   fi
-  [[ -z $CI_RECORD || $ALWAYS == *" $1 "* ]] || sed -i "\$s/^unfinished/$2/" "$CI_RECORD/$1"
+  sed -i "\$s/^unfinished/$2/" "$CI_RECORD/$1"
+  [ "$2" = passed ] || return 0
+  rm -f "$cases"
+  sed -i "/^${seeds[$1]}\$/d" "$OPEN_SEEDS/$1"
 }
 
 # print_record NAME... A failure stays listed after a later attempt has passed. Fails if a step is outstanding.
 print_record() {
   local name attempts outstanding=()
-  [ -n "$CI_RECORD" ] || echo "nothing is recorded, because files have uncommitted or new changes"
+  [ -n "$CI_RECORD" ] || echo "nothing is recorded, because files have uncommitted changes"
   for name in "$@"; do
     [[ $ALWAYS != *" $name "* ]] || continue
     has_passed "$name" || outstanding+=("$name")

@@ -25,7 +25,7 @@ CASE_LINES='^(ok|FAIL|skip):? '
 passed=0
 failed=()
 skipped=()
-declare -A process_ids=() start_times=()
+declare -A process_ids=() start_times=() seeds=()
 
 # For a download or an installation, never for a test: runs it once more if it fails.
 set_up() {
@@ -36,6 +36,7 @@ set_up() {
 
 # record.sh replaces these.
 plan_run() { :; }
+seed_of() { echo "$CI_SEED"; }
 note_start() { :; }
 note_result() { :; }
 print_record() { :; }
@@ -49,8 +50,10 @@ start() {
     run)
       [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" $1 "* ]] || return 0
       [[ " ${skipped[*]} " != *" $1 "* ]] || return 0
+      seeds[$1]=$(seed_of "$1")
       note_start "$1"
-      timeout --kill-after 10 "$2m" bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
+      CI_SEED=${seeds[$1]} timeout --kill-after 10 "$2m" \
+        bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
       process_ids[$1]=$!
       start_times[$1]=$(date +%s)
       ;;
@@ -93,7 +96,7 @@ indent() { sed 's/^/    /'; }
 summarize() {
   echo "--- $((SECONDS / 60)) min $((SECONDS % 60)) s, seed $CI_SEED, logs in $logs"
   (cd "$logs" && grep -aH '^retried set-up: ' -- *.log) || echo "no retries"
-  for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=$CI_SEED .ci/${script##*/} $name"; done
+  for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=${seeds[$name]} .ci/${script##*/} $name"; done
   echo "$passed passed, ${#failed[@]} failed"
   [ ${#failed[@]} -eq 0 ]
 }
@@ -134,5 +137,5 @@ main() {
   print_record $names
   local outstanding=$?
   # A run of all steps must also leave none outstanding.
-  summarize && [[ ${#chosen[@]} -gt 0 || $outstanding -eq 0 ]]
+  summarize && [[ $mode == run ]] && [[ ${#chosen[@]} -gt 0 || $outstanding -eq 0 ]]
 }

@@ -57,9 +57,20 @@ test.each(["package.json", "README.md", "test/a.ts"])("a commit to %s makes the 
 test("after the repair of a test, the failed step comes first, with its seed and all of its cases", () => {
   run("CI_SEED=7 bash .ci/nightly only", 'echo a >"$CI_PASSED_CASES"; false');
   const { status, stdout } = run(`${commitOf("test/a.ts")} && bash .ci/nightly`, 'test ! -e "$CI_PASSED_CASES"');
-  expect(stdout).toMatch(/^seed 7\n--- only\nok .*outstanding at \w+: other\n/s);
+  expect(stdout).toMatch(/^seed \d+\n--- only\nok .*then passed at \w+ with seed 7\n.*outstanding at \w+: other\n/s);
   expect(status).toBe(1);
   expect(run("bash .ci/nightly", "false").status).toBe(0);
+});
+
+test("a step is outstanding until it passes with the seed that has failed, whatever is committed", () => {
+  const step = '[ "$CI_SEED" != 7 ]';
+  run("CI_SEED=7 bash .ci/nightly only", step);
+  for (
+    const script of ["bash .ci/nightly only", `${commitOf("a.ts")} && bash .ci/nightly`, "CI_SEED=8 bash .ci/nightly"]
+  ) {
+    expect(run(script, step).status).toBe(1);
+  }
+  expect(run("bash .ci/nightly").status).toBe(0);
 });
 
 test("nothing is recorded with an uncommitted test, and a run of all steps is refused", () => {
