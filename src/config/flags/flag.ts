@@ -177,11 +177,13 @@ function readSize(text: string): number {
   return size;
 }
 
-/** URLs, and the words that stand for several origins. */
+/** URLs, and the words that stand for several origins. Unlike in etcd, an origin may lack its port, as in a browser. */
 function readOrigins(text: string): string[] {
   const { words = [], urls } = Object.groupBy(
     text.split(","),
     (item) => ["*", "own", "localhost"].includes(item) ? "words" : "urls",
   );
-  return [...words, ...urls === undefined ? [] : readUrls(urls.join(","))];
+  const withPort = (url: string): string =>
+    url.trim().replace(/^http(s?):\/\/(?:\[.*\]|[^:/]+)$/i, (origin, secure) => `${origin}:${secure ? 443 : 80}`);
+  return [...words, ...urls === undefined ? [] : readUrls(urls.map(withPort).join(","))];
 }

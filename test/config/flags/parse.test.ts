@@ -108,6 +108,11 @@ test("lists of URLs are sets in order of their text; an empty one leaves the def
   expect(parse("--cors=http://a:80").settings.list("cors")).toEqual(["http://a:80"]);
 });
 
+test("an origin may lack its port, as in the advice for a refused page", () => {
+  const origins = parse("--cors=https://the.page,http://[::1],http://a:81").settings.list("cors");
+  expect(origins).toEqual(["http://[::1]:80", "http://a:81", "https://the.page:443"]);
+});
+
 test("no secret stands in the arguments that are logged", () => {
   expect(
     withoutSecrets(["keelson", "--name", "a=b", "--discovery-password=x=y", "-discovery-user", "me:secret", "rest"]),
