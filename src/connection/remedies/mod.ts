@@ -316,7 +316,7 @@ const EXPLANATIONS: Readonly<Record<string, readonly [cause: string, remedy: str
   ],
   "keelson: write refused: #": [
     "Root has made the namespace read-only.",
-    "Have root run `namespace update NAME --read-only=false`.",
+    "Have root run `namespace update NAME --read-only=false`, with `--child NAME` if it is one of its children.",
   ],
   "keelson: namespace rate limit exceeded: #; retry later": [
     "The clients of a namespace send too many requests per second to this member.",
