@@ -29,10 +29,13 @@ const GENTLE_WRITE_BACK_SIZE = 512 * 1024;
 
 /** A file was not written, or was given up midway, because it does not fit beside the reserve. */
 export class NoSpace extends DiskError {
+  readonly missingSize: number;
+
   constructor(path: string, size: number, freeSize: number, reserveSize: number) {
     const reserve = reserveSize > 0 ? `, ${formatSize(reserveSize)} reserved` : "";
     const sizes = `${formatSize(size)} needed, ${formatSize(freeSize)} free${reserve}`;
     super("ENOSPC", "write", path, `no space left on device (${sizes})`);
+    this.missingSize = size + reserveSize - freeSize;
   }
 }
 

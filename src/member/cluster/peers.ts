@@ -9,7 +9,7 @@ import { asksForVote, type ForkGuard } from "../integrity/mod.ts";
 import { type LogHold, LogHolds, type LogHoldsParts } from "./log_holds.ts";
 import { textResponse } from "./peer_texts.ts";
 import { ProposalChecks } from "./proposal_checks.ts";
-import { SnapshotReceiver } from "./snapshot_receiver.ts";
+import { SnapshotReceiver, type SnapshotReceiverParts } from "./snapshot_receiver.ts";
 import { SnapshotSender } from "./snapshot_sender.ts";
 
 export interface PeersParts
@@ -29,6 +29,7 @@ export interface PeersParts
   readonly forkGuard: ForkGuard;
   /** A peer's address refuses connections. */
   readonly onGone: (id: bigint) => void;
+  readonly onNoSpace: SnapshotReceiverParts["onNoSpace"];
   /** See TransportHandler. */
   readonly respond: (request: PeerRequest) => Promise<PeerResponse>;
 }
@@ -64,6 +65,7 @@ export class Peers implements TransportHandler {
       log,
       snapshots,
       statistics,
+      onNoSpace: parts.onNoSpace,
       receive: (message) => parts.forkGuard.receive(message, () => this.#take(message)),
     });
   }

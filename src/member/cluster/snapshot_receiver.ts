@@ -4,7 +4,7 @@ import type { File } from "../../io/disk.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { Message } from "../../cluster/raft/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { isDiskFull } from "../../storage/free_space.ts";
+import { isDiskFull, NoSpace } from "../../storage/free_space.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readMeta } from "../database/mod.ts";
 import { type Core, ProgressLog } from "../core/mod.ts";
@@ -19,6 +19,8 @@ export interface SnapshotReceiverParts extends Pick<Core, "clock" | "log" | "sta
   readonly snapshots: SnapshotDirectory;
   /** Takes in the message, once its database is safe. */
   readonly receive: (message: Message) => void;
+  /** The leader's snapshot at `index` does not fit, by at least so many bytes. */
+  readonly onNoSpace: (index: number, missingSize: number) => void;
 }
 
 /** Takes in databases that other members send, before raft hears of the snapshots that they belong to. */
@@ -32,8 +34,8 @@ export class SnapshotReceiver {
 
   /** See TransportHandler. */
   async receive(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-    const { clock, log, snapshots, statistics, receive } = this.#parts;
-    const { snapshot, from } = message;
+    const { clock, log, snapshots, statistics, receive, onNoSpace } = this.#parts;
+    const { snapshot, from } = message, isRepair = equalBytes(message.context, REPAIR_CONTEXT);
     if (snapshot === undefined || snapshot.index === 0) throw new Error("a snapshot without a position");
     if (this.#count >= SNAPSHOT_RECEIVES_MAX) {
       throw new Error("too many snapshots are being received at once");
@@ -58,11 +60,12 @@ export class SnapshotReceiver {
         "error": (error as Error).message,
         ...isDiskFull(error) && { "advice": "free space on the disk of the data directory; the sender retries" },
       });
+      if (isDiskFull(error) && !isRepair) onNoSpace(snapshot.index, error instanceof NoSpace ? error.missingSize : 0);
       throw error;
     } finally {
       this.#count--;
     }
-    if (!equalBytes(message.context, REPAIR_CONTEXT)) receive(message);
+    if (!isRepair) receive(message);
   }
 }
 

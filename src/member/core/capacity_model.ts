@@ -85,10 +85,12 @@ export const INITIAL_STATE: CapacityState = { disk: Level.OK, memory: Level.OK, 
 export function assess(file: FileSizes, memory: MemorySizes, before: CapacityState): CapacityState {
   const { usedSize, capacity, reserveSize } = file, freeSize = freeSizeAfterAppend(file);
   const isLow = capacity < neededCapacity(file);
-  // A rewrite gives the reserve back, if it fits now and will fit again.
-  const isFull = freeSize < reserveSize * (before.disk >= Level.FULL ? 1 + MARGIN : 1) &&
-    (!fitsRewrite(file) || capacity < DISK_SIZE_FACTOR * usedSize);
-  assert(isLow || !isFull, "a disk is low before it is full");
+  const lacksRewrite = !fitsRewrite(file) || capacity < DISK_SIZE_FACTOR * usedSize;
+  assert(isLow || !lacksRewrite, "a disk is low before it is full");
+  // A rewrite gives the reserve back, if it fits now and will fit again. That is an estimate, so a full disk awaits it.
+  const isFull = before.disk >= Level.FULL
+    ? lacksReserve(file) && (lacksRewrite || isRewriteDue(file))
+    : freeSize < reserveSize && lacksRewrite;
 
   const sizeMax = unevictableSizeMax(memory), totalSize = memory.unevictableSize + memory.tombstonesSize;
   const isPast = (ratio: number, level: Level): boolean =>

@@ -7,7 +7,7 @@
  *     this member is full, a quorum is not   proceed                  proceed           proceed
  *     no quorum has space                    wait, then refused       wait              proceed
  *     this member is exhausted               wait, then refused       wait              dropped
- *     ... and has dropped an append          UNAVAILABLE, reads too   -                 dropped
+ *     ... and drops an append or a snapshot  UNAVAILABLE, reads too   -                 dropped
  *     the backlog in memory is full          wait, then refused       wait              dropped
  */
 
@@ -48,6 +48,8 @@ const HAND_OVER_PAUSE_MS_MAX = 60_000;
 const ALLOWANCE_SIZE = 256 * 1024;
 /** A member that is behind may catch up into this share of its preallocated WAL. The rest is for deletes. */
 const CATCH_UP_SHARE = 3 / 4;
+/** A leader sends a refused snapshot again after 5 s. If none comes, the member may catch up from a log. */
+const SNAPSHOT_PATIENCE_MS = 15_000;
 /** Bytes of the WAL that an entry takes besides its data, at most. */
 const ENTRY_OVERHEAD_SIZE = 64;
 /** Between ticks, the state is assessed whenever the data has changed by this share of the smallest limit. */
@@ -100,6 +102,8 @@ export class Capacity {
   #stuckRevision: number | undefined;
   /** The end of its log when it last dropped an append for lack of space. It is behind while the log still ends there. */
   #droppedAtIndex = -1;
+  /** While it is behind for want of a snapshot, its disk counts as exhausted, and as needing this capacity. */
+  #refusedSnapshot = { untilMs: -Infinity, neededSize: 0 };
   /** Bytes of committed entries that it may still take; Infinity unless it has missed some, as it may have at its start. */
   #catchUpSize: number;
   #waiters: { readonly call: Call; readonly cost: number; readonly resume: () => void }[] = [];
@@ -226,6 +230,13 @@ export class Capacity {
     return true;
   }
 
+  onSnapshotRefused(index: number, missingSize: number): void {
+    const { raft: { log: { lastIndex } }, nowMs, fileSizes } = this.#parts;
+    if (index <= lastIndex) return;
+    this.#droppedAtIndex = lastIndex;
+    this.#refusedSnapshot = { untilMs: nowMs() + SNAPSHOT_PATIENCE_MS, neededSize: fileSizes().capacity + missingSize };
+  }
+
   // --- measuring and acting
 
   #assess(nowMs: number): void {
@@ -235,7 +246,11 @@ export class Capacity {
     const assessed = assess(sizes.file, sizes.memory, before);
     // Rows that a running compaction has yet to count as removed must not make the disk look fuller.
     const isExact = quota.measure();
-    const state = isExact || assessed.disk < before.disk ? assessed : { ...assessed, disk: before.disk };
+    let state = isExact || assessed.disk < before.disk ? assessed : { ...assessed, disk: before.disk };
+    if (nowMs < this.#refusedSnapshot.untilMs && this.#droppedAtIndex === raft.log.lastIndex) {
+      state = { ...state, disk: Level.EXHAUSTED };
+      sizes.file = { ...sizes.file, freshSize: this.#refusedSnapshot.neededSize - sizes.file.size };
+    }
     if (!isExhausted(state)) [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
     const isBehind = this.#droppedAtIndex === raft.log.lastIndex;
     this.#view = { ...before, ...state, sizes, isBehind };

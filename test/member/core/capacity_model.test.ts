@@ -62,6 +62,12 @@ describe("a file", () => {
     ["takes them if a rewrite frees the reserve again", sizes(11, 10, { pending: 3, capacity: 23 }), Level.OK],
   ])("%s", (_name, file, level) => expect(assess(file, memory(0), INITIAL_STATE).disk).toBe(level));
 
+  test("stays full until the rewrite that frees its reserve has succeeded", () => {
+    const full = { ...INITIAL_STATE, disk: Level.FULL };
+    const levels = [145, 2].map((size) => assess(sizes(size, 2, { capacity: 150 }), memory(0), full).disk);
+    expect(levels).toEqual([Level.FULL, Level.OK]);
+  });
+
   test("is not appended to during a rewrite if the WAL needs that space", () => {
     expect([0, 64].map((wal) => fitsBesideRewrite(sizes(260, 160, { capacity: 480, wal })))).toEqual([true, false]);
   });

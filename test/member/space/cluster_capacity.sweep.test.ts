@@ -153,6 +153,30 @@ test("an exhausted follower falls behind instead of dying, and catches up once i
   await cluster.stopAll();
 });
 
+test("a member without space for a snapshot says that it is behind, and catches up with the space that it names", async () => {
+  const shortLog = { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 };
+  const { cluster, leader, followers: [follower] } = await start(shortLog);
+  cluster.isolate(follower);
+  for (let i = 0; i < 200; i++) await put(cluster, leader, `key${i}`, "v".repeat(8000));
+  await cluster.clock.advance(4000);
+  await leaveFree(cluster, 1e6, follower);
+  expect(capacityErrors(follower.running.capacity)).toEqual([]);
+  cluster.network.heal();
+  await cluster.until(() => follower.running.capacity.isBehind);
+  for (let second = 0; second < 40; second++) {
+    await cluster.clock.advance(1000);
+    expect(capacityErrors(follower.running.capacity)).toEqual([
+      expect.stringMatching(/falling behind.*needs/),
+    ]);
+  }
+  const { file } = follower.running.capacity.sizes;
+  // The reserve grows with the volume.
+  follower.disk.capacity += 1.1 * (file.size + file.freshSize - file.capacity);
+  await untilEqual(cluster);
+  expect(follower.running.capacity.isBehind).toBe(false);
+  await cluster.stopAll();
+});
+
 test("a member that is behind ends its watches and sends clients elsewhere, until it has space", async () => {
   const { cluster, leader, followers: [follower] } = await start();
   const client = new ClusterClient(cluster, follower), key = utf8("key");

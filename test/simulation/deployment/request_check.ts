@@ -13,6 +13,7 @@ const TTL = 60n;
 const EVENTS_MS = 2000;
 
 export async function checkRequests(site: Site, clients: Clients): Promise<void> {
+  const startMs = site.nowMs;
   await Promise.all(
     site.machines.slice(0, site.size).map(async (machine) => {
       // Unlike `site.call`, it retries nothing.
@@ -24,6 +25,8 @@ export async function checkRequests(site: Site, clients: Clients): Promise<void>
         // The ledger's writers may have taken the last space meanwhile. Then a put is refused too.
         const mayBeFull = site.setup.bulk !== undefined && error.cause.status === "RESOURCE_EXHAUSTED";
         if (mayBeFull && await clients.write(machine) instanceof EtcdError) return;
+        // Or they have exhausted a member that was already full, beside a quorum with space.
+        if (site.setup.bulk !== undefined && (site.fellBehindMs.get(machine) ?? -1) >= startMs) return;
         site.fail("refused", `${error.message} fails in a whole cluster: ${error.cause.message}`);
       } finally {
         connection.close();

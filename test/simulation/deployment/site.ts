@@ -53,6 +53,8 @@ export class Site {
   mayHaveBackupGap = false;
   /** Of the autopilots of `machines`, by their logs. */
   actionCount = 0;
+  /** When each of `machines` last fell behind for lack of space, and so closed its connections. */
+  readonly fellBehindMs = new Map<Machine, number>();
   violation: Violation | undefined;
   readonly #callers = new Map<string, Caller>();
   /** The highest limit under which a member of `machines` has run. */
@@ -176,6 +178,9 @@ export class Site {
     if (fields?.action && computer !== this.staging?.computer) this.actionCount++;
     const machine = this.machines.find((one) => one.computer === computer);
     if (machine !== undefined) this.#memoryLimitMax = Math.max(this.#memoryLimitMax, computer.memoryLimit);
+    if (machine !== undefined && `${fields?.reason}`.includes("falling behind")) {
+      this.fellBehindMs.set(machine, this.nowMs);
+    }
     const text = (): string => `${computer.name}: ${level} ${message} ${fieldsText(fields)}`;
     this.tell(text);
     // The archiver and the autopilot log an error and retry, whatever it is.

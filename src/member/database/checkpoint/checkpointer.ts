@@ -99,7 +99,7 @@ export class Checkpointer {
   #passing: Promise<void> | undefined;
   /** From when a checkpoint may pass the running one; Infinity: none may. */
   #passAtMs = Infinity;
-  /** The pause after a failure. It ends early if a rewrite begins to fit, since puts are then accepted again. */
+  /** The pause after a failure. It ends early if a rewrite begins to fit, since a full member waits for it. */
   #retryAtMs = 0;
   #didRewriteFit = true;
   #measureAtMs = 0;
