@@ -112,7 +112,7 @@ class Life {
     await this.#judge.settle();
     for (const work of episode.afterwards) await work();
     if (episode.mayNeedOperator) site.generation++;
-    site.hadStrangeDisk ||= episode.hadStrangeDisk;
+    site.hadStrangeDisk ||= episode.hadStrangeDisk || episode.followed.has("resolve a conflict");
     // After a burst, a power loss may take the archiver's links to segments that the member has purged.
     // A member that was away may have caught up by a snapshot, and then lacks the entries that the backup needs.
     // A burst may write more segments between two polls of the archiver than the member keeps.
