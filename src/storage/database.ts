@@ -364,12 +364,14 @@ async function run(
       await loading;
       continue;
     }
-    if (await measure(() => writer.step())) return;
+    if (await measure(() => writer.step())) return await writer.trim();
     const { flushedSize, writeSize } = writer;
     pace.onProgress?.(flushedSize, writeSize);
     if (writeBack.isDue(flushedSize) || (writeBack.isDueEarly(flushedSize) && pace.isGentle?.() === true)) {
       await writeBack.sync(flushedSize);
-      await checkSpace(writeSize - flushedSize);
+      await checkSpace(writeSize - flushedSize).catch(() =>
+        writer.trim().then(() => checkSpace(writeSize - flushedSize))
+      );
     }
     await pace.turn();
   }

@@ -16,12 +16,18 @@ export class SmallDisk {
   readonly path: string;
   readonly wrapper: readonly string[];
 
-  static async mount(context: Context, name: string, size: number): Promise<SmallDisk> {
+  /** With the path of an `mkfs` program, it is that file system on a loop device instead. */
+  static async mount(context: Context, name: string, size: number, mkfs?: string): Promise<SmallDisk> {
     const path = `${context.directory}/${name}`;
     mkdirSync(path);
     // `read` ends when this process does, however that comes.
-    const script = `mount -t tmpfs -o size=${size},mode=0700 tmpfs "$1" && echo mounted && read _`;
-    const holder = spawn("unshare", ["-m", "sh", "-c", script, "sh", path], { stdio: ["pipe", "pipe", "pipe"] });
+    const mount = mkfs === undefined
+      ? `mount -t tmpfs -o size=${size},mode=0700 tmpfs "$1"`
+      : `truncate -s ${size} "$1.img" && "$2" -q "$1.img" && mount -o loop "$1.img" "$1" && rm "$1.img"`;
+    const script = `${mount} && echo mounted && read _`;
+    const holder = spawn("unshare", ["-m", "sh", "-c", script, "sh", path, mkfs ?? ""], {
+      stdio: ["pipe", "pipe", "pipe"],
+    });
     context.onEnd(() => {
       holder.stdin.end();
     });
@@ -30,7 +36,7 @@ export class SmallDisk {
     await new Promise<void>((resolve, reject) => {
       holder.stdout.once("data", () => resolve());
       holder.once("error", reject);
-      holder.once("exit", (code) => reject(new Error(`cannot mount a tmpfs (code ${code}): ${errors.trim()}`)));
+      holder.once("exit", (code) => reject(new Error(`cannot mount ${name} (code ${code}): ${errors.trim()}`)));
     });
     return new SmallDisk(path, ["nsenter", "-m", "-t", String(holder.pid)]);
   }

@@ -76,6 +76,11 @@ export class Output {
     this.offset = 0;
   }
 
+  /** Resolves when no write is in flight. Its error is left to the next flush. */
+  async settle(): Promise<void> {
+    await this.#writing.catch(() => {});
+  }
+
   /** Writes the rest. Returns where it ended. */
   async finish(): Promise<number> {
     const { bytes, offset } = this;

@@ -201,6 +201,16 @@ export class BoltWriter {
     return this.#database !== undefined;
   }
 
+  /**
+   * Frees the blocks beyond the file's end, between two steps. XFS allocates up to the size of a growing file again, and
+   * counts that as used. No state depends on this, so it never rejects.
+   */
+  async trim(): Promise<void> {
+    const { file } = this.#base;
+    await this.#output?.settle();
+    await file.size().then((size) => file.truncate(size)).catch(() => {});
+  }
+
   #openOutput(): Output {
     const { file, pageSize, position, checksums } = this.#base;
     return this.#output ??= new Output(file, pageSize, position, checksums);

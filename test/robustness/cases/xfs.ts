@@ -1,0 +1,34 @@
+import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { until } from "../../harness/until.ts";
+import { bytes, Client } from "../../processes/client.ts";
+import { fromDebian, ROOT_USER } from "../../runner/mod.ts";
+import { type Case, check, megabytes } from "../context.ts";
+import { SmallDisk } from "../small_disk.ts";
+
+const MKFS = fromDebian("xfsprogs", "mkfs.xfs");
+const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9;
+
+export const xfs: Case = {
+  name: "xfs",
+  about: "on XFS, which allocates beyond the end of a growing file, the database takes its size and a rewrite fits",
+  nightly: "needs xfsprogs",
+  needs: [ROOT_USER, MKFS],
+  async run(context) {
+    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, MKFS.path);
+    const server = context.server({ dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper });
+    await server.start();
+    const client = await Client.open(server.port), value = new Uint8Array(VALUE_SIZE);
+    context.onEnd(() => client.close());
+    for (let i = 0; i < VALUE_COUNT; i++) await client.call(KV.method.put, { key: bytes(`key${i}`), value });
+    const stat = () => disk.run(["stat", "--format=%s %b %B", `${disk.path}/data/member/snap/db`]);
+    const size = await until(async () => {
+      const [size, blockCount, blockSize] = (await stat()).split(" ").map(Number);
+      return size > VALUE_COUNT * VALUE_SIZE && blockCount * blockSize < 1.01 * size && size;
+    }, "a database that has all values, and takes no more than its size");
+    await disk.fillUp(Math.round(1.1 * size));
+    await client.call(Maintenance.method.defragment, {});
+    check(server.isRunning, "the member has ended");
+    return `${megabytes(size)} rewritten with a tenth to spare`;
+  },
+};
