@@ -10,6 +10,8 @@ const DISPENSABLE = /^(create|allocate) data\/member\/wal\/\d+\.tmp|data\/member
 const FAILOVER = /data\/member\/(tmp-)?failover/;
 /** So may a refresh of the database, which can begin before the start has ended. */
 const REFRESH = /^(write|sync) data\/member\/snap\/db\b/;
+/** So may freeing the blocks beyond a database's end, which changes no byte of it. */
+const TRIM = /^truncate data\/member\/snap\/(tmp-)?db\b/;
 /** So may everything about checkpoints once the member serves: they are made later, and files purged later. */
 const DISPENSABLE_LATER = /^([a-z-]+ data\/member\/snap($|\/|:)|remove data\/member\/wal\/.*\.wal)/;
 
@@ -26,9 +28,9 @@ test.each([1, 2])(
       const isLater = operation > startOperationCount && startOperationCount > 0;
       // The sync of a directory belongs to the rename before it.
       const subject = failed.startsWith("sync-directory") ? trace[trace.indexOf(failed) - 1] : failed;
-      const isDispensable = DISPENSABLE.test(failed) || REFRESH.test(failed) || FAILOVER.test(subject);
+      const isDispensable = [DISPENSABLE, REFRESH, TRIM].some((kind) => kind.test(failed)) || FAILOVER.test(subject);
       if (isDispensable || (isLater && DISPENSABLE_LATER.test(failed))) expect(failure).toBeUndefined();
-      else expect(failure?.message).toContain("EIO");
+      else expect(failure?.message ?? `no failure after ${failed.replace("EIO", "")}`).toContain("EIO");
     }
   },
   TIMEOUT_MS,

@@ -255,6 +255,9 @@ test("full disks are freed of the tombstones of a compaction's own revision, by 
   const { header } = await client.call(KV.method.deleteRange, { key: utf8("k"), rangeEnd: utf8("m") });
   await cluster.clock.advance(4000);
   await leaveFree(cluster, FULL, ...cluster.machines);
+  // They release a segment of the WAL, which is taken too.
+  await cluster.clock.advance(3000);
+  await leaveFree(cluster, FULL, ...cluster.machines);
   await client.call(KV.method.compact, { revision: header!.revision });
   await cluster.clock.advance(10_000);
   const refusals = () => cluster.machines.map(({ running }) => running.capacity.refusal);
