@@ -82,6 +82,7 @@ print_record() {
   for name in "$@"; do
     [[ $ALWAYS != *" $name "* ]] || continue
     has_passed "$name" || outstanding+=("$name")
+    [ ! -s "$OPEN_SEEDS/$name" ] || echo "$name: must still pass with the seeds in $OPEN_SEEDS/$name:" $(<"$OPEN_SEEDS/$name")
     [[ -n $CI_RECORD && -f $CI_RECORD/$name ]] || continue
     attempts=$(paste -s -d ';' "$CI_RECORD/$name")
     echo "$name: ${attempts//;/; then }"

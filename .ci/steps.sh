@@ -128,6 +128,10 @@ main() {
   done
   [ ${#chosen[@]} -gt 0 ] || plan_run $names
   export CI_SEED=${CI_SEED:-$(date +%s)}
+  if [[ ! $CI_SEED =~ ^[1-9][0-9]*$ ]]; then
+    echo "CI_SEED must be a positive integer, not \"$CI_SEED\"" >&2
+    exit 2
+  fi
   mode=run
   logs=.cache/ci/$(date +%Y%m%d-%H%M%S)-${script##*/}-$$
   mkdir -p "$logs"
