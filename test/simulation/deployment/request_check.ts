@@ -26,7 +26,8 @@ export async function checkRequests(site: Site, clients: Clients): Promise<void>
         const mayBeFull = site.setup.bulk !== undefined && error.cause.status === "RESOURCE_EXHAUSTED";
         if (mayBeFull && await clients.write(machine) instanceof EtcdError) return;
         // Or they have exhausted a member that was already full, beside a quorum with space.
-        if (site.setup.bulk !== undefined && (site.fellBehindMs.get(machine) ?? -1) >= startMs) return;
+        const mayBeBehind = site.setup.bulk !== undefined && error.cause.status === "UNAVAILABLE";
+        if (mayBeBehind && (site.fellBehindMs.get(machine) ?? -1) >= startMs) return;
         site.fail("refused", `${error.message} fails in a whole cluster: ${error.cause.message}`);
       } finally {
         connection.close();

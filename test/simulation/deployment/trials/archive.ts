@@ -19,7 +19,7 @@ export class Archive {
   }
 
   get timelineCount(): number {
-    const names = [...this.#rig.site.cloud.objects.keys()].map((url) => url.slice(URL.length + 1));
+    const names = [...this.#rig.site.cloud.objects.keys()].filter((url) => url.startsWith(`${URL}/`));
     return new Set(names.filter((name) => parseManifestName(name)).map((name) => name.split("/base/")[0])).size;
   }
 
