@@ -17,7 +17,7 @@ import { assert } from "../base/assert.ts";
 import type { Disk, File } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
-import { closeRemoved, isDiskFull, NO_RESERVE, requireSpace, WriteBack } from "./free_space.ts";
+import { closeRemoved, isDiskFull, NO_RESERVE, requireRestSpace, trim, WriteBack } from "./free_space.ts";
 import { parentOf } from "./path.ts";
 
 /** etcd removes files with this prefix when it starts. */
@@ -269,7 +269,7 @@ export class Database {
   }
 
   #run(writer: BoltWriter, file: File, pace: WritePace): Promise<void> {
-    return run(writer, file, pace, (size) => requireSpace(this.#disk, file.path, size, NO_RESERVE));
+    return run(writer, file, pace, (size) => requireRestSpace(this.#disk, file, size, NO_RESERVE));
   }
 
   /**
@@ -364,14 +364,13 @@ async function run(
       await loading;
       continue;
     }
-    if (await measure(() => writer.step())) return await writer.trim();
+    if (await measure(() => writer.step())) return await trim(file);
     const { flushedSize, writeSize } = writer;
     pace.onProgress?.(flushedSize, writeSize);
     if (writeBack.isDue(flushedSize) || (writeBack.isDueEarly(flushedSize) && pace.isGentle?.() === true)) {
       await writeBack.sync(flushedSize);
-      await checkSpace(writeSize - flushedSize).catch(() =>
-        writer.trim().then(() => checkSpace(writeSize - flushedSize))
-      );
+      await writer.settle();
+      await checkSpace(writeSize - flushedSize);
     }
     await pace.turn();
   }

@@ -74,6 +74,20 @@ export async function requireSpace(
   if (size + reserveSize > space.freeSize) throw new NoSpace(path, size, space.freeSize, reserveSize);
 }
 
+/** The same for the rest of a file that is being written. No write to it may be in flight. */
+export async function requireRestSpace(disk: Disk, file: File, size: number, reserveSizeMax?: number): Promise<void> {
+  const check = (): Promise<void> => requireSpace(disk, file.path, size, reserveSizeMax);
+  await check().catch(() => trim(file).then(check));
+}
+
+/**
+ * Frees the blocks beyond a file's end. XFS allocates up to the size of a growing file again, and counts that as used. No
+ * write to it may be in flight. Never rejects, since no data depends on it.
+ */
+export async function trim(file: File): Promise<void> {
+  await file.size().then((size) => file.truncate(size)).catch(() => {});
+}
+
 /**
  * Removes a file that a crash has left. Freeing its space takes half a second per gigabyte, so that happens in the
  * background, unless the WAL needs the space. Rejects with DiskError.

@@ -8,7 +8,7 @@
 
 import type { Disk, File } from "../io/disk.ts";
 import { BoltDatabase, PAGE_SIZE_MIN, Seal } from "./bolt/mod.ts";
-import { requireSpace, WriteBack } from "./free_space.ts";
+import { requireRestSpace, requireSpace, WriteBack } from "./free_space.ts";
 
 /** Bytes gathered for one write. */
 const BLOCK_SIZE = 1024 * 1024;
@@ -43,7 +43,7 @@ export async function writeReceived(
     onProgress?.(size, totalSize);
     if (!writeBack.isDue(size)) continue;
     await writeBack.sync(size);
-    await requireSpace(disk, file.path, totalSize - size);
+    await requireRestSpace(disk, file, totalSize - size);
   }
   const database = await BoltDatabase.open(file);
   if (seal !== undefined && Seal.isPossible(database) && database.size === size) {

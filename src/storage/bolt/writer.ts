@@ -201,14 +201,9 @@ export class BoltWriter {
     return this.#database !== undefined;
   }
 
-  /**
-   * Frees the blocks beyond the file's end, between two steps. XFS allocates up to the size of a growing file again, and
-   * counts that as used. No state depends on this, so it never rejects.
-   */
-  async trim(): Promise<void> {
-    const { file } = this.#base;
+  /** Between two steps: resolves when no write is in flight. */
+  async settle(): Promise<void> {
     await this.#output?.settle();
-    await file.size().then((size) => file.truncate(size)).catch(() => {});
   }
 
   #openOutput(): Output {

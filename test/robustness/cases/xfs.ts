@@ -2,16 +2,16 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { until } from "../../harness/until.ts";
 import { bytes, Client } from "../../processes/client.ts";
-import { fromDebian, ROOT_USER } from "../../runner/mod.ts";
-import { type Case, check, megabytes } from "../context.ts";
+import { fromDebian, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
+import { type Case, megabytes } from "../context.ts";
 import { SmallDisk } from "../small_disk.ts";
 
 const MKFS = fromDebian("xfsprogs", "mkfs.xfs");
-const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9;
+const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9, RESERVE_SHARE = 0.05;
 
 export const xfs: Case = {
   name: "xfs",
-  about: "on XFS, which allocates beyond the end of a growing file, the database takes its size and a rewrite fits",
+  about: "on XFS, which allocates beyond the end of a growing file, the database takes its size and a copy fits",
   nightly: "needs xfsprogs",
   needs: [ROOT_USER, MKFS],
   async run(context) {
@@ -28,7 +28,19 @@ export const xfs: Case = {
     }, "a database that has all values, and takes no more than its size");
     await disk.fillUp(Math.round(1.1 * size));
     await client.call(Maintenance.method.defragment, {});
-    check(server.isRunning, "the member has ended");
-    return `${megabytes(size)} rewritten with a tenth to spare`;
+    await server.stop("SIGTERM");
+    await disk.makeRoom();
+    await disk.fillUp(Math.round(1.1 * size + RESERVE_SHARE * DISK_SIZE));
+    await receiveCopy(disk);
+    return `${megabytes(size)} rewritten and received with a tenth to spare`;
   },
 };
+
+/** Takes in the database as a follower takes in a snapshot. */
+async function receiveCopy(disk: SmallDisk): Promise<void> {
+  const script = `import { systemDisk } from "${PROJECT_DIRECTORY}/src/io/system/disk.ts";
+    import { writeReceived } from "${PROJECT_DIRECTORY}/src/storage/received_file.ts";
+    const file = await systemDisk.open("${disk.path}/received", { write: true, create: true });
+    await writeReceived(systemDisk, file, Bun.file("${disk.path}/data/member/snap/db").stream());`;
+  await disk.run([process.execPath, "-e", script]);
+}
