@@ -59,6 +59,18 @@ export function areForked(a: FailoverLog, b: FailoverLog): boolean {
   );
 }
 
+/**
+ * A peer's log, for a member that is in `term`. A leader of that term or a later one holds all that the member has committed.
+ * So if the log ends with such a leader's entries, they must agree with the member's as if they were committed.
+ */
+export function asSeenInTerm(log: FailoverLog, term: number): FailoverLog {
+  return lastTermOf(log) < term ? log : { ...log, commit: log.ranges.at(-1)?.last ?? 0 };
+}
+
+export function lastTermOf({ ranges }: FailoverLog): number {
+  return ranges.at(-1)?.term ?? 0;
+}
+
 /** This also counts for uncommitted entries, since Raft would take them for equal and keep both. */
 function haveOtherLeaders(x: TermRange, y: TermRange): boolean {
   if (x.digest === undefined || y.digest === undefined || x.last < y.first || y.last < x.first) return false;

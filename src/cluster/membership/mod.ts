@@ -35,6 +35,7 @@ export {
 } from "./health.ts";
 export {
   areForked,
+  asSeenInTerm,
   compareLogs,
   endRangesAt,
   extendRanges,
@@ -42,6 +43,7 @@ export {
   isBehind,
   isFailoverLog,
   isRanges,
+  lastTermOf,
   type LogPosition,
   recentRanges,
   sharedIndex,

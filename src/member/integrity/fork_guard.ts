@@ -5,10 +5,22 @@
  * fetched and compared before Raft sees its first message of a connection, of a term, or of an election. Meanwhile its messages
  * wait. A peer that has no failover log (etcd, release 0.2.0), or that does not respond in time, is left to Raft.
  *
+ * A candidate that is merely behind forks only when it leads, which is after that comparison. Its first append then begins
+ * below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is dropped, and the
+ * logs are compared again, until the leader has shown that it holds what this member has committed.
+ *
  * **The floor** (membership/floor.ts). Each comparison raises it, and requests for votes that are below it are dropped in both
  * directions.
  */
-import { areForked, FORKED_STATUS_TEXT, idText, isSameIncarnation } from "../../cluster/membership/mod.ts";
+import {
+  areForked,
+  asSeenInTerm,
+  FORKED_STATUS_TEXT,
+  idText,
+  isBehind,
+  isSameIncarnation,
+  lastTermOf,
+} from "../../cluster/membership/mod.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { IntegrityParts, OriginReport } from "./parts.ts";
@@ -32,6 +44,8 @@ interface Comparison {
   connection: number | undefined;
   /** The highest term that the peer's messages have had. */
   term: number;
+  /** Up to this term the peer, as a leader, holds what this member has committed. Infinity: that is left to Raft. */
+  provenTerm: number;
   beganMs: number;
   silentUntilMs: number;
   /** While it is in progress: the messages that wait for it. */
@@ -120,7 +134,15 @@ export class ForkGuard {
   }
 
   #deliver(message: Message, deliver: (message: Message) => void): void {
-    if (!this.isForked(message.from) && !this.#isBelowFloor(message)) deliver(message);
+    if (this.isForked(message.from) || this.#isBelowFloor(message)) return;
+    if (this.#isUnproven(message)) this.#beginComparison(message.from);
+    else deliver(message);
+  }
+
+  /** Whether Raft would acknowledge entries that the sender of the message is not known to hold. */
+  #isUnproven({ type, from, term, index }: Message): boolean {
+    if (type !== MessageType.APPEND || index >= this.#parts.raft.commitIndex) return false;
+    return term > (this.#comparisons.get(from)?.provenTerm ?? Infinity);
   }
 
   /** Whether the message asks for votes for a log that lacks entries which this member knows to be committed. */
@@ -134,7 +156,7 @@ export class ForkGuard {
     const { options: { transport, electionTicks, tickMs }, data, tasks, nowMs } = this.#parts;
     data.floor.late?.onPeer(idText(id));
     const comparison = this.#comparisons.get(id) ??
-      { connection: undefined, term: 0, beganMs: 0, silentUntilMs: -Infinity, waiting: undefined };
+      { connection: undefined, term: 0, provenTerm: 0, beganMs: 0, silentUntilMs: -Infinity, waiting: undefined };
     this.#comparisons.set(id, comparison);
     if (comparison.waiting !== undefined) return comparison;
     const waiting = comparison.waiting = [] as (() => void)[];
@@ -142,23 +164,25 @@ export class ForkGuard {
     comparison.beganMs = nowMs();
     const timeoutMs = electionTicks * tickMs;
     tasks.run(async () => {
-      const hasResponded = await this.#compareUntil(id, comparison.beganMs + timeoutMs);
+      const report = await this.#compareUntil(id, comparison.beganMs + timeoutMs), log = report?.log;
       tasks.throwIfStopped();
-      comparison.silentUntilMs = hasResponded ? -Infinity : nowMs() + SILENT_TIMEOUTS * timeoutMs;
+      comparison.silentUntilMs = report !== undefined ? -Infinity : nowMs() + SILENT_TIMEOUTS * timeoutMs;
+      if (log === undefined) comparison.provenTerm = Infinity;
+      else comparison.provenTerm = isBehind(log, data.failover.current()) ? 0 : lastTermOf(log);
       comparison.waiting = undefined;
       for (const deliver of waiting) deliver();
     });
     return comparison;
   }
 
-  /** Resolves to false if the peer has not responded by then. */
-  async #compareUntil(id: bigint, endMs: number): Promise<boolean> {
+  /** Undefined if the peer has not responded by then. */
+  async #compareUntil(id: bigint, endMs: number): Promise<Partial<OriginReport> | undefined> {
     const { tasks, nowMs } = this.#parts;
-    while (await within(tasks, endMs - nowMs(), this.#compare(id)) === undefined) {
-      if (nowMs() + SILENT_RETRY_MS >= endMs) return false;
+    while (true) {
+      const report = await within(tasks, endMs - nowMs(), this.#compare(id));
+      if (report !== undefined || nowMs() + SILENT_RETRY_MS >= endMs) return report;
       await tasks.sleep(SILENT_RETRY_MS);
     }
-    return true;
   }
 
   /** Undefined if the peer does not respond; it then remains what it was. */
@@ -170,7 +194,7 @@ export class ForkGuard {
     const { log, history, revision = 0 } = report;
     const own = data.standing();
     this.#revisions.set(id, revision);
-    if (log !== undefined && areForked(own.log!, log)) {
+    if (log !== undefined && areForked(own.log!, asSeenInTerm(log, own.term))) {
       if (!this.isForked(id)) {
         const revisions = { "local-revision": own.revision, "remote-revision": revision };
         serverLog.error(FORKED_TEXT, { "remote-peer-id": idText(id), ...revisions });

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import {
   areForked,
+  asSeenInTerm,
   endRangesAt,
   extendRanges,
   type FailoverLog,
@@ -46,6 +47,14 @@ test.each<[string, string, string, "forked" | "behind" | "level", number]>([
   expect(areForked(a, b) ? "forked" : isBehind(a, b) ? "behind" : "level").toBe(relation);
   expect(areForked(b, a)).toBe(areForked(a, b));
   expect([sharedIndex(a.ranges, b.ranges), sharedIndex(b.ranges, a.ranges)]).toEqual([shared, shared]);
+});
+
+test("uncommitted entries prove a fork only if their leader should have held what this member has committed", () => {
+  const own = logOf("2 2a 2b"), other = logOf("2 2a | 3");
+  expect([2, 3].map((term) => areForked(own, asSeenInTerm(other, term)))).toEqual([true, true]);
+  // Figure 8 of the Raft paper: the leader of term 4 has committed 2b.
+  expect(areForked(own, asSeenInTerm(other, 4))).toBe(false);
+  expect(areForked(logOf("2 2a | 2b"), asSeenInTerm(other, 3))).toBe(false);
 });
 
 test("a term whose beginning was not seen proves neither equality nor a fork", () => {

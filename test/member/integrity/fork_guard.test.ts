@@ -1,26 +1,30 @@
 import { expect, test } from "bun:test";
 import { type FailoverLog, sharedIndex } from "../../../src/cluster/membership/mod.ts";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { parseObject } from "../../../src/base/text/json_text.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
-import { put, read, untilEqual, valueAt } from "../cluster_support.ts";
+import { beginPut, put, read, untilEqual, valueAt } from "../cluster_support.ts";
 
 const CHECKS = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 1000 };
 
-/** All three are stopped. The first two have their disks from before ten writes, which only the third still holds. */
-async function revertTwo(options: Partial<MemberOptions> = {}) {
+/**
+ * All three are stopped. The first two have their disks from before ten writes, which only the third still holds.
+ * `restarts`: those writes have a term of their own.
+ */
+async function revertTwo(options: Partial<MemberOptions> = {}, restarts = true) {
   const log = new RecordingLog();
   const cluster = await Cluster.start(3, { corruptionChecks: CHECKS, log, ...options });
   const [a, b, intact] = cluster.machines;
   await put(cluster, a, "common", "yes");
   await cluster.until(() => cluster.machines.every(({ running }) => running.hasAgreed));
   await untilEqual(cluster);
-  await cluster.stopAll();
+  if (restarts) await cluster.stopAll();
   const images = [a, b].map(({ disk }) => structuredClone(disk.contents()));
-  await start(cluster, a, b, intact);
+  if (restarts) await start(cluster, a, b, intact);
   for (let i = 0; i < 10; i++) await put(cluster, a, `order${i}`, "paid");
   await untilEqual(cluster);
   await cluster.stopAll();
@@ -63,6 +67,32 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
   expect(intact.running.isInQuarantine).toBe(false);
   expect(cluster.machines.flatMap(({ fatal }) => fatal)).toEqual([]);
   expect(JSON.stringify(log)).toContain("have committed different entries");
+  await cluster.stopAll();
+});
+
+test.each([
+  ["repeats a term", true],
+  ["has a later term", false],
+])("an intact disk does not count towards a commit of a reverted leader that %s", async (_, restarts) => {
+  const { cluster, a, b, intact } = await revertTwo({}, restarts);
+  const { network, machines } = cluster;
+  await cluster.restart(intact);
+  const { id } = intact.running;
+  network.isolate(id, intact.running.membership.list().map((member) => member.id));
+  for (const machine of [a, b]) await cluster.restart(machine);
+  // The intact member comes within reach during the election, and is the only one that gets the leader's entries.
+  network.filter = ({ type, to }) => {
+    if (type === MessageType.VOTE) network.heal();
+    return type !== MessageType.APPEND || to === id;
+  };
+  const leader = () => machines.find(({ running }) => running.raftStatus.leader === running.id);
+  await cluster.until(() => leader() !== undefined);
+  const { name, running } = leader()!, { commitIndex } = running.raftStatus;
+  for (let i = 0; i < 30; i++) beginPut(leader()!, `other${i}`, "x");
+  await cluster.clock.advance(3000);
+  expect(running.raftStatus.commitIndex).toBe(commitIndex);
+  expect(intact.running.forkErrors).toEqual([expect.stringContaining(`forked from that of ${name}`)]);
+  expect(valueAt(intact, "order9")).toBe("paid");
   await cluster.stopAll();
 });
 
