@@ -43,7 +43,7 @@ export function isDiskFull(error: unknown): error is DiskError {
   return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }
 
-export function reserveOf({ totalSize }: DiskSpace): number {
+export function reserveOf({ totalSize }: Pick<DiskSpace, "totalSize">): number {
   return Math.min(Math.floor(totalSize * RESERVE_SHARE), RESERVE_SIZE_MAX);
 }
 

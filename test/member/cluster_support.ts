@@ -94,3 +94,15 @@ export function damage({ running }: ClusterMember): void {
   store.readRecord(store.getRow(utf8("key2"), 0), record);
   record.bytes[record.valueStart] ^= 1;
 }
+
+/** Another program leaves so many bytes free on these disks, which then have 4 MB. */
+export async function leaveFree(cluster: Cluster, size: number, ...machines: ClusterMember[]): Promise<void> {
+  for (const { disk } of machines) {
+    disk.capacity = 4e6;
+    const other = await cluster.wait(disk.open("other", { write: true, create: true }));
+    await cluster.wait(other.truncate(0));
+    await cluster.wait(other.allocate(disk.room - size));
+    await cluster.wait(other.close());
+  }
+  await cluster.clock.advance(1300);
+}

@@ -5,7 +5,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import type { SnapshotView, Transport } from "../../cluster/peer/mod.ts";
 import { type Message, MessageType, newMessage } from "../../cluster/raft/mod.ts";
 import { TaskGroup } from "../../io/tasks.ts";
-import { ProgressLog } from "../core/mod.ts";
+import { ProgressLog, SNAPSHOT_RETRY_MS } from "../core/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { LogHolds } from "./log_holds.ts";
 import { REPAIR_CONTEXT } from "./snapshot_receiver.ts";
@@ -17,7 +17,6 @@ const SNAPSHOT_SENDS_MAX = 16;
  * failures in a row (a receiver without disk space, for example), it is told only after a delay.
  */
 const IMMEDIATE_RETRIES_MAX = 3;
-export const SNAPSHOT_RETRY_MS = 5000;
 
 export interface SnapshotSenderParts {
   readonly clock: Clock;

@@ -31,6 +31,7 @@ import {
   quotaUse,
   rewriteBacklogSize,
   SHARE_END_RATIO,
+  SNAPSHOT_RETRY_MS,
 } from "../core/mod.ts";
 import { compact } from "./auto_compaction.ts";
 import { type CapacityView, logChanges, type Refusal } from "./capacity_view.ts";
@@ -48,8 +49,8 @@ const HAND_OVER_PAUSE_MS_MAX = 60_000;
 const ALLOWANCE_SIZE = 256 * 1024;
 /** A member that is behind may catch up into this share of its preallocated WAL. The rest is for deletes. */
 const CATCH_UP_SHARE = 3 / 4;
-/** A leader sends a refused snapshot again after 5 s. If none comes, the member may catch up from a log. */
-const SNAPSHOT_PATIENCE_MS = 15_000;
+/** If a refused snapshot is not sent again within this time, the member may catch up from a log. */
+const SNAPSHOT_PATIENCE_MS = 3 * SNAPSHOT_RETRY_MS;
 /** Bytes of the WAL that an entry takes besides its data, at most. */
 const ENTRY_OVERHEAD_SIZE = 64;
 /** Between ticks, the state is assessed whenever the data has changed by this share of the smallest limit. */

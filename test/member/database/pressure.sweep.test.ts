@@ -8,7 +8,7 @@ import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import type { Fault, Operation } from "../../harness/simulated_disk.ts";
-import { beginPut, put, read, untilEqual } from "../cluster_support.ts";
+import { beginPut, leaveFree, put, read, untilEqual } from "../cluster_support.ts";
 import { damageValue, isWell, loadValue, proposeUseOf, valueOf } from "../integrity/damage_support.ts";
 
 const LIMIT = 100_000;
@@ -100,10 +100,8 @@ test("a full member releases the WAL that a checkpoint makes unnecessary, and ac
   for (let i = 0; i < 60; i++) await put(cluster, machine, `key${i}`, VALUE);
   await cluster.clock.advance(4000);
   // The reserve is 200 kB.
-  machine.disk.capacity = 4e6;
-  const other = await cluster.wait(machine.disk.open("other", { write: true, create: true }));
-  await cluster.wait(other.allocate(machine.disk.room - 150_000));
-  await cluster.clock.advance(4000);
+  await leaveFree(cluster, 150_000, machine);
+  await cluster.clock.advance(3000);
   expect(await put(cluster, machine, "key", VALUE)).toBe("done");
   await cluster.stopAll();
 });

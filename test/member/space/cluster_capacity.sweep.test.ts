@@ -10,7 +10,7 @@ import { ANONYMOUS, capacityErrors, Level, type MemberOptions } from "../../../s
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
-import { put, untilEqual, valueAt } from "../cluster_support.ts";
+import { leaveFree, put, untilEqual, valueAt } from "../cluster_support.ts";
 
 /** The reserve of a disk of 4 MB is 200 kB. */
 const [FULL, EXHAUSTED] = [150_000, 50_000];
@@ -21,18 +21,6 @@ async function start(options: Partial<MemberOptions> = {}) {
   await put(cluster, leader, "large", "v".repeat(300_000));
   await cluster.clock.advance(4000);
   return { cluster, leader, followers: cluster.others(leader) };
-}
-
-/** Another program leaves so many bytes free on these disks. */
-async function leaveFree(cluster: Cluster, size: number, ...machines: ClusterMember[]): Promise<void> {
-  for (const { disk } of machines) {
-    disk.capacity = 4e6;
-    const other = await cluster.wait(disk.open("other", { write: true, create: true }));
-    await cluster.wait(other.truncate(0));
-    await cluster.wait(other.allocate(disk.room - size));
-    await cluster.wait(other.close());
-  }
-  await cluster.clock.advance(1300);
 }
 
 test("a full leader hands over at once to a voter with space, and then forwards puts", async () => {

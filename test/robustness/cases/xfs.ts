@@ -1,5 +1,6 @@
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { reserveOf } from "../../../src/storage/free_space.ts";
 import { until } from "../../harness/until.ts";
 import { bytes, Client } from "../../processes/client.ts";
 import { fromDebian, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
@@ -7,7 +8,7 @@ import { type Case, megabytes } from "../context.ts";
 import { SmallDisk } from "../small_disk.ts";
 
 const MKFS = fromDebian("xfsprogs", "mkfs.xfs");
-const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9, RESERVE_SHARE = 0.05;
+const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9;
 
 export const xfs: Case = {
   name: "xfs",
@@ -30,7 +31,7 @@ export const xfs: Case = {
     await client.call(Maintenance.method.defragment, {});
     await server.stop("SIGTERM");
     await disk.makeRoom();
-    await disk.fillUp(Math.round(1.1 * size + RESERVE_SHARE * DISK_SIZE));
+    await disk.fillUp(Math.round(1.1 * size + reserveOf({ totalSize: DISK_SIZE })));
     await receiveCopy(disk);
     return `${megabytes(size)} rewritten and received with a tenth to spare`;
   },

@@ -3,6 +3,7 @@
 import { parseManifestName } from "../../../../src/backup/names.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { LEDGER_PREFIX, tokensIn } from "../ledger.ts";
+import { timelinesOf } from "../procedures.ts";
 import { type Flags, type Hardware, putOf, type Rig } from "./rig.ts";
 
 const URL = "s3://backups/trial";
@@ -20,7 +21,7 @@ export class Archive {
 
   get timelineCount(): number {
     const names = [...this.#rig.site.cloud.objects.keys()].filter((url) => url.startsWith(`${URL}/`));
-    return new Set(names.filter((name) => parseManifestName(name)).map((name) => name.split("/base/")[0])).size;
+    return timelinesOf(names.filter((name) => parseManifestName(name))).size;
   }
 
   /** Starts the members, and resolves once their backup has a first write. */
