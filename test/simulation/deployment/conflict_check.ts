@@ -25,7 +25,7 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
   const served = groups.length === 1 ? await clients.tokensServedBy(groups[0][0]) : undefined;
   for (const machine of site.running) {
     if (served === undefined || groups[0].includes(machine) || !machine.hasData) continue;
-    const tokens = site.ledger.acknowledgedAmong(tokensOn(machine.computer.volume));
+    const written = tokensOn(machine.computer.volume), tokens = site.ledger.acknowledgedAmong(written);
     const lacking = tokens.find((token) => !served.has(token));
     const isRelated = tokens.some((token) => served.has(token));
     // It is stopped and named, and keeps its data.
@@ -36,7 +36,8 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
       site.fail("fork", `${machine.name} is not held, although ${names} lacks its write ${lacking}\n${advice}`);
     }
     const isReplaced = episode.hasOnlyRecovered && groups[0].includes(episode.recovered[0]);
-    if (lacking === undefined && held.includes(machine) && isReplaced) {
+    // A member cannot know whether the last writes in its log were acknowledged.
+    if ([...written].every((token) => served.has(token)) && held.includes(machine) && isReplaced) {
       site.fail("harm", `${machine.name} is held, although ${names} has all its writes\n${advice}`);
     }
   }
