@@ -35,6 +35,7 @@ set_up() {
 }
 
 # record.sh replaces these.
+lock_record() { :; }
 plan_run() { :; }
 seed_of() { echo "$CI_SEED"; }
 note_start() { :; }
@@ -126,6 +127,7 @@ main() {
     echo "no step is called \"$name\"; the steps are:" $names >&2
     exit 2
   done
+  lock_record
   [ ${#chosen[@]} -gt 0 ] || plan_run $names
   export CI_SEED=${CI_SEED:-$(date +%s)}
   if [[ ! $CI_SEED =~ ^[1-9][0-9]*$ ]]; then

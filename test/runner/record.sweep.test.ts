@@ -82,3 +82,7 @@ test("nothing is recorded with an uncommitted test, and a run of all steps is re
 test("a run fails if the product changes meanwhile", () => {
   expect(run(`${commitOf("a.ts")} && bash .ci/nightly`, commitOf("a.ts")).status).toBe(1);
 });
+
+test("a second run is refused while a step runs", () => {
+  expect(run("bash .ci/nightly only", "bash .ci/nightly other; [ $? = 2 ]").status).toBe(0);
+});
