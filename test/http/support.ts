@@ -114,8 +114,9 @@ export async function startServer(
     walDirectory: "",
     // The simulated disk holds four segments in memory, and the collector allows garbage in proportion to that.
     walSegmentSize: 1 << 20,
-    peerUrls: ["http://127.0.0.1:2380"],
-    clientUrls: ["http://127.0.0.1:2379"],
+    // Commands follow these URLs, and must not reach a developer's own member on the default ports.
+    peerUrls: ["http://127.0.0.1:2"],
+    clientUrls: ["http://127.0.0.1:1"],
     clusterToken: "etcd-cluster",
     tickMs: 100,
     electionTicks: 10,
