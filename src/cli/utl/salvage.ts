@@ -19,7 +19,7 @@ import { type IndexFile, indexFilesOf } from "../../storage/index_file.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
-/** The caller closes the state. Throws a CommandError if more than values is damaged. */
+/** The caller closes the state. Throws a CommandError if the damaged part holds more than values. */
 export async function salvageState(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState> {
   try {
     if (database.damage !== undefined) throw database.damage;
@@ -37,7 +37,7 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
     if (!(error instanceof BoltError || error instanceof DataDirectoryError)) throw error;
     throw new CommandError(
       ExitCode.ERROR,
-      `${error.message}\n--drop-damaged cannot help, because more than values is damaged. Restore a backup.`,
+      `${error.message}\n--drop-damaged cannot help, because the damaged part holds more than values. Restore a backup.`,
     );
   }
 }

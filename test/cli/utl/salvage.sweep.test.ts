@@ -125,7 +125,7 @@ test("without an index the values near the damage are lost too, and so are their
 });
 
 test("damage in other buckets is refused, and so is a cluster of several members", async () => {
-  expect((await salvage("consistent_index")).error).toContain("more than values is damaged");
+  expect((await salvage("consistent_index")).error).toContain("holds more than values");
   const flags = ["--drop-damaged", "--initial-cluster", "default=http://localhost:2380,b=http://10.0.0.2:2380"];
   expect((await salvage("value of b;", { flags })).error).toContain("restores a single member");
 });
