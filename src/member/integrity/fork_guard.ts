@@ -30,7 +30,10 @@ const WAITING_MAX = 1024;
 /** Between two requests to a peer that does not respond, and to one that has forked: it may return with another disk. */
 const SILENT_RETRY_MS = 100;
 const FORKED_RETRY_MS = 1000;
-/** For so many election timeouts after a peer has failed to respond, its messages do not wait. */
+/**
+ * For so many election timeouts after a peer has failed to respond, its messages do not wait. After so many without a
+ * response it needs no proof as a leader, since it may be reachable in one direction only.
+ */
 const SILENT_TIMEOUTS = 10;
 
 const FORKED_TEXT =
@@ -48,6 +51,8 @@ interface Comparison {
   provenTerm: number;
   beganMs: number;
   silentUntilMs: number;
+  /** Comparisons in a row without a response. */
+  silentCount: number;
   /** While it is in progress: the messages that wait for it. */
   waiting: (() => void)[] | undefined;
 }
@@ -156,7 +161,15 @@ export class ForkGuard {
     const { options: { transport, electionTicks, tickMs }, data, tasks, nowMs } = this.#parts;
     data.floor.late?.onPeer(idText(id));
     const comparison = this.#comparisons.get(id) ??
-      { connection: undefined, term: 0, provenTerm: 0, beganMs: 0, silentUntilMs: -Infinity, waiting: undefined };
+      {
+        connection: undefined,
+        term: 0,
+        provenTerm: 0,
+        beganMs: 0,
+        silentUntilMs: -Infinity,
+        silentCount: 0,
+        waiting: undefined,
+      };
     this.#comparisons.set(id, comparison);
     if (comparison.waiting !== undefined) return comparison;
     const waiting = comparison.waiting = [] as (() => void)[];
@@ -167,7 +180,9 @@ export class ForkGuard {
       const report = await this.#compareUntil(id, comparison.beganMs + timeoutMs), log = report?.log;
       tasks.throwIfStopped();
       comparison.silentUntilMs = report !== undefined ? -Infinity : nowMs() + SILENT_TIMEOUTS * timeoutMs;
-      if (log === undefined) comparison.provenTerm = Infinity;
+      comparison.silentCount = report !== undefined ? 0 : comparison.silentCount + 1;
+      if (report === undefined && comparison.silentCount < SILENT_TIMEOUTS) comparison.provenTerm = 0;
+      else if (log === undefined) comparison.provenTerm = Infinity;
       else comparison.provenTerm = isBehind(log, data.failover.current()) ? 0 : lastTermOf(log);
       comparison.waiting = undefined;
       for (const deliver of waiting) deliver();

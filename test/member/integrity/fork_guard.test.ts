@@ -40,6 +40,17 @@ async function start(cluster: Cluster, ...machines: ClusterMember[]): Promise<vo
   await cluster.ready();
 }
 
+function delayComparisons({ clock, network }: Cluster, untilMs: () => number): void {
+  for (const { handler } of network.endpoints.values()) {
+    const respond = handler.respond.bind(handler);
+    handler.respond = async (request) => {
+      const delayMs = request.path.endsWith("/origin") ? untilMs() - clock.nowMs : 0;
+      if (delayMs > 0) await new Promise<void>((resolve) => clock.after(delayMs, resolve));
+      return await respond(request);
+    };
+  }
+}
+
 async function failoverLogOf(cluster: Cluster, machine: ClusterMember): Promise<FailoverLog> {
   const { body } = await cluster.ask(machine, { method: "POST", path: "/keelson/v1/origin" });
   return parseObject(utf8Text(body))!.log as FailoverLog;
@@ -71,18 +82,24 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
 });
 
 test.each([
-  ["repeats a term", true],
-  ["has a later term", false],
-])("an intact disk does not count towards a commit of a reverted leader that %s", async (_, restarts) => {
+  ["repeats a term", true, 0],
+  ["has a later term", false, 0],
+  ["does not respond to the comparison at first", true, 1500],
+])("an intact disk does not count towards a commit of a reverted leader that %s", async (_, restarts, silentMs) => {
   const { cluster, a, b, intact } = await revertTwo({}, restarts);
-  const { network, machines } = cluster;
+  const { clock, network, machines } = cluster;
   await cluster.restart(intact);
   const { id } = intact.running;
   network.isolate(id, intact.running.membership.list().map((member) => member.id));
   for (const machine of [a, b]) await cluster.restart(machine);
+  let silentUntilMs = 0;
+  delayComparisons(cluster, () => silentUntilMs);
   // The intact member comes within reach during the election, and is the only one that gets the leader's entries.
   network.filter = ({ type, to }) => {
-    if (type === MessageType.VOTE) network.heal();
+    if (type === MessageType.VOTE) {
+      network.heal();
+      silentUntilMs = clock.nowMs + silentMs;
+    }
     return type !== MessageType.APPEND || to === id;
   };
   const leader = () => machines.find(({ running }) => running.raftStatus.leader === running.id);
@@ -93,6 +110,21 @@ test.each([
   expect(running.raftStatus.commitIndex).toBe(commitIndex);
   expect(intact.running.forkErrors).toEqual([expect.stringContaining(`forked from that of ${name}`)]);
   expect(valueAt(intact, "order9")).toBe("paid");
+  await cluster.stopAll();
+});
+
+test("a follower whose acknowledgements were lost catches up, although its leader never responds to a comparison", async () => {
+  const cluster = await Cluster.start(3), leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
+  delayComparisons(cluster, () => 1e6);
+  cluster.network.filter = ({ type, from }) => type !== MessageType.APPEND_RESPONSE || from !== follower.member?.id;
+  for (let i = 0; i < 3; i++) await put(cluster, leader, `key${i}`, "x");
+  await cluster.clock.advance(300);
+  await cluster.stop(follower);
+  await put(cluster, leader, "missed", "x");
+  cluster.network.filter = () => true;
+  await cluster.restart(follower);
+  await cluster.until(() => valueAt(follower, "missed") === "x", 20_000);
+  expect([cluster.leader(), follower.running.forkErrors]).toEqual([leader, []]);
   await cluster.stopAll();
 });
 
