@@ -45,7 +45,11 @@ export function memberSource(session: Session): BackupSource {
     async saveDatabase(file) {
       const target = new SnapshotFile(file);
       try {
-        for await (const { blob } of caller.stream(Maintenance.snapshot, {})) await target.add(blob);
+        for await (const { blob, remaining_bytes } of caller.stream(Maintenance.snapshot, {})) {
+          // See `trim`.
+          if (target.size === 0) await file.truncate(blob.length + Number(remaining_bytes));
+          await target.add(blob);
+        }
       } catch (error) {
         if (!(error instanceof EtcdError) || error.code !== "etcdserver: permission denied") throw error;
         throw new Error(`${error.message}: a backup needs a user with the role root (--user)`, { cause: error });

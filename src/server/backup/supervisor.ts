@@ -163,6 +163,8 @@ export class BackupSupervisor {
     try {
       const file = await systemDisk.open(path, { write: true });
       try {
+        // See `trim`.
+        await file.truncate(snapshot.size);
         const block = new Uint8Array(Math.min(FILE_READ_SIZE, snapshot.size));
         for (let position = 0; position < snapshot.size;) {
           const count = await snapshot.read(block, position);
