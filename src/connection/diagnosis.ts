@@ -3,6 +3,7 @@
 import { EtcdError } from "../client/mod.ts";
 import { Maintenance } from "../client/messages/mod.ts";
 import { CAPACITY_TEXTS } from "../base/capacity_texts.ts";
+import { IN_QUARANTINE } from "../base/quarantine_text.ts";
 import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
 import { type Page, readPage, type Unread } from "./member_page.ts";
 import { openCaller } from "./open_caller.ts";
@@ -89,7 +90,7 @@ function leaderlessState(endpoint: string, page: Page | Unread): EndpointState {
   };
 }
 
-/** What a member that serves no clients waits for, at its start or for space; undefined for any other. */
+/** What a member that serves no clients waits for, at its start, for space or for a repair; undefined for any other. */
 export async function waitingReasonOf(endpoint: string, settings: ClientSettings): Promise<string | undefined> {
   return waitingReasonIn(await readPage(settings, endpoint, QUICK_REPORT));
 }
@@ -97,6 +98,7 @@ export async function waitingReasonOf(endpoint: string, settings: ClientSettings
 function waitingReasonIn(page: Page | Unread | undefined): string | undefined {
   const body = page !== undefined && "problem" in page ? page.body ?? "" : "";
   if (/^\[-\]capacity failed/m.test(body)) return CAPACITY_TEXTS.behind.text;
+  if (/^\[-\]quarantine failed/m.test(body)) return IN_QUARANTINE.text;
   return /^\[-\]startup failed: (.*)$/m.exec(body)?.[1];
 }
 
@@ -107,6 +109,9 @@ function waitingState(endpoint: string, page: Page | Unread | undefined): Endpoi
   if (reason === behind.text) {
     const text = `${endpoint} is falling behind for lack of space, and serves no clients.`;
     return { state: "unreachable", text, remedy: `Use another member, and ${behind.remedy}.` };
+  }
+  if (reason === IN_QUARANTINE.text) {
+    return { state: "unreachable", text: `${endpoint} is in quarantine.`, remedy: "Use another member." };
   }
   // Any other reason is the autopilot's, and says itself what to do.
   if (!/^waiting for a (?:quorum|leader)/.test(reason)) {

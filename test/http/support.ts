@@ -37,6 +37,21 @@ export interface DoorOptions extends Partial<ClientServerOptions & CentralOption
   readonly budget?: Budget;
 }
 
+export const HEALTHY = {
+  alarms: () => [],
+  hasLeader: () => true,
+  isLearner: () => false,
+  diskStalledMs: () => 0,
+  shortage: () => undefined,
+  isBehind: () => false,
+  isInQuarantine: () => false,
+  serializableRead: () => Promise.resolve(),
+  linearizableRead: () => Promise.resolve(),
+  advice: () => undefined,
+  remarks: () => [],
+  versions: () => ({ server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" }),
+};
+
 /** Serves `methods` only, without a member, for tests that make their own. */
 export async function startDoors(
   methods: readonly Method[],
@@ -59,20 +74,7 @@ export async function startDoors(
     metrics: () => Promise.resolve(new TextEncoder().encode("keelson_test 1\n")),
     statistics: new OperationsMetrics(),
     debug: { vars: () => ({ cmdline: ["keelson"], limit: 3 }), hasProfiles: true, log: silentLogger },
-    status: {
-      alarms: () => [],
-      hasLeader: () => true,
-      isLearner: () => false,
-      diskStalledMs: () => 0,
-      shortage: () => undefined,
-      isBehind: () => false,
-      isInQuarantine: () => false,
-      serializableRead: () => Promise.resolve(),
-      linearizableRead: () => Promise.resolve(),
-      advice: () => undefined,
-      remarks: () => [],
-      versions: () => ({ server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" }),
-    },
+    status: HEALTHY,
     ...options,
   };
   const direct = { ...all, central: new OwnCentral(all) };

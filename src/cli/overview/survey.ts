@@ -157,8 +157,8 @@ async function ask(
     return { endpoint, status, keelsonVersion, tookMs: performance.now() - beganMs };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    // A member that is behind knows no new token, and refuses a login at once.
-    if (error.status === "UNAVAILABLE" && !error.isUnsent) await reported;
+    // A member that is behind refuses a login at once, and one in quarantine closes the connection.
+    if (error.status === "UNAVAILABLE" && !timeout.aborted) await reported;
     if (waitsFor !== undefined) return { endpoint, problem: `does not serve: ${waitsFor}` };
     if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: "does not respond" };
     const reason = await explain(error, settings);

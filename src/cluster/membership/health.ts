@@ -7,6 +7,7 @@ import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { CAPACITY_TEXTS, capacityTextOf } from "../../base/capacity_texts.ts";
+import { IN_QUARANTINE } from "../../base/quarantine_text.ts";
 import { quorumOf } from "./strict_check.ts";
 
 export interface Finding {
@@ -274,6 +275,8 @@ function memberFindings(member: MemberHealth, summary: Summary, newest: number, 
       ? "keep its data directory: it may hold the newest writes"
       : waitsForSpace(member)
       ? CAPACITY_TEXTS.behind.remedy
+      : problem.endsWith(IN_QUARANTINE.text)
+      ? IN_QUARANTINE.remedy
       : !isServing
       ? "check its log and restart it"
       : hasAutopilot

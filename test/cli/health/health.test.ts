@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
 import { until } from "../../harness/until.ts";
-import { startServer, tcpUrl, type TestServer } from "../../http/support.ts";
+import { HEALTHY, startServer, tcpUrl, type TestServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
 
 let server: TestServer, directory: string;
@@ -49,6 +49,17 @@ test("status reports a member that says why it waits, without waiting for a long
     await waiting.stop(0);
   }
 }, 120_000);
+
+test("status names the quarantine of a member that closes its connections, and does not blame TLS", async () => {
+  const closing = await startServer({ isServing: () => false, status: { ...HEALTHY, isInQuarantine: () => true } });
+  try {
+    const { out } = await at(`127.0.0.1:${server.port},127.0.0.1:${closing.port}`, "status");
+    expect(out).toContain("its data is in quarantine");
+    expect(out).not.toContain("TLS");
+  } finally {
+    await closing.stop();
+  }
+});
 
 test("doctor looks at members and at this machine, and leaves nothing", async () => {
   // How fast this machine's disk is now is not ours to say.
