@@ -25,6 +25,10 @@ export class SnapshotDirectory {
   readonly #disk: Disk;
   readonly #log: Logger;
   #receivedCount = 0;
+  #receivingCount = 0;
+  /** Of `discardReceived`: its run, which never rejects, and the indexes that have not been received again since. */
+  #discarding: Promise<void> = Promise.resolve();
+  readonly #discarded = new Set<number>();
   #namesAtStart: readonly string[] = [];
 
   constructor(disk: Disk, path: string, log: Logger) {
@@ -72,12 +76,32 @@ export class SnapshotDirectory {
     const name = receivedName(index);
     const temporary = `${this.path}/${TEMPORARY_PREFIX}-${++this.#receivedCount}-${name}`;
     let size = 0;
-    await writeAtomically(this.#disk, `${this.path}/${name}`, temporary, async (file) => {
-      size = await writeReceived(this.#disk, file, pieces, onProgress);
-      await file.syncData();
-      await check(file);
+    this.#receivingCount++;
+    try {
+      await this.#discarding;
+      await writeAtomically(this.#disk, `${this.path}/${name}`, temporary, async (file) => {
+        size = await writeReceived(this.#disk, file, pieces, onProgress);
+        await file.syncData();
+        await check(file);
+      });
+      this.#discarded.delete(index);
+      return size;
+    } finally {
+      this.#receivingCount--;
+    }
+  }
+
+  /** Removes the received databases that are not needed, unless one is arriving, which may have the same name. Never rejects. */
+  discardReceived(isNeeded: (index: number) => boolean): Promise<void> {
+    if (this.#receivingCount > 0) return Promise.resolve();
+    return this.#discarding = this.#discarding.then(() => this.#discard(isNeeded)).catch((error) => {
+      this.#log.warn("cannot remove an orphaned .snap.db file", { "error": (error as Error).message });
     });
-    return size;
+  }
+
+  /** Raft must not take a snapshot whose database is gone. */
+  isDiscarded(index: number): boolean {
+    return this.#discarded.has(index);
   }
 
   /** The name of the database that was received for the snapshot at `index`; undefined if there is none. */
@@ -98,10 +122,7 @@ export class SnapshotDirectory {
   async purge(countMax: number, index: number): Promise<void> {
     const names = await this.#disk.list(this.path);
     for (const name of names) {
-      if (!name.endsWith(RECEIVED_SUFFIX) || name >= receivedName(index)) continue;
-      const path = `${this.path}/${name}`;
-      this.#log.info("found orphaned .snap.db file; deleting", { path });
-      await this.#disk.remove(path);
+      if (name.endsWith(RECEIVED_SUFFIX) && name < receivedName(index)) await this.#removeOrphan(name);
     }
     if (countMax === 0) return;
     for (const name of names.filter(isSnapshotFileName).slice(0, -countMax)) {
@@ -109,6 +130,21 @@ export class SnapshotDirectory {
       await this.#disk.remove(path);
       this.#log.info("purged", { path });
     }
+  }
+
+  async #discard(isNeeded: (index: number) => boolean): Promise<void> {
+    for (const name of await this.#disk.list(this.path)) {
+      const index = parseInt(name, 16);
+      if (name !== receivedName(index) || isNeeded(index)) continue;
+      this.#discarded.add(index);
+      await this.#removeOrphan(name);
+    }
+  }
+
+  #removeOrphan(name: string): Promise<void> {
+    const path = `${this.path}/${name}`;
+    this.#log.info("found orphaned .snap.db file; deleting", { path });
+    return this.#disk.remove(path);
   }
 
   async #check(path: string): Promise<void> {

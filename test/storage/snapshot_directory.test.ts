@@ -74,3 +74,19 @@ test("the oldest files beyond those to be kept are purged, and databases receive
   await directory.purge(0, 400);
   expect(await disk.list("snap")).toHaveLength(4);
 });
+
+test("received databases are discarded unless they are needed, or another is arriving", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  const names = ["0000000000000007.snap.db", "000000000000001a.snap.db", "db"];
+  for (const name of names) disk.place(`snap/${name}`, Uint8Array.of(1));
+  const directory = new SnapshotDirectory(disk, "snap", silentLogger);
+  async function* discarding(): AsyncGenerator<Uint8Array> {
+    await directory.discardReceived(() => false);
+    yield new Uint8Array(1);
+  }
+  await expect(directory.receive(7, discarding(), async () => {})).rejects.toThrow("no database");
+  expect(await disk.list("snap")).toEqual(names);
+  await directory.discardReceived((index) => index === 26);
+  expect(await disk.list("snap")).toEqual(names.slice(1));
+  expect([directory.isDiscarded(7), directory.isDiscarded(26)]).toEqual([true, false]);
+});

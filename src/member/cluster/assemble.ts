@@ -14,7 +14,7 @@ import { Versions } from "./versions.ts";
 
 export interface ClusterLinks
   extends
-    Pick<PeersParts, "onGone" | "onNoSpace">,
+    Pick<PeersParts, "onGone" | "makeSpace" | "onNoSpace">,
     Pick<ReconfigurationParts, "learnerProgress">,
     Pick<PeerServiceParts, "renewLease" | "isAdministrator" | "state" | "series" | "revisionAt" | "capacity">,
     Pick<OwnMembershipParts, "onConfState" | "onRemoved"> {
@@ -39,6 +39,7 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
   const { transport } = options;
   const peers: Peers = new Peers({
     ...core,
+    makeSpace: links.makeSpace,
     onNoSpace: links.onNoSpace,
     transport,
     lastIndex: () => raft.log.lastIndex,

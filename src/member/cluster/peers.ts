@@ -29,6 +29,7 @@ export interface PeersParts
   readonly forkGuard: ForkGuard;
   /** A peer's address refuses connections. */
   readonly onGone: (id: bigint) => void;
+  readonly makeSpace: SnapshotReceiverParts["makeSpace"];
   readonly onNoSpace: SnapshotReceiverParts["onNoSpace"];
   /** See TransportHandler. */
   readonly respond: (request: PeerRequest) => Promise<PeerResponse>;
@@ -65,6 +66,7 @@ export class Peers implements TransportHandler {
       log,
       snapshots,
       statistics,
+      makeSpace: parts.makeSpace,
       onNoSpace: parts.onNoSpace,
       receive: (message) => parts.forkGuard.receive(message, () => this.#take(message)),
     });

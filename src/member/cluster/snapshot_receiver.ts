@@ -19,6 +19,8 @@ export interface SnapshotReceiverParts extends Pick<Core, "clock" | "log" | "sta
   readonly snapshots: SnapshotDirectory;
   /** Takes in the message, once its database is safe. */
   readonly receive: (message: Message) => void;
+  /** Frees space for the sender's next attempt. Never rejects. */
+  readonly makeSpace: () => Promise<void>;
   /** The leader's snapshot at `index` does not fit, by at least so many bytes. */
   readonly onNoSpace: (index: number, missingSize: number) => void;
 }
@@ -34,7 +36,7 @@ export class SnapshotReceiver {
 
   /** See TransportHandler. */
   async receive(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-    const { clock, log, snapshots, statistics, receive, onNoSpace } = this.#parts;
+    const { clock, log, snapshots, statistics, receive, makeSpace, onNoSpace } = this.#parts;
     const { snapshot, from } = message, isRepair = equalBytes(message.context, REPAIR_CONTEXT);
     if (snapshot === undefined || snapshot.index === 0) throw new Error("a snapshot without a position");
     if (this.#count >= SNAPSHOT_RECEIVES_MAX) {
@@ -60,7 +62,9 @@ export class SnapshotReceiver {
         "error": (error as Error).message,
         ...isDiskFull(error) && { "advice": "free space on the disk of the data directory; the sender retries" },
       });
-      if (isDiskFull(error) && !isRepair) onNoSpace(snapshot.index, error instanceof NoSpace ? error.missingSize : 0);
+      if (!isDiskFull(error)) throw error;
+      if (!isRepair) onNoSpace(snapshot.index, error instanceof NoSpace ? error.missingSize : 0);
+      await makeSpace();
       throw error;
     } finally {
       this.#count--;

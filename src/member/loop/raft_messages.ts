@@ -1,10 +1,10 @@
 import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
-import type { Inbox, TurnClock } from "../core/mod.ts";
+import type { Core, Inbox, TurnClock } from "../core/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { Proposer } from "./proposer.ts";
 
-export interface RaftMessagesParts {
+export interface RaftMessagesParts extends Pick<Core, "directory"> {
   readonly raft: Raft;
   readonly inbox: Inbox;
   readonly capacity: Capacity;
@@ -29,7 +29,7 @@ export class RaftMessages {
 
   /** Hands raft what has arrived, as far as the turn has time for it. */
   receive(): void {
-    const { raft, inbox, capacity, proposer, turn } = this.#parts;
+    const { raft, inbox, capacity, directory, proposer, turn } = this.#parts;
     if (inbox.isEmpty) return;
     for (const { id, hasArrived } of inbox.takeSnapshotReports()) raft.reportSnapshot(id, hasArrived);
     for (const id of inbox.takeUnreachable()) raft.reportUnreachable(id);
@@ -38,7 +38,9 @@ export class RaftMessages {
       const message = inbox.next();
       if (message === undefined) return;
       // As after a lost message, the leader probes with one append for each heartbeat.
-      const isDropped = message.type === MessageType.APPEND && capacity.dropsAppend(message);
+      const isDropped = message.type === MessageType.APPEND
+        ? capacity.dropsAppend(message)
+        : message.type === MessageType.SNAPSHOT && directory.snapshots.isDiscarded(message.snapshot!.index);
       if (!isDropped && !proposer.hold(message, turn.startMs)) raft.step(message);
       if (count % MESSAGES_PER_CLOCK_READING === 0 && turn.isPast()) return;
     }

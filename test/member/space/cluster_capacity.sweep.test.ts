@@ -8,12 +8,14 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { ANONYMOUS, capacityErrors, Level, type MemberOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
+import { reserveOf } from "../../../src/storage/free_space.ts";
 import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { leaveFree, put, untilEqual, valueAt } from "../cluster_support.ts";
 
 /** The reserve of a disk of 4 MB is 200 kB. */
 const [FULL, EXHAUSTED] = [150_000, 50_000];
+const SHORT_LOG = { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 };
 
 async function start(options: Partial<MemberOptions> = {}) {
   const cluster = await Cluster.start(3, { walSegmentSize: 1 << 19, ...options });
@@ -142,8 +144,7 @@ test("an exhausted follower falls behind instead of dying, and catches up once i
 });
 
 test("a member without space for a snapshot says that it is behind, and catches up with the space that it names", async () => {
-  const shortLog = { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 };
-  const { cluster, leader, followers: [follower] } = await start(shortLog);
+  const { cluster, leader, followers: [follower] } = await start(SHORT_LOG);
   cluster.isolate(follower);
   for (let i = 0; i < 200; i++) await put(cluster, leader, `key${i}`, "v".repeat(8000));
   await cluster.clock.advance(4000);
@@ -162,6 +163,45 @@ test("a member without space for a snapshot says that it is behind, and catches 
   follower.disk.capacity += 1.1 * (file.size + file.freshSize - file.capacity);
   await untilEqual(cluster);
   expect(follower.running.capacity.isBehind).toBe(false);
+  await cluster.stopAll();
+});
+
+/** An isolated follower needs a snapshot, and has space for so many of them. Its released WAL takes a further 2 MB. */
+async function startBehind(snapshotCount: number) {
+  const { cluster, leader, followers: [follower] } = await start(SHORT_LOG);
+  const client = new ClusterClient(cluster, leader);
+  for (let i = 0; i < 60; i++) await client.call(KV.method.deleteRange, { key: new Uint8Array(40_000) });
+  await cluster.clock.advance(4000);
+  cluster.isolate(follower);
+  for (let i = 0; i < 100; i++) await put(cluster, leader, `key${i}`, "v".repeat(40_000));
+  await cluster.clock.advance(4000);
+  const { disk } = follower, totalSize = disk.capacity = 40e6;
+  const freeSize = reserveOf({ totalSize }) + snapshotCount * leader.running.databaseSizes.total;
+  const other = await cluster.wait(disk.open("other", { write: true, create: true }));
+  await cluster.wait(other.allocate(Math.floor(disk.room - freeSize)));
+  return { cluster, leader, follower };
+}
+
+test("released WAL makes way for a snapshot", async () => {
+  const { cluster } = await startBehind(0.9);
+  cluster.network.heal();
+  await untilEqual(cluster);
+  expect(cluster.network.snapshotCount).toBe(2);
+  await cluster.stopAll();
+});
+
+test("a snapshot that a former leader has left makes way for the next", async () => {
+  const { cluster, leader, follower } = await startBehind(1.1);
+  const received = () => [...follower.disk.contents().keys()].filter((path) => /\/\w+\.snap\.db$/.test(path));
+  const { handler } = cluster.network.endpoints.get(follower.running.id)!;
+  const receive = handler.receiveSnapshot.bind(handler);
+  handler.receiveSnapshot = (message, pieces) =>
+    receive(cluster.network.snapshotCount === 1 ? { ...message, term: message.term - 1 } : message, pieces);
+  cluster.network.heal();
+  await cluster.until(() => cluster.network.snapshotCount > 0 && received().length > 0);
+  await put(cluster, leader, "later", "x");
+  await untilEqual(cluster);
+  expect([cluster.network.snapshotCount, received(), follower.fatal]).toEqual([3, [], []]);
   await cluster.stopAll();
 });
 

@@ -15,7 +15,7 @@ import {
 } from "../../core/mod.ts";
 import type { CheckpointFile } from "./file.ts";
 
-export interface DatabaseSpaceParts extends Pick<Core, "options" | "replica" | "directory"> {
+export interface DatabaseSpaceParts extends Pick<Core, "options" | "raft" | "replica" | "directory"> {
   readonly file: CheckpointFile;
   /** Removes released WAL segments beyond this count. Never rejects. */
   readonly purge: (countMax: number) => Promise<void>;
@@ -65,6 +65,14 @@ export class DatabaseSpace {
     const freeSize = capacity - database.size - database.replacedSize - index.size;
     // If that fails, the write finds no space and reports it.
     if (index.size > 0 && freeSize < Math.max(withMargin(size), reserveSize)) await index.remove().catch(() => {});
+  }
+
+  /** Frees what a database from a peer could use: others that Raft has not taken, and released segments. Never rejects. */
+  async makeSpaceToReceive(): Promise<void> {
+    const { options: { walsMax }, raft, directory, file, purge } = this.#parts;
+    // Taking a snapshot commits it. From then until the database file holds it, a restart needs it too.
+    await directory.snapshots.discardReceived((index) => file.state.index < index && index <= raft.commitIndex);
+    if (walsMax > 0 && this.#measured.walGrowthSize > 0) await purge(1);
   }
 
   #capacity(freeSize: number): number {
