@@ -182,8 +182,8 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "receive-database-without-fsync",
     replacements: [{
       file: "src/storage/snapshot_directory.ts",
-      before: "      await file.syncData();\n      await check(file);\n",
-      after: "      await check(file);\n",
+      before: "        await file.syncData();\n        await check(file);\n",
+      after: "        await check(file);\n",
     }],
   },
   {
