@@ -25,13 +25,6 @@ last_attempt() { [ -z "$CI_RECORD" ] || tail -n 1 "$CI_RECORD/$1" 2>/dev/null; }
 has_passed() { [[ $(last_attempt "$1") == "passed at $CI_COMMIT "* && ! -s $OPEN_SEEDS/$1 ]]; }
 seed_of() { if [[ -z $GIVEN_SEED && -s $OPEN_SEEDS/$1 ]]; then head -n 1 "$OPEN_SEEDS/$1"; else echo "$CI_SEED"; fi; }
 
-# Two runs would mark each other's attempts. The steps inherit the lock, since they outlive a runner that is killed.
-lock_record() {
-  mkdir -p .cache/ci && exec 9>.cache/ci/lock && flock --nonblock 9 && return
-  echo "another run, or a process that it has left, holds .cache/ci/lock; fuser -v .cache/ci/lock names it" >&2
-  exit 2
-}
-
 # plan_run NAME...: for a run of all steps. Sets `skipped`.
 #
 # Steps that have passed before a change of tests or documents wait until all others have passed. So the repair of one

@@ -34,8 +34,14 @@ set_up() {
   "$@"
 }
 
+# Two runs would replace each other's files and results. The steps inherit the lock, since they outlive a killed runner.
+lock_checkout() {
+  mkdir -p .cache/ci && exec 9>.cache/ci/lock && flock --nonblock 9 && return
+  echo "another run, or a process that it has left, holds .cache/ci/lock; fuser -v .cache/ci/lock names it" >&2
+  exit 2
+}
+
 # record.sh replaces these.
-lock_record() { :; }
 plan_run() { :; }
 seed_of() { echo "$CI_SEED"; }
 note_start() { :; }
@@ -127,7 +133,7 @@ main() {
     echo "no step is called \"$name\"; the steps are:" $names >&2
     exit 2
   done
-  lock_record
+  lock_checkout
   [ ${#chosen[@]} -gt 0 ] || plan_run $names
   export CI_SEED=${CI_SEED:-$(date +%s)}
   if [[ ! $CI_SEED =~ ^[1-9][0-9]*$ ]]; then
