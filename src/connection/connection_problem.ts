@@ -8,6 +8,8 @@ import { tlsAdvice } from "./tls_advice.ts";
 export interface Problem {
   readonly text: string;
   readonly remedy?: string;
+  /** A cleartext connection was closed. A TLS server does that, but so does a member in quarantine. */
+  readonly isGuess?: boolean;
 }
 
 const START_ONE = "Start one with `keelson`, or choose another with --endpoints.";
@@ -18,12 +20,10 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
     codes.push(cause.message, String((cause as NodeJS.ErrnoException).code ?? ""));
   }
-  const text = codes.join(" ");
+  const text = codes.join(" "), isSecure = speaksTls(endpoint, tls !== undefined);
   // A request is sent only once the server has spoken HTTP/2, which proves that TLS is set up right.
-  const advice = error.status === "UNAVAILABLE" && error.isUnsent
-    ? tlsAdvice(text, speaksTls(endpoint, tls !== undefined), tls?.secret)
-    : undefined;
-  if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.` };
+  const advice = error.status === "UNAVAILABLE" && error.isUnsent ? tlsAdvice(text, isSecure, tls?.secret) : undefined;
+  if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.`, isGuess: !isSecure };
   if (/ENOTFOUND|EAI_AGAIN|getaddrinfo/.test(text)) {
     return { text: `The host name in ${endpoint} cannot be resolved: check --endpoints.` };
   }

@@ -64,9 +64,10 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
     if (error.code.startsWith("etcdserver: ") && error.status !== "UNAVAILABLE") {
       return waitingState(endpoint, await report) ?? serving;
     }
-    return waitingState(endpoint, await Promise.race([report, undefined])) ?? {
+    const problem = connectionProblem(error, endpoint, settings);
+    return waitingState(endpoint, await (problem?.isGuess ? report : Promise.race([report, undefined]))) ?? {
       state: "unreachable",
-      ...connectionProblem(error, endpoint, settings) ?? {
+      ...problem ?? {
         text: error.status === "DEADLINE_EXCEEDED"
           ? `${endpoint} does not respond: the member may be hung, or a firewall may be dropping packets.`
           : `${endpoint}: ${error.message}`,
@@ -111,7 +112,8 @@ function waitingState(endpoint: string, page: Page | Unread | undefined): Endpoi
     return { state: "unreachable", text, remedy: `Use another member, and ${behind.remedy}.` };
   }
   if (reason === IN_QUARANTINE.text) {
-    return { state: "unreachable", text: `${endpoint} is in quarantine.`, remedy: "Use another member." };
+    const text = `${endpoint} is in quarantine, and serves no clients.`;
+    return { state: "unreachable", text, remedy: `Use another endpoint, and ${IN_QUARANTINE.remedy}.` };
   }
   // Any other reason is the autopilot's, and says itself what to do.
   if (!/^waiting for a (?:quorum|leader)/.test(reason)) {

@@ -37,6 +37,7 @@ async function adviceOn(error: EtcdError, settings: ClientSettings): Promise<str
   }
   if (endpoints.length > 1) return undefined;
   const problem = connectionProblem(error, endpoints[0], settings);
+  if (problem?.isGuess) return (await diagnose(settings)).text;
   return problem && adviceText([problem]);
 }
 

@@ -56,6 +56,10 @@ test("status names the quarantine of a member that closes its connections, and d
     const { out } = await at(`127.0.0.1:${server.port},127.0.0.1:${closing.port}`, "status");
     expect(out).toContain("its data is in quarantine");
     expect(out).not.toContain("TLS");
+    for (const command of [["status"], ["get", "key"]]) {
+      const { error } = await at(`127.0.0.1:${closing.port}`, ...command, "--command-timeout", "1s");
+      expect(error).toContain("is in quarantine, and serves no clients");
+    }
   } finally {
     await closing.stop();
   }
