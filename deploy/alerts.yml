@@ -328,7 +328,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is quarantined: its data is damaged or differs from the other members'"
-          description: "The member serves no clients. It rebuilds its data once all other members are up. If keelson_quarantine is 2, replace the machine."
+          description: "The member serves no clients. It rebuilds its data once all other members are up. If keelson_quarantine is 2, it waits for you: /readyz?verbose says why."
 
       - alert: KeelsonDatabaseDamaged
         expr: increase(keelson_damaged_files_total{job=~".*(etcd|keelson).*"}[1h]) > 0 or keelson_data_damaged{job=~".*(etcd|keelson).*"} > keelson_quarantine{job=~".*(etcd|keelson).*"}
