@@ -81,8 +81,8 @@ export async function requireRestSpace(disk: Disk, file: File, size: number, res
 }
 
 /**
- * Frees the blocks beyond a file's end. XFS allocates up to the size of a growing file again, and counts that as used. (A
- * writer that knows the size avoids that by setting it first.) No write to it may be in flight. Never rejects, since no data depends on it.
+ * Frees the blocks beyond a file's end. XFS allocates up to the size of a growing file again, and counts that as used. No
+ * write to it may be in flight. Never rejects, since no data depends on it.
  */
 export async function trim(file: File): Promise<void> {
   await file.size().then((size) => file.truncate(size)).catch(() => {});

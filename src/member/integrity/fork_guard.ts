@@ -32,7 +32,7 @@ const SILENT_RETRY_MS = 100;
 const FORKED_RETRY_MS = 1000;
 /**
  * For so many election timeouts after a peer has failed to respond, its messages do not wait. After so many without a
- * response it needs no proof as a leader, since it may be reachable in one direction only.
+ * response its appends and snapshots need no proof, since it may be reachable in one direction only.
  */
 const SILENT_TIMEOUTS = 10;
 
@@ -92,7 +92,7 @@ export class ForkGuard {
     for (const id of ids) {
       const connection = transport?.activeSinceMs(id), last = this.#comparisons.get(id);
       if (connection === undefined) continue;
-      const isDue = this.isForked(id) && nowMs() - (last?.beganMs ?? 0) >= FORKED_RETRY_MS;
+      const isDue = (this.isForked(id) || isLeftToRaft(last)) && nowMs() - (last?.beganMs ?? 0) >= FORKED_RETRY_MS;
       if (isDue || connection !== last?.connection) this.#beginComparison(id);
     }
   }
@@ -122,6 +122,10 @@ export class ForkGuard {
   async checkSender(id: bigint): Promise<void> {
     const report = await this.#compare(id);
     if (this.isForked(id)) throw new Error("the sender's log has forked from this member's");
+    const isSilent = report === undefined && this.#parts.membership.get(id) !== undefined;
+    if (isSilent && !isLeftToRaft(this.#beginComparison(id))) {
+      throw new Error("the sender has not responded to the comparison of logs");
+    }
     this.#parts.data.failover.expectSnapshot(report?.log?.ranges ?? []);
   }
 
@@ -181,7 +185,7 @@ export class ForkGuard {
       tasks.throwIfStopped();
       comparison.silentUntilMs = report !== undefined ? -Infinity : nowMs() + SILENT_TIMEOUTS * timeoutMs;
       comparison.silentCount = report !== undefined ? 0 : comparison.silentCount + 1;
-      if (report === undefined && comparison.silentCount < SILENT_TIMEOUTS) comparison.provenTerm = 0;
+      if (report === undefined && !isLeftToRaft(comparison)) comparison.provenTerm = 0;
       else if (log === undefined) comparison.provenTerm = Infinity;
       else comparison.provenTerm = isBehind(log, data.failover.current()) ? 0 : lastTermOf(log);
       comparison.waiting = undefined;
@@ -230,6 +234,10 @@ export class ForkGuard {
     this.#revisions.delete(id);
     this.#parts.data.forkedPeers.delete(id);
   }
+}
+
+function isLeftToRaft(comparison: Comparison | undefined): boolean {
+  return comparison !== undefined && comparison.silentCount >= SILENT_TIMEOUTS;
 }
 
 export function asksForVote({ type }: Message): boolean {

@@ -113,6 +113,36 @@ test.each([
   await cluster.stopAll();
 });
 
+test("a reverted leader's snapshot does not replace the intact disk while comparisons fail", async () => {
+  const { cluster, a, b, intact } = await revertTwo({ snapshotCatchUpEntries: 1, snapshotCount: 5 }, false);
+  await start(cluster, a, b);
+  for (let i = 0; i < 150; i++) await put(cluster, a, `other${i}`, "x");
+  await cluster.clock.advance(3000);
+  await cluster.stopAll();
+  await start(cluster, a, b);
+  await cluster.restart(intact);
+  const untilMs = cluster.clock.nowMs + 7000;
+  delayComparisons(cluster, () => untilMs);
+  await cluster.clock.advance(15_000);
+  expect(cluster.network.snapshotCount).toBeGreaterThan(0);
+  expect(valueAt(intact, "order9")).toBe("paid");
+  expect(intact.running.forkErrors).toContainEqual(expect.stringContaining(`that of ${cluster.leader()!.name}`));
+  await cluster.stopAll();
+});
+
+test("a follower gets a snapshot, although its leader never responds to a comparison", async () => {
+  const cluster = await Cluster.start(3, { snapshotCatchUpEntries: 1, snapshotCount: 5, checkpointLogSize: 0 });
+  const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
+  await cluster.stop(follower);
+  for (let i = 0; i < 150; i++) await put(cluster, leader, "key", `${i}`);
+  await cluster.clock.advance(3000);
+  delayComparisons(cluster, () => 1e6);
+  await cluster.restart(follower);
+  await cluster.until(() => valueAt(follower, "key") === "149", 120_000);
+  expect(cluster.network.snapshotCount).toBeGreaterThan(1);
+  await cluster.stopAll();
+});
+
 test("a follower whose acknowledgements were lost catches up, although its leader never responds to a comparison", async () => {
   const cluster = await Cluster.start(3), leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
   delayComparisons(cluster, () => 1e6);
