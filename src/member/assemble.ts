@@ -122,7 +122,7 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     revisionAt: (ms) => serving.revisionAt(ms),
     series: (isDay) => metrics.series(isDay),
     capacity: (report) => capacity.peers.respond(report),
-    makeSpace: () => database.space.makeSpaceToReceive(),
+    makeSpace: () => database.space.reclaim(),
     onNoSpace: (index, missingSize) => capacity.onSnapshotRefused(index, missingSize),
     onConfState: (confState) => loop.onConfState(confState),
     onRemoved: (reason) => loop.isStopped || onFatal(reason),

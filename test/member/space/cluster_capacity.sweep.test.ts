@@ -182,6 +182,16 @@ async function startBehind(snapshotCount: number) {
   return { cluster, leader, follower };
 }
 
+test("a snapshot that Raft has not taken is removed from a disk that runs short", async () => {
+  const { cluster, leader, followers: [follower] } = await start(), path = "data/member/snap/0000000000001000.snap.db";
+  follower.disk.place(path, new Uint8Array(1e6));
+  await leaveFree(cluster, EXHAUSTED, follower);
+  await put(cluster, leader, "key", "1");
+  await untilEqual(cluster);
+  expect(follower.disk.contents().has(path)).toBe(false);
+  await cluster.stopAll();
+});
+
 test("released WAL makes way for a snapshot", async () => {
   const { cluster } = await startBehind(0.9);
   cluster.network.heal();

@@ -38,7 +38,7 @@ export class DatabaseSpace {
 
   /** Call it while the database is not being written. A later call cancels an earlier one. Never rejects. */
   async measure(): Promise<void> {
-    const { options: { disk, walsMax, walSegmentSize = SEGMENT_SIZE }, directory, purge } = this.#parts;
+    const { options: { disk, walsMax, walSegmentSize = SEGMENT_SIZE }, directory } = this.#parts;
     const count = ++this.#measureCount;
     const walSpace = await freeSpace(disk, directory.walPath);
     let space = await freeSpace(disk, directory.path);
@@ -50,9 +50,8 @@ export class DatabaseSpace {
       walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
     const sizes = { ...this.sizes, ...measured() };
-    if (walsMax > 0 && isShared && rewriteCapacity(sizes) < neededCapacity(sizes)) {
-      // A restart needs none of them.
-      await purge(1);
+    if (rewriteCapacity(sizes) < neededCapacity(sizes)) {
+      await this.reclaim(sizes);
       space = await freeSpace(disk, directory.path);
     }
     if (count === this.#measureCount) this.#measured = measured();
@@ -67,12 +66,12 @@ export class DatabaseSpace {
     if (index.size > 0 && freeSize < Math.max(withMargin(size), reserveSize)) await index.remove().catch(() => {});
   }
 
-  /** Frees what a database from a peer could use: others that Raft has not taken, and released segments. Never rejects. */
-  async makeSpaceToReceive(): Promise<void> {
+  /** Frees what a restart does not need: received databases that Raft has not taken, and released segments. Never rejects. */
+  async reclaim({ walGrowthSize }: FileSizes = this.sizes): Promise<void> {
     const { options: { walsMax }, raft, directory, file, purge } = this.#parts;
     // Taking a snapshot commits it. From then until the database file holds it, a restart needs it too.
     await directory.snapshots.discardReceived((index) => file.state.index < index && index <= raft.commitIndex);
-    if (walsMax > 0 && this.#measured.walGrowthSize > 0) await purge(1);
+    if (walsMax > 0 && walGrowthSize > 0) await purge(1);
   }
 
   #capacity(freeSize: number): number {
