@@ -2,7 +2,6 @@
 
 import { formatSize } from "../../base/text/size.ts";
 import { endRangesAt, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
-import { trim } from "../../storage/free_space.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
@@ -47,7 +46,6 @@ export async function uploadBase(
   const file = await disk.open(path, { write: true, create: true });
   try {
     await source.saveDatabase(file);
-    await trim(file);
     const facts = await readFacts(file);
     const link = await linkAt(parts, await observer.observe(), facts.index, facts.term);
     // Only now is it certain that the database and the WAL were read from the same run of the member.

@@ -5,7 +5,7 @@ import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { Cluster, Maintenance } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import type { Session } from "../../connection/mod.ts";
-import { SnapshotFile } from "../snapshot_file.ts";
+import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
 
 export function memberSource(session: Session): BackupSource {
   const { caller } = session;
@@ -46,8 +46,8 @@ export function memberSource(session: Session): BackupSource {
       const target = new SnapshotFile(file);
       try {
         for await (const { blob, remaining_bytes } of caller.stream(Maintenance.snapshot, {})) {
-          // See `trim`.
-          if (target.size === 0) await file.truncate(blob.length + Number(remaining_bytes));
+          // XFS would allocate as much again beyond the end of a growing file.
+          if (target.size === 0) await file.truncate(blob.length + Number(remaining_bytes) + DIGEST_SIZE);
           await target.add(blob);
         }
       } catch (error) {

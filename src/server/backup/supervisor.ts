@@ -163,7 +163,7 @@ export class BackupSupervisor {
     try {
       const file = await systemDisk.open(path, { write: true });
       try {
-        // See `trim`.
+        // XFS would allocate as much again beyond the end of a growing file.
         await file.truncate(snapshot.size);
         const block = new Uint8Array(Math.min(FILE_READ_SIZE, snapshot.size));
         for (let position = 0; position < snapshot.size;) {
