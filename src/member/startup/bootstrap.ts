@@ -241,6 +241,7 @@ async function restart(
     log,
     observer: target.walObserver,
   }, { metadata: (metadata) => failover.follow(replay.log, metadata), entry: (entry) => replay.entry(entry) });
+  directory.snapshots.recordedIndex = opened.snapshots.at(-1)?.index ?? 0;
   try {
     const state = { directory, checkpoint, compaction: replay.compaction };
     // A refresh may have saved the first entries' effect while the WAL still lacks their commit index.
