@@ -20,6 +20,7 @@ import {
   isBehind,
   isSameIncarnation,
   lastTermOf,
+  quorumOf,
 } from "../../cluster/membership/mod.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
@@ -40,6 +41,10 @@ const FORKED_TEXT =
   "this member and a peer have committed different entries, so they do not replicate to each other and neither is " +
   "overwritten; a quorum of disks was reverted, or a new cluster was forced. Keep a copy of the data to give up, remove its " +
   "member, and add it again with an empty data directory";
+
+const UNCOMPARED_TEXT =
+  "refused a snapshot, because its sender does not respond to the comparison of logs at these URLs. Unless disks were " +
+  "reverted, leave this member running: it accepts the snapshot in about a minute";
 
 /** The last comparison with a peer. */
 interface Comparison {
@@ -122,11 +127,15 @@ export class ForkGuard {
   async checkSender(id: bigint): Promise<void> {
     const report = await this.#compare(id);
     if (this.isForked(id)) throw new Error("the sender's log has forked from this member's");
-    const isSilent = report === undefined && this.#parts.membership.get(id) !== undefined;
-    if (isSilent && !isLeftToRaft(this.#beginComparison(id))) {
+    const { data, log, membership } = this.#parts;
+    // A sender that this member's log does not list cannot be asked, but it leads those that it does list.
+    if (membership.get(id) === undefined) {
+      if (data.forkedPeers.size >= quorumOf(membership.list().length)) throw new Error("the cluster's log has forked");
+    } else if (report === undefined && !isLeftToRaft(this.#beginComparison(id))) {
+      log.warn(UNCOMPARED_TEXT, { "remote-peer-id": idText(id), "remote-peer-urls": membership.get(id)!.peerUrls });
       throw new Error("the sender has not responded to the comparison of logs");
     }
-    this.#parts.data.failover.expectSnapshot(report?.log?.ranges ?? []);
+    data.failover.expectSnapshot(report?.log?.ranges ?? []);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type FailoverLog, sharedIndex } from "../../../src/cluster/membership/mod.ts";
-import { MessageType } from "../../../src/cluster/raft/mod.ts";
+import { MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { parseObject } from "../../../src/base/text/json_text.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
@@ -68,6 +68,11 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
       new RegExp(`forked from that of m3 at .*at revision 12; this member is at revision ${count + 3}$`),
     ),
   ]);
+
+  // A member that the reverted ones have added cannot be asked for its log.
+  const snapshot = { ...newMessage(MessageType.SNAPSHOT, intact.running.id), from: 7n };
+  const { handler } = cluster.network.endpoints.get(intact.running.id)!;
+  await expect(cluster.wait(handler.receiveSnapshot(snapshot, (async function* () {})()))).rejects.toThrow("forked");
 
   // With the leader gone, the intact disk would win the election or follow its winner.
   const leader = cluster.leader()!;
