@@ -8,6 +8,7 @@ const SNAPSHOT_WRITE_SIZE = 1024 * 1024;
 /** Writes in flight; beyond this the stream is not read. */
 const SNAPSHOT_WRITES_MAX = 2;
 
+/** The SHA-256 at the end of a saved snapshot. */
 export const DIGEST_SIZE = 32;
 
 /** A snapshot on its way from a member into a file: in large pieces, some of them on their way to the disk while the next is filled. */

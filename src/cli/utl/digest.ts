@@ -6,8 +6,8 @@ import type { File } from "../../io/disk.ts";
 import { systemCrypto } from "../../io/system/mod.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import type { FileProgress } from "../file_progress.ts";
+import { DIGEST_SIZE } from "../snapshot_file.ts";
 
-export const DIGEST_SIZE = 32;
 const SECTOR_SIZE = 512;
 
 export function hasDigest(fileSize: number): boolean {

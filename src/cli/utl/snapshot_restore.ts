@@ -12,7 +12,8 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { withDatabase } from "./database.ts";
-import { checkDigest, DIGEST_SIZE, hasDigest } from "./digest.ts";
+import { DIGEST_SIZE } from "../snapshot_file.ts";
+import { checkDigest, hasDigest } from "./digest.ts";
 import {
   asRestoreError,
   Interruption,

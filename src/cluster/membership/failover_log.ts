@@ -64,7 +64,11 @@ export function areForked(a: FailoverLog, b: FailoverLog): boolean {
  * So if the log ends with such a leader's entries, they must agree with the member's as if they were committed.
  */
 export function asSeenInTerm(log: FailoverLog, term: number): FailoverLog {
-  return lastTermOf(log) < term ? log : { ...log, commit: log.ranges.at(-1)?.last ?? 0 };
+  return lastTermOf(log) < term ? log : { ...log, commit: endOf(log.ranges) };
+}
+
+export function endOf(ranges: readonly TermRange[]): number {
+  return ranges.at(-1)?.last ?? 0;
 }
 
 export function lastTermOf({ ranges }: FailoverLog): number {

@@ -37,6 +37,7 @@ export {
   areForked,
   asSeenInTerm,
   compareLogs,
+  endOf,
   endRangesAt,
   extendRanges,
   type FailoverLog,

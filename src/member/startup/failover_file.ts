@@ -7,6 +7,7 @@
  * missing, damaged or out of date leaves a gap and nothing worse.
  */
 import {
+  endOf,
   endRangesAt,
   extendRanges,
   type FailoverLog,
@@ -132,10 +133,6 @@ export class FailoverFile {
 
 function ownerOf({ clusterId, memberId }: WalMetadata): string {
   return `${idText(clusterId)}/${idText(memberId)}`;
-}
-
-function endOf(ranges: readonly TermRange[]): number {
-  return ranges.at(-1)?.last ?? 0;
 }
 
 function isWrite({ type, data }: Entry): boolean {
