@@ -44,6 +44,7 @@ export {
   beginNewCluster,
   encodeAddMember,
   FailoverFile,
+  FIRST_TERM,
   HistoryFile,
   joinExistingCluster,
   JoiningError,

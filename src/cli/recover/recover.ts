@@ -4,7 +4,7 @@ import { utf8Text } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
-import { HistoryFile, type OfflineState } from "../../member/mod.ts";
+import { FIRST_TERM, HistoryFile, type OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, idText, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
@@ -70,12 +70,13 @@ async function recoverFrom(
   const opened = address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
   const { history, supersededBy } = (await HistoryFile.open(systemDisk, dataDirectory, cluster)).record;
   const isHeld = supersededBy !== undefined;
+  // This command has made the directory, and its cluster has had no leader yet.
+  const isJustRecovered = history.ancestors[0]?.isRecovery === true && stopped.last.term === FIRST_TERM;
+  // For any other member, an archive without its cluster is taken for a wrong URL.
+  const read = isHeld || isJustRecovered ? readHistories : historiesIn;
   // The operator of a held member gives up the other side, so its timelines only tell which revisions were used.
-  const histories = opened === undefined
-    ? []
-    : isHeld
-    ? (await readHistories(opened, cluster)).filter((timeline) => !hasForked(timeline, stopped.log))
-    : await historiesIn(opened, cluster);
+  const histories = (opened === undefined ? [] : await read(opened, cluster))
+    .filter((timeline) => !isHeld || !hasForked(timeline, stopped.log));
   const archive = histories.length === 0 ? undefined : {
     histories,
     walDirectory: walDirectory || join(dataDirectory, "member", "wal"),
@@ -89,6 +90,7 @@ async function recoverFrom(
   const reachable = await reachableOf(others, systemNetwork);
   // Such a member does not serve as it is, or lacks writes, whatever quorum its member list shows.
   const isOutdated = isHeld || archivedCount > 0;
+  if (!isOutdated && isJustRecovered) throw alreadyRecovered(self, state.revision);
   if (!isOutdated || reachable.length > 0) refuseWithQuorum(self, others, reachable, isOutdated);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
 
@@ -129,6 +131,16 @@ function nextStepsText({ name, clientUrls }: ClusterMember, hasAutopilot: boolea
   return "Start it with its usual flags, but without --join. Then move the data directory of each other\n" +
     "member away, and start that member with\n" +
     `  --join ${clientUrls[0] ?? "URL"}    instead of --initial-cluster\n`;
+}
+
+/** An error, because the flags of this run have had no effect: the earlier one may have lacked --archive. */
+function alreadyRecovered({ name }: ClusterMember, revision: number): CommandError {
+  return new CommandError(
+    ExitCode.ERROR,
+    `nothing to recover: an earlier run has made ${name} a single-member cluster at revision ${revision}\n` +
+      `Start ${name}, and then let the other members join it: see \`keelson recover --help\`.\n` +
+      "To recover with other flags, such as --archive, first put the old data back from its lost-TIME directory.",
+  );
 }
 
 function ownEntry({ memberId }: StoppedMember, members: readonly ClusterMember[]): ClusterMember {

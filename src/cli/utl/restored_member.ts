@@ -13,7 +13,15 @@ import {
   systemCrypto,
   systemDisk,
 } from "../../io/system/mod.ts";
-import { Bucket, encodeAddMember, encodeV2Store, HistoryFile, type InitialMember, MetaKey } from "../../member/mod.ts";
+import {
+  Bucket,
+  encodeAddMember,
+  encodeV2Store,
+  FIRST_TERM,
+  HistoryFile,
+  type InitialMember,
+  MetaKey,
+} from "../../member/mod.ts";
 import {
   ancestorsAfter,
   bootstrapClusterId,
@@ -43,8 +51,6 @@ import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
 
-/** The term of all entries with which a restored log begins. */
-const FIRST_TERM = 1;
 const UNKNOWN_PARENT: Parent = { history: { clusterId: "", marks: {}, ancestors: [] }, ranges: [] };
 
 export interface MemberPlan {

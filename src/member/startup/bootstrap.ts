@@ -198,6 +198,9 @@ async function begin(
   return { ...opened, ...identity, raft, others: origin.existing.members };
 }
 
+/** The term of the entries that begin a new or restored cluster's log. Every leader has a later one. */
+export const FIRST_TERM = 1;
+
 /**
  * Writes the entries that every log of a new cluster begins with: its members, each by a conf change. They are committed
  * by being durable, since every member begins with the same ones.
@@ -210,12 +213,12 @@ async function beginCluster(
 ): Promise<Raft> {
   const log = new RaftLog();
   const entries = members.map((member, i): Entry => ({
-    term: 1,
+    term: FIRST_TERM,
     index: i + 1,
     type: EntryType.CONF_CHANGE,
     data: encodeAddMember(member),
   }));
-  const hardState: HardState = { term: 1, vote: 0n, commit: entries.length };
+  const hardState: HardState = { term: FIRST_TERM, vote: 0n, commit: entries.length };
   await wal.append(hardState, entries, true);
   for (const entry of entries) log.append(entry);
   return makeRaft(options, memberId, log, hardState, EMPTY_CONF_STATE, 0);

@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { silentLogger } from "../../../src/io/log.ts";
 import { exchangeNames, systemClock, systemDisk } from "../../../src/io/system/mod.ts";
-import { EntryType } from "../../../src/cluster/raft/mod.ts";
+import { type Entry, EntryType, type HardState } from "../../../src/cluster/raft/mod.ts";
 import { Wal } from "../../../src/storage/wal/mod.ts";
 import { addLearner, addVoter, promote } from "../../harness/membership_entries.ts";
 import { BackupWorld } from "../../backup/support.ts";
@@ -25,6 +25,8 @@ import { freePorts } from "../../harness/free_ports.ts";
 import { runTool, type ToolOptions } from "../tool.ts";
 import { MissingRequirement, type Requirement } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
+
+const ALREADY_RECOVERED = "nothing to recover: an earlier run has made b a single-member cluster";
 
 let directory: string;
 let data: string;
@@ -111,9 +113,27 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect([await hashOf(join(directory, kept)), readdirSync(data)]).toEqual([hash, ["member"]]);
   const status = await keelson("snapshot", "status", join(data, "member/snap/db"), "-w", "json");
   expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000);
+});
 
-  const again = await recover(["--yes"]);
-  expect(again.error).toContain("nothing is lost: b is the only voter of its cluster\nStart b as before.");
+test("a second run says that the first was done, also with an archive that lacks the new cluster", async () => {
+  await makeMember();
+  expect((await recover(["--yes"])).code).toBe(0);
+  for (const flags of [[], ["--archive", `file://${join(directory, "store")}`]]) {
+    const { code, error } = await recover(["--yes", ...flags]);
+    expect(error).toContain(`${ALREADY_RECOVERED} at revision ${revision + 1_000_000}\nStart b, and then `);
+    expect([code, lost().length]).toEqual([1, 1]);
+  }
+});
+
+test("a recovered member that has led is an only voter like any other", async () => {
+  await makeMember();
+  await recover(["--yes"]);
+  const entry = { term: 2, index: 2, type: EntryType.NORMAL, data: new Uint8Array() };
+  await appendToWal(1, [entry], { term: 2, commit: 2 });
+  expect((await recover([])).error).toContain(
+    "nothing is lost: b is the only voter of its cluster\nStart b as before.",
+  );
+  expect((await recover(["--archive", `file://${join(directory, "store")}`])).error).toContain("holds no cluster");
 });
 
 test.each(["data", "WAL"])("the %s directory of a run interrupted in the same second is left alone", async (kind) => {
@@ -180,12 +200,17 @@ test.each([0, 1_000_000_000])("--bump-revision %d raises the revision by that mu
 /** Member b of a cluster of two, whose WAL continues with these changes. The first `committedCount` are known committed. */
 async function makeMemberOfTwo(changes: readonly Uint8Array[], committedCount: number): Promise<void> {
   await makeMember("--initial-cluster", `a=http://127.0.0.1:${ports[0]},b=http://127.0.0.1:${ports[1]}`);
+  const entries = changes.map((data, i) => ({ term: 1, index: 3 + i, type: EntryType.CONF_CHANGE, data }));
+  await appendToWal(2, entries, { commit: 2 + committedCount });
+}
+
+/** The WAL is that of a restore of `memberCount` members. */
+async function appendToWal(memberCount: number, entries: Entry[], changes: Partial<HardState>): Promise<void> {
   const options = { directory: join(data, "member/wal"), clock: systemClock, log: silentLogger };
   const visitor = { metadata() {}, entry() {} };
-  const { wal, hardState } = await Wal.open(systemDisk, { ...options, from: { index: 2, term: 1 } }, visitor);
-  const entries = changes.map((data, i) => ({ term: 1, index: 3 + i, type: EntryType.CONF_CHANGE, data }));
+  const { wal, hardState } = await Wal.open(systemDisk, { ...options, from: { index: memberCount, term: 1 } }, visitor);
   await wal.append(undefined, entries, true);
-  await wal.append({ ...hardState, commit: 2 + committedCount }, [], true);
+  await wal.append({ ...hardState, ...changes }, [], true);
   await wal.close();
 }
 
@@ -226,7 +251,7 @@ testWith([MOUNTS], "where the data directory is a mount point, the old one is ke
       ["member"],
       ["member", "notes"],
     ]);
-    expect((await recover(["--yes"])).error).toContain("b is the only voter of its cluster");
+    expect((await recover(["--yes"])).error).toContain(ALREADY_RECOVERED);
   } finally {
     mount("umount", data);
   }
@@ -253,7 +278,7 @@ test("a log elsewhere changes places, too, and a call that was killed in between
   // As if only the logs had changed places.
   await exchangeNames(data, old);
   expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted.");
-  expect((await recover(["--wal-dir", wal])).error).toContain("b is the only voter of its cluster");
+  expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
 });
 
 test.each(["member/wal", "wal"])(
@@ -265,7 +290,7 @@ test.each(["member/wal", "wal"])(
     expect((await recover(["--yes", "--wal-dir", wal])).code).toBe(0);
     expect(readdirSync(wal)).toEqual([expect.stringMatching(/\.wal$/)]);
     expect(readdirSync(join(directory, lost()[0], name))).toEqual([expect.stringMatching(/\.wal$/)]);
-    expect((await recover(["--wal-dir", wal])).error).toContain("b is the only voter of its cluster");
+    expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
   },
 );
 
@@ -280,12 +305,12 @@ for (const name of ["member/logs", "logs/wal"]) {
       expect((await recover(["--yes", "--wal-dir", wal])).code).toBe(0);
       const kept = readdirSync(data).find((one) => one.startsWith("lost-"))!;
       expect(readdirSync(join(data, kept, name))).toEqual([expect.stringMatching(/\.wal$/)]);
-      expect((await recover(["--wal-dir", wal])).error).toContain("b is the only voter of its cluster");
+      expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
       if (name === "member/logs") return;
       // As if only the logs had changed places.
       await exchangeNames(join(data, "member"), join(data, kept, "member"));
       expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted.");
-      expect((await recover(["--wal-dir", wal])).error).toContain("b is the only voter of its cluster");
+      expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
     } finally {
       mount("umount", data);
     }
@@ -318,5 +343,5 @@ test("a WAL whose directory cannot be renamed is replaced in it, also if the cal
   await exchangeNames(data, join(directory, lost()[0]));
   expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted.");
   expect(readdirSync(wal).sort()).toEqual([segment, kept]);
-  expect((await recover(["--wal-dir", wal])).error).toContain("b is the only voter of its cluster");
+  expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
 });

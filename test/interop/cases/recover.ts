@@ -8,6 +8,7 @@ import { gateway } from "../../processes/gateway.ts";
 import type { Member } from "../cluster/member.ts";
 
 const BUSY_MS = 500;
+const ALREADY_RECOVERED = "nothing to recover: an earlier run has made";
 
 export const recover: Case = {
   name: "recover",
@@ -126,13 +127,19 @@ async function newestOf(context: Context, survivors: readonly Member[]): Promise
   return found.sort((a, b) => b.term - a.term || b.index - a.index)[0]!.member;
 }
 
-/** Kills it again and again, each time a little later, until it is done before that. */
+/**
+ * Kills it again and again, each time a little later, until it is done before that. Then runs it once more, as an operator
+ * does who has not seen it end. Only by chance does a kill fall between its last change and its exit.
+ */
 async function recoverInterrupted(context: Context, member: Member, flags: readonly string[]): Promise<void> {
   for (let timeoutMs = 300;; timeoutMs *= 2) {
     const { code, stdout, stderr } = await recoverMember(context, member, flags, timeoutMs);
-    // The one before was done when it was killed.
-    if (code === 0 || stderr.includes("is the only voter of its cluster")) return;
+    if (code === 0 || stderr.includes(ALREADY_RECOVERED)) break;
     if (code !== null) throw new Error(`recover has failed\n${stdout}${stderr}`);
+  }
+  const { code, stdout, stderr } = await recoverMember(context, member, flags);
+  if (code !== 1 || !stderr.includes(ALREADY_RECOVERED)) {
+    throw new Error(`a repeated recover does not say that it was done\n${stdout}${stderr}`);
   }
 }
 
