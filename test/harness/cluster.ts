@@ -21,6 +21,7 @@ const DELAY_MS = 1;
 const PIECE_SIZE = 4096;
 
 interface Endpoint {
+  readonly senders: Set<bigint>;
   readonly handler: TransportHandler;
 }
 
@@ -70,7 +71,7 @@ class MemoryTransport implements Transport {
 
   start(id: bigint, _clusterId: bigint, handler: TransportHandler): void {
     this.#id = id;
-    this.#endpoint = { handler };
+    this.#endpoint = { handler, senders: new Set() };
     this.#network.endpoints.set(id, this.#endpoint);
   }
 
@@ -92,6 +93,7 @@ class MemoryTransport implements Transport {
 
   removePeer(id: bigint): void {
     this.#peers.delete(id);
+    this.#endpoint?.senders.delete(id);
   }
 
   send(messages: readonly Message[]): void {
@@ -99,14 +101,17 @@ class MemoryTransport implements Transport {
     const from = this.#endpoint;
     if (from === undefined || !this.#isAttached) return;
     for (const message of messages) {
-      if (!this.#peers.has(message.to) || !network.filter(message)) continue;
+      // As on the peer port, a member that is not known yet gets messages once it has sent one, but no request.
+      if (!this.#peers.has(message.to) && !from.senders.has(message.to)) continue;
+      if (!network.filter(message)) continue;
       network.clock.after(DELAY_MS, () => {
         const to = network.endpoints.get(message.to);
         if (to === undefined || !network.isOpen(this.#id, message.to)) {
           return from.handler.reportUnreachable(message.to);
         }
-        if (to.handler.isRemoved(this.#id)) from.handler.reportRemoved();
-        else to.handler.receive(message);
+        if (to.handler.isRemoved(this.#id)) return from.handler.reportRemoved();
+        to.senders.add(this.#id);
+        to.handler.receive(message);
       });
     }
   }
@@ -126,7 +131,7 @@ class MemoryTransport implements Transport {
 
   ask(to: bigint, question: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const { endpoints, clock } = this.#network;
-    if (!this.#network.isOpen(this.#id, to)) return Promise.resolve(undefined);
+    if (!this.#peers.has(to) || !this.#network.isOpen(this.#id, to)) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       // A process that has ended answers nothing any more.
       const timer = clock.after(timeoutMs, () => resolve(undefined));

@@ -51,6 +51,7 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     forkGuard: integrity.forkGuard,
     snapshots: core.directory.snapshots,
     openSnapshot: integrity.openSnapshot,
+    origin: () => integrity.firstContact.report(undefined),
     onRemoved: () => ownMembership.onToldOfRemoval(),
     respond: (request) => service.respond(request),
   });

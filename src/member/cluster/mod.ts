@@ -12,7 +12,8 @@
  * steady writes it would otherwise need one snapshot after another.
  *
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
- * (proposal_checks, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service (peer_texts, peer_hash); assemble.
+ * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service (peer_texts,
+ * peer_hash); assemble.
  */
 
 export { learnersProblem } from "./learners_limit.ts";

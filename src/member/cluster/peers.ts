@@ -5,10 +5,11 @@ import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { Core } from "../core/mod.ts";
-import { asksForVote, type ForkGuard } from "../integrity/mod.ts";
+import { asksForVote, type ForkGuard, type OriginReport } from "../integrity/mod.ts";
 import { type LogHold, LogHolds, type LogHoldsParts } from "./log_holds.ts";
 import { textResponse } from "./peer_texts.ts";
 import { ProposalChecks } from "./proposal_checks.ts";
+import { isRepair, reportIn } from "./snapshot_context.ts";
 import { SnapshotReceiver, type SnapshotReceiverParts } from "./snapshot_receiver.ts";
 import { SnapshotSender } from "./snapshot_sender.ts";
 
@@ -22,6 +23,7 @@ export interface PeersParts
   readonly term: () => number;
   readonly snapshots: SnapshotDirectory;
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
+  readonly origin: () => OriginReport;
   /** A peer told this member that it was removed. */
   readonly onRemoved: () => void;
   /** See FirstContact.admits. */
@@ -59,6 +61,7 @@ export class Peers implements TransportHandler {
       log,
       transport,
       openSnapshot,
+      origin: parts.origin,
       report: (id, hasArrived) => this.#report(id, hasArrived),
     });
     this.#receiver = new SnapshotReceiver({
@@ -182,7 +185,9 @@ export class Peers implements TransportHandler {
 
   async receiveSnapshot(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void> {
     if (!isSnapshot(message) || !this.#isForThisMember(message)) throw new Error("not a snapshot for this member");
-    await this.#parts.forkGuard.checkSender(message.from);
+    const { forkGuard } = this.#parts;
+    if (isRepair(message)) await forkGuard.checkRepair(message.from);
+    else forkGuard.checkSnapshot(message.from, reportIn(message));
     await this.#receiver.receive(message, pieces);
   }
 

@@ -1,4 +1,3 @@
-import { equalBytes, utf8 } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { File } from "../../io/disk.ts";
 import { idText } from "../../cluster/membership/mod.ts";
@@ -8,12 +7,10 @@ import { isDiskFull, NoSpace } from "../../storage/free_space.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readMeta } from "../database/mod.ts";
 import { type Core, ProgressLog } from "../core/mod.ts";
+import { isRepair } from "./snapshot_context.ts";
 
 /** Snapshots being received at once; another one is refused, and its sender tries again. */
 const SNAPSHOT_RECEIVES_MAX = 2;
-
-/** What the message says that brings a database for which this member has asked: raft must not hear of it (frozen). */
-export const REPAIR_CONTEXT = utf8("keelson repair");
 
 export interface SnapshotReceiverParts extends Pick<Core, "clock" | "log" | "statistics"> {
   readonly snapshots: SnapshotDirectory;
@@ -37,7 +34,7 @@ export class SnapshotReceiver {
   /** See TransportHandler. */
   async receive(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void> {
     const { clock, log, snapshots, statistics, receive, makeSpace, onNoSpace } = this.#parts;
-    const { snapshot, from } = message, isRepair = equalBytes(message.context, REPAIR_CONTEXT);
+    const { snapshot, from } = message;
     if (snapshot === undefined || snapshot.index === 0) throw new Error("a snapshot without a position");
     if (this.#count >= SNAPSHOT_RECEIVES_MAX) {
       throw new Error("too many snapshots are being received at once");
@@ -63,13 +60,13 @@ export class SnapshotReceiver {
         ...isDiskFull(error) && { "advice": "free space on the disk of the data directory; the sender retries" },
       });
       if (!isDiskFull(error)) throw error;
-      if (!isRepair) onNoSpace(snapshot.index, error instanceof NoSpace ? error.missingSize : 0);
+      if (!isRepair(message)) onNoSpace(snapshot.index, error instanceof NoSpace ? error.missingSize : 0);
       await makeSpace();
       throw error;
     } finally {
       this.#count--;
     }
-    if (!isRepair) receive(message);
+    if (!isRepair(message)) receive(message);
   }
 }
 

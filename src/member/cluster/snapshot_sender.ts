@@ -7,8 +7,9 @@ import { type Message, MessageType, newMessage } from "../../cluster/raft/mod.ts
 import { TaskGroup } from "../../io/tasks.ts";
 import { ProgressLog, SNAPSHOT_RETRY_MS } from "../core/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
+import type { OriginReport } from "../integrity/mod.ts";
 import type { LogHolds } from "./log_holds.ts";
-import { REPAIR_CONTEXT } from "./snapshot_receiver.ts";
+import { contextOf, isRepair, REPAIR_CONTEXT } from "./snapshot_context.ts";
 
 /** Snapshots on their way to other members at once (etcd's value); of another one raft is told that it failed. */
 const SNAPSHOT_SENDS_MAX = 16;
@@ -24,6 +25,7 @@ export interface SnapshotSenderParts {
   readonly log: Logger;
   readonly transport: Transport;
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
+  readonly origin: () => OriginReport;
   readonly report: (id: bigint, hasArrived: boolean) => void;
 }
 
@@ -95,7 +97,7 @@ export class SnapshotSender {
 
   /** Returns the position of what has arrived. */
   async #send(message: Message, onOpened?: (view: PositionedSnapshot) => void): Promise<number | undefined> {
-    const { log, transport, openSnapshot } = this.#parts;
+    const { log, transport, openSnapshot, origin } = this.#parts;
     let view: PositionedSnapshot | undefined;
     try {
       view = await openSnapshot();
@@ -104,11 +106,13 @@ export class SnapshotSender {
       const fields = { "snapshot-index": index, "to": idText(message.to), "bytes": size, "size": formatSize(size) };
       log.info("sending database snapshot", fields);
       const snapshot = { index, term, confState, data: v2Store };
+      // Taken after the file is opened, so that its failover log reaches as far as the file does.
+      const context = isRepair(message) ? message.context : contextOf(origin());
       const progress = new ProgressLog(this.#parts, "still sending database snapshot", {
         "snapshot-index": index,
         "to": fields.to,
       });
-      const hasArrived = await transport.sendSnapshot({ ...message, snapshot }, withProgress(view, progress));
+      const hasArrived = await transport.sendSnapshot({ ...message, snapshot, context }, withProgress(view, progress));
       if (hasArrived) log.info("sent database snapshot", fields);
       else log.warn("failed to send database snapshot", fields);
       return hasArrived ? index : undefined;

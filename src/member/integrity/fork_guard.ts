@@ -9,6 +9,8 @@
  * below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is dropped, and the
  * logs are compared again, until the leader has shown that it holds what this member has committed.
  *
+ * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked.
+ *
  * **The floor** (membership/floor.ts). Each comparison raises it, and requests for votes that are below it are dropped in both
  * directions.
  */
@@ -20,7 +22,6 @@ import {
   isBehind,
   isSameIncarnation,
   lastTermOf,
-  quorumOf,
 } from "../../cluster/membership/mod.ts";
 import { type Message, MessageType } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
@@ -33,7 +34,7 @@ const SILENT_RETRY_MS = 100;
 const FORKED_RETRY_MS = 1000;
 /**
  * For so many election timeouts after a peer has failed to respond, its messages do not wait. After so many without a
- * response its appends and snapshots need no proof, since it may be reachable in one direction only.
+ * response its appends need no proof, since it may be reachable in one direction only.
  */
 const SILENT_TIMEOUTS = 10;
 
@@ -41,10 +42,6 @@ const FORKED_TEXT =
   "this member and a peer have committed different entries, so they do not replicate to each other and neither is " +
   "overwritten; a quorum of disks was reverted, or a new cluster was forced. Keep a copy of the data to give up, remove its " +
   "member, and add it again with an empty data directory";
-
-const UNCOMPARED_TEXT =
-  "refused a snapshot, because its sender does not respond to the comparison of logs at these URLs. Unless disks were " +
-  "reverted, leave this member running: it accepts the snapshot in about a minute";
 
 /** The last comparison with a peer. */
 interface Comparison {
@@ -123,19 +120,24 @@ export class ForkGuard {
     return !this.isForked(message.to) && !this.#isBelowFloor(message);
   }
 
-  /** Rejects if this peer's database must not replace this member's, as a snapshot or for a repair. */
-  async checkSender(id: bigint): Promise<void> {
-    const report = await this.#compare(id);
-    if (this.isForked(id)) throw new Error("the sender's log has forked from this member's");
-    const { data, log, membership } = this.#parts;
-    // A sender that this member's log does not list cannot be asked, but it leads those that it does list.
-    if (membership.get(id) === undefined) {
-      if (data.forkedPeers.size >= quorumOf(membership.list().length)) throw new Error("the cluster's log has forked");
-    } else if (report === undefined && !isLeftToRaft(this.#beginComparison(id))) {
-      log.warn(UNCOMPARED_TEXT, { "remote-peer-id": idText(id), "remote-peer-urls": membership.get(id)!.peerUrls });
-      throw new Error("the sender has not responded to the comparison of logs");
-    }
-    data.failover.expectSnapshot(report?.log?.ranges ?? []);
+  /**
+   * Throws if this peer's database must not replace this member's. `report` has come with it, because the sender may have an
+   * address that this member's log does not have yet. It is undefined from etcd and release 0.2.0.
+   */
+  checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): void {
+    const { data, membership } = this.#parts;
+    this.#judge(id, report);
+    const isForked = this.isForked(id);
+    if (membership.get(id) === undefined) this.#forget(id);
+    if (isForked) throw new Error("the sender's log has forked from this member's");
+    data.failover.expectSnapshot(report.log?.ranges ?? []);
+  }
+
+  /** The same for a repair, whose sender this member has chosen, and so can ask. */
+  async checkRepair(id: bigint): Promise<void> {
+    const report = await this.#ask(id);
+    if (report === undefined) throw new Error("the sender has not responded to the comparison of logs");
+    this.checkSnapshot(id, report);
   }
 
   /**
@@ -215,10 +217,18 @@ export class ForkGuard {
 
   /** Undefined if the peer does not respond; it then remains what it was. */
   async #compare(id: bigint): Promise<Partial<OriginReport> | undefined> {
-    const { ask, data, log: serverLog, membership } = this.#parts;
-    const response = await ask.origin(id, false);
-    if (response === undefined) return undefined;
-    const report: Partial<OriginReport> = response === "other_program" ? {} : response;
+    const report = await this.#ask(id);
+    if (report !== undefined) this.#judge(id, report);
+    return report;
+  }
+
+  async #ask(id: bigint): Promise<Partial<OriginReport> | undefined> {
+    const response = await this.#parts.ask.origin(id, false);
+    return response === "other_program" ? {} : response;
+  }
+
+  #judge(id: bigint, report: Partial<OriginReport>): void {
+    const { data, log: serverLog, membership } = this.#parts;
     const { log, history, revision = 0 } = report;
     const own = data.standing();
     this.#revisions.set(id, revision);
@@ -228,14 +238,13 @@ export class ForkGuard {
         serverLog.error(FORKED_TEXT, { "remote-peer-id": idText(id), ...revisions });
       }
       data.forkedPeers.add(id);
-      return report;
+      return;
     }
     data.forkedPeers.delete(id);
     const name = membership.get(id)?.name;
     if (name && log && history && isSameIncarnation(history, own.history) && this.#hasSameOrigin(id)) {
       data.floor.raise({ name, revision, log });
     }
-    return report;
   }
 
   #forget(id: bigint): void {

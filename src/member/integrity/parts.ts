@@ -18,7 +18,7 @@ export type PeerHashError = Exclude<KvHashError, "unreadable"> | "cluster_id_mis
 /** A member's response to the report that its data differs. "refused": it cannot repair itself; "unknown": report it again. */
 export type RepairResponse = "accepted" | "refused" | "unknown";
 
-/** What a member reports about its start and its log. On the peer port it is this object as JSON (frozen). */
+/** What a member reports about its start and its log. On the peer port, and in a snapshot, it is this object as JSON (frozen). */
 export interface OriginReport {
   /** See LineageRecord. */
   readonly origin: string;

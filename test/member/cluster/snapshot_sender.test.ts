@@ -12,6 +12,7 @@ function start(transfer: (view: SnapshotView, clock: SimulatedClock) => Promise<
   const log = new RecordingLog();
   const reports: boolean[] = [];
   const sender = new SnapshotSender({
+    origin: () => ({ origin: "", hasJoined: true }),
     holds: new LogHolds({ clock, commitIndex: () => 1000, matchOf: () => 0 }),
     clock,
     log,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type FailoverLog, sharedIndex } from "../../../src/cluster/membership/mod.ts";
-import { MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { parseObject } from "../../../src/base/text/json_text.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
@@ -10,6 +10,7 @@ import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, untilEqual, valueAt } from "../cluster_support.ts";
 
 const CHECKS = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 1000 };
+const SHORT_LOG = { snapshotCatchUpEntries: 1, snapshotCount: 5 };
 
 /**
  * All three are stopped. The first two have their disks from before ten writes, which only the third still holds.
@@ -69,11 +70,6 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
     ),
   ]);
 
-  // A member that the reverted ones have added cannot be asked for its log.
-  const snapshot = { ...newMessage(MessageType.SNAPSHOT, intact.running.id), from: 7n };
-  const { handler } = cluster.network.endpoints.get(intact.running.id)!;
-  await expect(cluster.wait(handler.receiveSnapshot(snapshot, (async function* () {})()))).rejects.toThrow("forked");
-
   // With the leader gone, the intact disk would win the election or follow its winner.
   const leader = cluster.leader()!;
   await cluster.stop(leader);
@@ -119,32 +115,62 @@ test.each([
 });
 
 test("a reverted leader's snapshot does not replace the intact disk while comparisons fail", async () => {
-  const { cluster, a, b, intact } = await revertTwo({ snapshotCatchUpEntries: 1, snapshotCount: 5 }, false);
+  const { cluster, a, b, intact } = await revertTwo(SHORT_LOG, false);
   await start(cluster, a, b);
   for (let i = 0; i < 150; i++) await put(cluster, a, `other${i}`, "x");
   await cluster.clock.advance(3000);
   await cluster.stopAll();
   await start(cluster, a, b);
   await cluster.restart(intact);
-  const untilMs = cluster.clock.nowMs + 7000;
-  delayComparisons(cluster, () => untilMs);
-  await cluster.clock.advance(15_000);
+  delayComparisons(cluster, () => 1e6);
+  await cluster.clock.advance(120_000);
   expect(cluster.network.snapshotCount).toBeGreaterThan(0);
   expect(valueAt(intact, "order9")).toBe("paid");
   expect(intact.running.forkErrors).toContainEqual(expect.stringContaining(`that of ${cluster.leader()!.name}`));
   await cluster.stopAll();
 });
 
-test("a follower gets a snapshot, although its leader never responds to a comparison", async () => {
-  const cluster = await Cluster.start(3, { snapshotCatchUpEntries: 1, snapshotCount: 5, checkpointLogSize: 0 });
-  const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
-  await cluster.stop(follower);
-  for (let i = 0; i < 150; i++) await put(cluster, leader, "key", `${i}`);
+/** The new member leads, and has compacted its log. */
+async function addLeader(cluster: Cluster, through: ClusterMember): Promise<ClusterMember> {
+  const added = await cluster.add("m4", false, through);
+  await cluster.ready();
+  for (let i = 0; i < 150; i++) await put(cluster, through, "key", `${i}`);
   await cluster.clock.advance(3000);
+  cluster.network.filter = ({ type, from }) => type !== MessageType.PRE_VOTE || from === added.running.id;
+  const former = cluster.leader()!;
+  await cluster.stop(former);
+  await cluster.restart(former);
+  await cluster.untilLeader((machine) => machine === added);
+  return added;
+}
+
+test("a snapshot of a leader that the reverted quorum has added does not replace the intact disk", async () => {
+  const { cluster, a, b, intact } = await revertTwo({ ...SHORT_LOG, strictReconfigCheck: false }, false);
+  await start(cluster, a, b);
+  await addLeader(cluster, a);
+  await cluster.restart(intact);
+  const { snapshotCount } = cluster.network;
+  delayComparisons(cluster, () => 1e6);
+  await cluster.clock.advance(120_000);
+  expect(cluster.network.snapshotCount).toBeGreaterThan(snapshotCount);
+  expect([valueAt(intact, "order9"), valueAt(intact, "key")]).toEqual(["paid", undefined]);
+  await cluster.stopAll();
+});
+
+test.each(["it knows", "was added"])("a follower takes the first snapshot of a silent leader that %s", async (kind) => {
+  const cluster = await Cluster.start(3, { ...SHORT_LOG, checkpointLogSize: 0, strictReconfigCheck: false });
+  const first = await cluster.untilLeader(), [follower] = cluster.others(first);
+  await cluster.stop(follower);
+  const leader = kind === "was added" ? await addLeader(cluster, first) : first;
+  for (let i = 0; i < 150; i++) await put(cluster, leader, "key", `new ${i}`);
+  await cluster.clock.advance(3000);
+  const { snapshotCount } = cluster.network, { ranges } = await failoverLogOf(cluster, leader);
   delayComparisons(cluster, () => 1e6);
   await cluster.restart(follower);
-  await cluster.until(() => valueAt(follower, "key") === "149", 120_000);
-  expect(cluster.network.snapshotCount).toBeGreaterThan(1);
+  await cluster.until(() => valueAt(follower, "key") === "new 149", 10_000);
+  expect(cluster.network.snapshotCount).toBe(snapshotCount + 1);
+  // It has the leader's failover log too, without a gap.
+  expect(sharedIndex((await failoverLogOf(cluster, follower)).ranges, ranges)).toBe(ranges.at(-1)!.last);
   await cluster.stopAll();
 });
 
