@@ -22,8 +22,6 @@ const CHECKED_SIZE_MAX = 16 << 20;
 
 export class SnapshotDirectory {
   readonly path: string;
-  /** Of the WAL's last snapshot record at the start. If a crash has left it uncommitted, later entries can still commit it. */
-  recordedIndex = 0;
   readonly #disk: Disk;
   readonly #log: Logger;
   #receivedCount = 0;
@@ -137,7 +135,7 @@ export class SnapshotDirectory {
   async #discard(isNeeded: (index: number) => boolean): Promise<void> {
     for (const name of await this.#disk.list(this.path)) {
       const index = parseInt(name, 16);
-      if (name !== receivedName(index) || index === this.recordedIndex || isNeeded(index)) continue;
+      if (name !== receivedName(index) || isNeeded(index)) continue;
       this.#discarded.add(index);
       await this.#removeOrphan(name);
     }

@@ -86,10 +86,6 @@ test("received databases are discarded unless they are needed, or another is arr
   }
   await expect(directory.receive(7, discarding(), async () => {})).rejects.toThrow("no database");
   expect(await disk.list("snap")).toEqual(names);
-  directory.recordedIndex = 7;
-  await directory.discardReceived((index) => index === 26);
-  expect(await disk.list("snap")).toEqual(names);
-  directory.recordedIndex = 0;
   await directory.discardReceived((index) => index === 26);
   expect(await disk.list("snap")).toEqual(names.slice(1));
   expect([directory.isDiscarded(7), directory.isDiscarded(26)]).toEqual([true, false]);

@@ -244,8 +244,8 @@ async function restart(
     log,
     observer: target.walObserver,
   }, { metadata: (metadata) => failover.follow(replay.log, metadata), entry: (entry) => replay.entry(entry) });
-  directory.snapshots.recordedIndex = opened.snapshots.at(-1)?.index ?? 0;
   try {
+    await supersedeUncommitted(opened, snapshot);
     const state = { directory, checkpoint, compaction: replay.compaction };
     // A refresh may have saved the first entries' effect while the WAL still lacks their commit index.
     if (checkpoint.index === 0 && isUnbegun(opened)) return await beginAgain(options, state, opened);
@@ -258,6 +258,15 @@ async function restart(
     await opened.wal.close().catch(() => {});
     throw error;
   }
+}
+
+/**
+ * A crash can leave the record of a received snapshot without the hard state that commits it. Entries could commit it later,
+ * and the next start would then need its database and its segment, which nothing keeps. Readers take the last committed record,
+ * as etcd does, so the one that this start has used is written again.
+ */
+async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSnapshot): Promise<void> {
+  if (snapshots.at(-1)!.index !== start.index) await wal.saveSnapshot(start);
 }
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Finds where to start reading a log: the newest snapshot that it commits. Reading starts in an earlier segment than
+ * Finds where to start reading a log: the last snapshot record that it commits. Reading starts in an earlier segment than
  * the one with the snapshot's record. So this scan looks for the record first, from the last segment back, and skips
  * the contents of entries. It verifies nothing, because the same records are read and verified afterwards.
  */
@@ -23,8 +23,8 @@ export async function findSnapshot(disk: Disk, directory: string): Promise<WalSn
       const scan = await new SegmentScan(file).run();
       // A segment begins with what was committed in the one before.
       commit = Math.max(commit, scan.commit);
-      const found = scan.snapshots.findLast((snapshot) => snapshot.index > 0 && snapshot.index <= commit);
-      if (found !== undefined) return found;
+      const found = scan.snapshots.findLast((snapshot) => snapshot.index <= commit);
+      if (found !== undefined) return found.index > 0 ? found : undefined;
     } finally {
       await file.close();
     }

@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import { EMPTY_CONF_STATE } from "../../../src/cluster/raft/mod.ts";
+import { silentLogger } from "../../../src/io/log.ts";
+import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
+import { Cluster, type ClusterMember } from "../../harness/cluster.ts";
+import { MEMBER_DEFAULTS } from "../../harness/member.ts";
+import { put, untilEqual, valueAt } from "../cluster_support.ts";
+
+const WAL = "data/member/wal";
+
+/** What a crash leaves between the record of a received snapshot and the hard state that commits it. */
+async function recordSnapshot({ clock }: Cluster, { disk }: ClusterMember, index: number, term: number): Promise<void> {
+  const from = await findSnapshot(disk, WAL) ?? { index: 0, term: 0 };
+  const options = { directory: WAL, segmentSize: MEMBER_DEFAULTS.walSegmentSize, clock, log: silentLogger, from };
+  const { wal } = await Wal.open(disk, options, { metadata() {}, entry() {} });
+  await wal.saveSnapshot({ index, term, confState: { ...EMPTY_CONF_STATE, voters: [1n] } });
+  await wal.close();
+}
+
+test.each([
+  ["a checkpoint", 10, true],
+  ["a checkpoint", 1000, true],
+  ["no checkpoint", 10, false],
+  ["no checkpoint", 1000, false],
+])("after %s, entries of %d bytes do not commit the snapshot that a crash has interrupted", async (_, size, hasOne) => {
+  const cluster = await Cluster.start(3, hasOne ? { snapshotCount: 5, checkpointLogSize: 0 } : {});
+  const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
+  await cluster.clock.advance(3000);
+  await cluster.stop(follower);
+  const start = await findSnapshot(follower.disk, WAL);
+  expect(start !== undefined).toBe(hasOne);
+
+  // With the larger values, the follower's WAL is cut between the record and the entry that it names.
+  for (let i = 0; i < 50; i++) await put(cluster, leader, "key", "x".repeat(size));
+  const { commitIndex, term } = leader.running.raftStatus;
+  await recordSnapshot(cluster, follower, commitIndex, term);
+  await put(cluster, leader, "key", "last");
+  // It writes no checkpoint, whose record would hide that one.
+  await cluster.clock.run(cluster.begin(follower, { snapshotCount: MEMBER_DEFAULTS.snapshotCount }));
+  await untilEqual(cluster);
+  await cluster.clock.advance(300);
+  expect(cluster.network.snapshotCount).toBe(0);
+
+  cluster.crash(follower);
+  const found = await findSnapshot(follower.disk, WAL);
+  await cluster.restart(follower);
+  expect(found).toEqual(start);
+  expect(valueAt(follower, "key")).toBe("last");
+  await cluster.stopAll();
+});
