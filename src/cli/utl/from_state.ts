@@ -43,7 +43,7 @@ export async function writeStateDirectory(
   try {
     // Before anything long begins.
     await requireRoom(plan.dataDirectory, plan.walDirectory);
-    const buckets = Buckets.ofState(await readState(interruption.progress));
+    const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     await writeMember({ ...plan, bump: bump(), parent: parent() }, buckets, console, interruption);
     return plan.dataDirectory;
   } catch (error) {
@@ -84,7 +84,7 @@ export async function writeStateFile(
     if (await systemDisk.stat(dirname(path)) === undefined) {
       throw new CommandError(ExitCode.ERROR, `there is no directory ${dirname(path)}`);
     }
-    const buckets = Buckets.ofState(await readState(interruption.progress));
+    const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     if (bump() > 0n) await bumpRevision(buckets, bump(), await console.log());
     interruption.check();
     await buckets.write(part, interruption.progress);

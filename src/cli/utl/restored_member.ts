@@ -98,12 +98,21 @@ export class Interruption {
   readonly release: () => void;
   /** Its phases end at an interrupt. */
   readonly progress: FileProgress;
+  readonly #happened = Promise.withResolvers<void>();
 
   constructor(console: Console) {
     this.progress = new FileProgress(console, () => this.check());
     this.release = console.onInterrupt((exitCode) => {
       this.exitCode = exitCode;
+      this.#happened.resolve();
     });
+  }
+
+  /** Abandons `work` at an interrupt, even while it waits for an object store. So it must leave nothing on the disk. */
+  async race<T>(work: Promise<T>): Promise<T> {
+    await Promise.race([work, this.#happened.promise]);
+    this.check();
+    return await work;
   }
 
   check(): void {
@@ -205,7 +214,8 @@ export function asRestoreError(reason: unknown): unknown {
   if (error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT")) {
     return new CommandError(
       ExitCode.ERROR,
-      `${error.message}; nothing was restored: free some space, or choose another directory`,
+      `${error.message}; nothing was restored: free some space, or choose another directory\n` +
+        "A run that was killed leaves its copy in a directory named *.restore-*, which you can remove.",
     );
   }
   return asCommandError(error);
