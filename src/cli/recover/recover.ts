@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { completeLog, type End, hasForked, readHistories } from "../../backup/mod.ts";
+import { type Archive, completeLog, type End, hasForked, readHistories } from "../../backup/mod.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
@@ -12,6 +12,7 @@ import { archives } from "../backup/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { writeLoneMember } from "../utl/mod.ts";
+import { warnOfOmitted } from "./omitted.ts";
 import { reachableOf } from "./others.ts";
 import { exchange, finishExchange, placesOf, walDirectoryAt } from "./places.ts";
 import { openStopped, readStopped, type StoppedMember } from "./stopped_member.ts";
@@ -20,6 +21,8 @@ import { openStopped, readStopped, type StoppedMember } from "./stopped_member.t
 const REVISION_BUMP_MAX = 2n ** 52n;
 /** A member with --cluster-peers keeps this file in its data directory. */
 const AUTOPILOT_RECORD_NAME = "autopilot.json";
+/** Whether the member has --cluster-peers is not known then, since that file is among the old data. */
+const AFTER_EARLIER_RUN = "Start the member, and then let the others join it: see `keelson recover --help`.";
 
 export async function recover(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
@@ -47,8 +50,9 @@ export async function recover(invocation: Invocation): Promise<number> {
             "Use another survivor, or `keelson backup restore`.",
         );
       }
-      console.out("Finished the recovery that was interrupted. Start the member as before.\n");
-      return ExitCode.SUCCESS;
+      console.out(`Finished the recovery that was interrupted, with the flags of that run.\n${AFTER_EARLIER_RUN}\n`);
+      const { history } = await recordOf(dataDirectory, stopped);
+      return await warnOfOmitted(await archiveOf(invocation), history, console) ? ExitCode.ERROR : ExitCode.SUCCESS;
     } finally {
       await stopped?.state.close();
       await directory.close();
@@ -59,16 +63,26 @@ export async function recover(invocation: Invocation): Promise<number> {
   }
 }
 
+async function recordOf(dataDirectory: string, { clusterId }: StoppedMember): Promise<HistoryFile["record"]> {
+  return (await HistoryFile.open(systemDisk, dataDirectory, idText(clusterId))).record;
+}
+
+async function archiveOf({ flags, console }: Invocation): Promise<Archive | undefined> {
+  const address = flags.string("archive"), { openArchive } = await archives();
+  return address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
+}
+
 async function recoverFrom(
   stopped: StoppedMember,
   dataDirectory: string,
   walDirectory: string,
-  { flags, console }: Invocation,
+  invocation: Invocation,
 ): Promise<number> {
-  const { highestRevision, historiesIn, loadParts, openArchive, recordRestoredFrom } = await archives();
-  const [address, cluster] = [flags.string("archive"), idText(stopped.clusterId)];
-  const opened = address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
-  const { history, supersededBy } = (await HistoryFile.open(systemDisk, dataDirectory, cluster)).record;
+  const { flags, console } = invocation;
+  const { highestRevision, historiesIn, loadParts, recordRestoredFrom } = await archives();
+  const cluster = idText(stopped.clusterId), opened = await archiveOf(invocation);
+  const { history, supersededBy } = await recordOf(dataDirectory, stopped);
+  await warnOfOmitted(opened, history, console);
   const isHeld = supersededBy !== undefined;
   // This command has made the directory, and its cluster has had no leader yet.
   const isJustRecovered = history.ancestors[0]?.isRecovery === true && stopped.last.term === FIRST_TERM;
@@ -90,7 +104,10 @@ async function recoverFrom(
   const reachable = await reachableOf(others, systemNetwork);
   // Such a member does not serve as it is, or lacks writes, whatever quorum its member list shows.
   const isOutdated = isHeld || archivedCount > 0;
-  if (!isOutdated && isJustRecovered) throw alreadyRecovered(self, state.revision);
+  if (!isOutdated && isJustRecovered) {
+    const done = `an earlier run has made ${self.name} a single-member cluster`;
+    throw new CommandError(ExitCode.ERROR, `nothing to recover: ${done}\n${AFTER_EARLIER_RUN}`);
+  }
   if (!isOutdated || reachable.length > 0) refuseWithQuorum(self, others, reachable, isOutdated);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
 
@@ -133,16 +150,6 @@ function nextStepsText({ name, clientUrls }: ClusterMember, hasAutopilot: boolea
     `  --join ${clientUrls[0] ?? "URL"}    instead of --initial-cluster\n`;
 }
 
-/** An error, because the flags of this run have had no effect: the earlier one may have lacked --archive. */
-function alreadyRecovered({ name }: ClusterMember, revision: number): CommandError {
-  return new CommandError(
-    ExitCode.ERROR,
-    `nothing to recover: an earlier run has made ${name} a single-member cluster at revision ${revision}\n` +
-      `Start ${name}, and then let the other members join it: see \`keelson recover --help\`.\n` +
-      "To recover with other flags, such as --archive, first put the old data back from its lost-TIME directory.",
-  );
-}
-
 function ownEntry({ memberId }: StoppedMember, members: readonly ClusterMember[]): ClusterMember {
   const self = members.find(({ id }) => id === memberId);
   if (self !== undefined) return self;
@@ -181,7 +188,7 @@ function refuseWithQuorum(
   }
   throw new CommandError(
     ExitCode.ERROR,
-    `nothing is lost: ${who}\nStart ${self.name} as before. (If another program listens on a member's peer URL, stop it first.)` +
+    `nothing to recover: ${who}\nStart ${self.name} as before. (If another program listens on a member's peer URL, stop it first.)` +
       "\nMembers with --cluster-peers listen even if their disk is empty: stop those that have lost their data, too.",
   );
 }

@@ -349,7 +349,8 @@ function faultOf(
 ): string | undefined {
   if (lastIndex < databaseIndex) {
     return `the WAL in ${walPath} ends with entry ${lastIndex}, but ${database.path} holds the state after entry ` +
-      `${databaseIndex}: they do not belong together; restore both from the same backup`;
+      `${databaseIndex}: they do not belong together; restore both from the same backup. ` +
+      "If `keelson recover` was interrupted, run it again instead";
   }
   return undefined;
 }

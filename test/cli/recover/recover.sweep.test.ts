@@ -120,7 +120,7 @@ test("a second run says that the first was done, also with an archive that lacks
   expect((await recover(["--yes"])).code).toBe(0);
   for (const flags of [[], ["--archive", `file://${join(directory, "store")}`]]) {
     const { code, error } = await recover(["--yes", ...flags]);
-    expect(error).toContain(`${ALREADY_RECOVERED} at revision ${revision + 1_000_000}\nStart b, and then `);
+    expect(error).toContain(`${ALREADY_RECOVERED}\nStart the member, and then `);
     expect([code, lost().length]).toEqual([1, 1]);
   }
 });
@@ -131,9 +131,43 @@ test("a recovered member that has led is an only voter like any other", async ()
   const entry = { term: 2, index: 2, type: EntryType.NORMAL, data: new Uint8Array() };
   await appendToWal(1, [entry], { term: 2, commit: 2 });
   expect((await recover([])).error).toContain(
-    "nothing is lost: b is the only voter of its cluster\nStart b as before.",
+    "nothing to recover: b is the only voter of its cluster\nStart b as before.",
   );
   expect((await recover(["--archive", `file://${join(directory, "store")}`])).error).toContain("holds no cluster");
+});
+
+/** Lets the recovery that has made `path` be one of the archive's cluster, which took its entries up to `index`. */
+function setSource(path: string, index: number, term = 2): void {
+  const file = join(path, "member/history"), record = JSON.parse(readFileSync(file, "utf8"));
+  const clusterId = readdirSync(join(directory, "store")).map((name) => /^([0-9a-f]+)-/.exec(name)?.[1]).find(Boolean);
+  Object.assign(record.history.ancestors[0], { clusterId, index, term, ranges: [] });
+  writeFileSync(file, JSON.stringify(record));
+}
+
+test.each([[5, 1], [1e6, 0]])(
+  "a run that finishes one which ended at entry %d exits with %d",
+  async (index, wanted) => {
+    const wal = `${data}-wal`, archive = ["--archive", `file://${join(directory, "store")}`];
+    await makeMember("--wal-dir", wal);
+    await recover(["--yes", "--wal-dir", wal]);
+    setSource(data, index);
+    // As if only the logs had changed places.
+    await exchangeNames(data, join(directory, lost()[0]));
+    const { code, out, error } = await recover(["--yes", "--wal-dir", wal, ...archive]);
+    expect(out).toStartWith("Finished the recovery that was interrupted");
+    expect([code, error.includes("an earlier recovery did not take")]).toEqual([wanted, wanted === 1]);
+  },
+);
+
+test("a member that has led since its recovery is warned if the archive has more than that took", async () => {
+  await makeMember();
+  await recover(["--yes"]);
+  // A former leader's log may be longer, with entries that the next one has replaced.
+  setSource(data, 1e6, 1);
+  await appendToWal(1, [{ term: 2, index: 2, type: EntryType.NORMAL, data: new Uint8Array() }], { term: 2, commit: 2 });
+  const { error } = await recover(["--archive", `file://${join(directory, "store")}`]);
+  expect(error).toStartWith("Warning: the backup has entries that an earlier recovery did not take");
+  expect(error).toMatch(new RegExp(`revision ${revision}\\.\n.* --timeline \\S+\n`));
 });
 
 test.each(["data", "WAL"])("the %s directory of a run interrupted in the same second is left alone", async (kind) => {
@@ -163,7 +197,7 @@ test("while a majority can be had nothing is done", async () => {
   await makeMember();
   const other = createServer().listen(ports[2], "127.0.0.1");
   await new Promise((resolve) => other.once("listening", resolve));
-  expect((await recover(["--yes"])).error).toContain("nothing is lost: c is reachable, which makes a quorum with b");
+  expect((await recover(["--yes"])).error).toContain("nothing to recover: c is reachable, which makes a quorum with b");
   await new Promise((resolve) => other.close(resolve));
   expect(lost()).toEqual([]);
 });
@@ -277,7 +311,7 @@ test("a log elsewhere changes places, too, and a call that was killed in between
   const old = join(directory, lost()[0]);
   // As if only the logs had changed places.
   await exchangeNames(data, old);
-  expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted.");
+  expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted");
   expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
 });
 
@@ -309,7 +343,7 @@ for (const name of ["member/logs", "logs/wal"]) {
       if (name === "member/logs") return;
       // As if only the logs had changed places.
       await exchangeNames(join(data, "member"), join(data, kept, "member"));
-      expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted.");
+      expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted");
       expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
     } finally {
       mount("umount", data);
@@ -341,7 +375,7 @@ test("a WAL whose directory cannot be renamed is replaced in it, also if the cal
   renameSync(join(wal, segment), join(wal, "0000000000000001-0000000000000000.wal"));
   linkSync(join(wal, kept, segment), join(wal, segment));
   await exchangeNames(data, join(directory, lost()[0]));
-  expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted.");
+  expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted");
   expect(readdirSync(wal).sort()).toEqual([segment, kept]);
   expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
 });

@@ -60,7 +60,7 @@ async function complete(life: Life, random: Random, machine: Machine, args: read
     ? first
     : await life.operator.runOn(machine, all);
   // The interruption may have come after the work was done.
-  if (last.code !== 0 && last !== first && /not empty|nothing is lost/.test(last.text)) return first.text;
+  if (last.code !== 0 && last !== first && /not empty|an earlier run has made/.test(last.text)) return first.text;
   if (last.code !== 0) life.story.abort(4, `\`${args[0]} ${args[1]}\` cannot be completed`, last.text);
   return last.text;
 }

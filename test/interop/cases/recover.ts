@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { delay, until } from "../../harness/until.ts";
 import { execute, type Execution } from "../../processes/execute.ts";
@@ -9,6 +9,7 @@ import type { Member } from "../cluster/member.ts";
 
 const BUSY_MS = 500;
 const ALREADY_RECOVERED = "nothing to recover: an earlier run has made";
+const OMITTED = "an earlier recovery did not take";
 
 export const recover: Case = {
   name: "recover",
@@ -58,6 +59,7 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
   for (const member of others) member.wipe();
 
   const best = await newestOf(context, survivors);
+  await expectOmissionNamed(context, best, `file://${store}`);
   await recoverInterrupted(context, best, ["--archive", `file://${store}`, "--yes"]);
   await cluster.restart(best);
   const found = await expectAll(best, promised, writer.revision);
@@ -127,25 +129,36 @@ async function newestOf(context: Context, survivors: readonly Member[]): Promise
   return found.sort((a, b) => b.term - a.term || b.index - a.index)[0]!.member;
 }
 
+/** A copy of the survivor is recovered without the archive first. */
+async function expectOmissionNamed(context: Context, member: Member, archive: string): Promise<void> {
+  const copy = { dataDirectory: `${member.dataDirectory}-copy` };
+  cpSync(member.dataDirectory, copy.dataDirectory, { recursive: true });
+  const first = await recoverMember(context, copy, ["--yes"]);
+  const { code, stderr } = await recoverMember(context, copy, ["--yes", "--archive", archive]);
+  if (first.code !== 0 || code !== 1 || !stderr.includes(OMITTED)) {
+    throw new Error(`a second run does not name the archive's writes\n${first.stderr}${stderr}`);
+  }
+}
+
 /**
  * Kills it again and again, each time a little later, until it is done before that. Then runs it once more, as an operator
- * does who has not seen it end. Only by chance does a kill fall between its last change and its exit.
+ * does who has not seen it end. Few kills fall between two renames, so test/cli/recover builds those states itself.
  */
 async function recoverInterrupted(context: Context, member: Member, flags: readonly string[]): Promise<void> {
-  for (let timeoutMs = 300;; timeoutMs *= 2) {
+  for (let timeoutMs = 75;; timeoutMs *= 2) {
     const { code, stdout, stderr } = await recoverMember(context, member, flags, timeoutMs);
     if (code === 0 || stderr.includes(ALREADY_RECOVERED)) break;
     if (code !== null) throw new Error(`recover has failed\n${stdout}${stderr}`);
   }
   const { code, stdout, stderr } = await recoverMember(context, member, flags);
-  if (code !== 1 || !stderr.includes(ALREADY_RECOVERED)) {
+  if (code !== 1 || !stderr.includes(ALREADY_RECOVERED) || stderr.includes(OMITTED)) {
     throw new Error(`a repeated recover does not say that it was done\n${stdout}${stderr}`);
   }
 }
 
 function recoverMember(
   context: Context,
-  member: Member,
+  member: Pick<Member, "dataDirectory">,
   flags: readonly string[],
   timeoutMs?: number,
 ): Promise<Execution> {

@@ -11,7 +11,7 @@ const DISCARD_MS = 8000;
 /** A disk with less space may not take even the small files of `resolve`. */
 const FULL_ROOM_SIZE = 4096;
 /** Why `recover` may refuse a member whose disk is intact. */
-const NO_SURVIVOR = /nothing is lost|nothing to recover|not in the cluster's member list|not installed it yet/;
+const NO_SURVIVOR = /nothing to recover|not in the cluster's member list|not installed it yet/;
 
 /** Stops the members, and starts them again after `work`. */
 export function whileStopped<Result>(machines: readonly Machine[], work: () => Promise<Result>): Promise<Result> {
