@@ -1,26 +1,26 @@
 /** A second run reads only the new cluster's timelines, so it cannot add what the first one has omitted. It can only say so. */
 
-import { type Archive, readHistories } from "../../backup/mod.ts";
+import { type Archive, hasForked, readHistories } from "../../backup/mod.ts";
 import { compareLogs, type Incarnation } from "../../cluster/membership/mod.ts";
 import type { Console } from "../../terminal/command_line/mod.ts";
 
-/** Warns if the archive has a newer log than the one from which `history` was recovered. Returns whether it has warned. */
+/** Warns if the archive continues the log from which `history` was recovered without it. Returns whether it has warned. */
 export async function warnOfOmitted(
   archive: Archive | undefined,
   history: Incarnation,
   console: Console,
 ): Promise<boolean> {
   const [source] = history.ancestors;
-  if (archive === undefined || !source?.isRecovery) return false;
-  // A timeline counts even if it contradicts the recovered data, which may end with entries that were never committed.
-  const later = (await readHistories(archive, source.clusterId))
-    .findLast(({ end }) => end !== undefined && compareLogs(end, source) > 0);
-  if (later === undefined) return false;
+  if (archive === undefined || source?.commitWithoutArchive === undefined) return false;
+  // The timeline that --archive would have given it.
+  const log = { ranges: source.ranges ?? [], commit: source.commitWithoutArchive };
+  const later = (await readHistories(archive, source.clusterId)).findLast((one) => !hasForked(one, log));
+  if (later?.end === undefined || compareLogs(later.end, source) <= 0) return false;
   const { id, end } = later;
   console.error(
     `Warning: the backup has entries that an earlier recovery did not take, and this run cannot add them.\n` +
       `That recovery ended at entry ${source.index}, revision ${source.revision}. ` +
-      `Timeline ${id} ends at entry ${end!.index}, revision ${end!.revision}.\n` +
+      `Timeline ${id} ends at entry ${end.index}, revision ${end.revision}.\n` +
       `To get them, and give up all writes since that recovery: keelson backup restore --from ${archive.address} --timeline ${id}\n`,
   );
   return true;

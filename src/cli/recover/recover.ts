@@ -105,8 +105,9 @@ async function recoverFrom(
   // Such a member does not serve as it is, or lacks writes, whatever quorum its member list shows.
   const isOutdated = isHeld || archivedCount > 0;
   if (!isOutdated && isJustRecovered) {
-    const done = `an earlier run has made ${self.name} a single-member cluster`;
-    throw new CommandError(ExitCode.ERROR, `nothing to recover: ${done}\n${AFTER_EARLIER_RUN}`);
+    const done = `an earlier run has made ${self.name} a single-member cluster at revision ${state.revision}`;
+    const text = `nothing to recover: ${done}\nThe flags of this run have had no effect.\n${AFTER_EARLIER_RUN}`;
+    throw new CommandError(ExitCode.ERROR, text);
   }
   if (!isOutdated || reachable.length > 0) refuseWithQuorum(self, others, reachable, isOutdated);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
@@ -121,7 +122,13 @@ async function recoverFrom(
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
   const hasAutopilot = await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;
-  const parent = { history, ranges: archivedCount > 0 ? archived!.ranges : stopped.log.ranges, isRecovery: true };
+  const { ranges } = archivedCount > 0 ? archived! : stopped.log;
+  const parent = {
+    history,
+    ranges,
+    isRecovery: true,
+    commitWithoutArchive: hasArchive ? undefined : stopped.log.commit,
+  };
   await writeLoneMember(
     state.buckets(),
     self,

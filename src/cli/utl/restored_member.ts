@@ -215,7 +215,7 @@ export function asRestoreError(reason: unknown): unknown {
     return new CommandError(
       ExitCode.ERROR,
       `${error.message}; nothing was restored: free some space, or choose another directory\n` +
-        "A run that was killed leaves its copy in a directory named *.restore-*, which you can remove.",
+        "A run that was killed leaves a copy named *.restore-* or *.part-*, which you can remove.",
     );
   }
   return asCommandError(error);

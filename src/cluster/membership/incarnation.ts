@@ -38,10 +38,12 @@ export interface Fork extends IncarnationId, LogPosition {
   readonly ranges?: readonly TermRange[] | undefined;
   /** It was taken by `recover`, for which an operator has declared its quorum lost. */
   readonly isRecovery?: boolean | undefined;
+  /** Only if that command had no --archive: the last entry that it knew to be committed. */
+  readonly commitWithoutArchive?: number | undefined;
 }
 
 /** What a restore or `recover` knows of the data that it takes. */
-export interface Parent extends Pick<Fork, "isRecovery"> {
+export interface Parent extends Pick<Fork, "isRecovery" | "commitWithoutArchive"> {
   readonly history: Incarnation;
   readonly ranges: readonly TermRange[];
 }
@@ -73,11 +75,11 @@ export function areRelated(a: KnownIncarnation, b: KnownIncarnation): boolean {
 
 /** The ancestors of an incarnation that is made from `parent` at `fork`. */
 export function ancestorsAfter(
-  { history, ranges, isRecovery }: Parent,
+  { history, ranges, ...recovery }: Parent,
   fork: Omit<Fork, keyof IncarnationId | keyof Parent>,
 ): Fork[] {
   const { clusterId, marks, ancestors } = history;
-  const nearest = { clusterId, marks, ...fork, ranges: recentRanges(endRangesAt(ranges, fork)), isRecovery };
+  const nearest = { clusterId, marks, ...fork, ranges: recentRanges(endRangesAt(ranges, fork)), ...recovery };
   return [nearest, ...ancestors].slice(0, ANCESTORS_MAX);
 }
 

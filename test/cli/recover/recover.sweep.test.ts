@@ -120,7 +120,7 @@ test("a second run says that the first was done, also with an archive that lacks
   expect((await recover(["--yes"])).code).toBe(0);
   for (const flags of [[], ["--archive", `file://${join(directory, "store")}`]]) {
     const { code, error } = await recover(["--yes", ...flags]);
-    expect(error).toContain(`${ALREADY_RECOVERED}\nStart the member, and then `);
+    expect(error).toContain(`${ALREADY_RECOVERED} at revision ${revision + 1_000_000}\n`);
     expect([code, lost().length]).toEqual([1, 1]);
   }
 });
@@ -168,6 +168,15 @@ test("a member that has led since its recovery is warned if the archive has more
   const { error } = await recover(["--archive", `file://${join(directory, "store")}`]);
   expect(error).toStartWith("Warning: the backup has entries that an earlier recovery did not take");
   expect(error).toMatch(new RegExp(`revision ${revision}\\.\n.* --timeline \\S+\n`));
+});
+
+test("a run that has read the archive is not blamed for the timelines that it has left out", async () => {
+  const archive = ["--archive", `file://${join(directory, "store")}`], path = join(data, "member/history");
+  await makeMember();
+  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), supersededBy: "b is held" }));
+  expect((await recover(["--yes", ...archive])).code).toBe(0);
+  setSource(data, 5);
+  expect((await recover(archive)).error).toStartWith(`Error: ${ALREADY_RECOVERED}`);
 });
 
 test.each(["data", "WAL"])("the %s directory of a run interrupted in the same second is left alone", async (kind) => {

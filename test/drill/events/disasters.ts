@@ -59,8 +59,8 @@ async function complete(life: Life, random: Random, machine: Machine, args: read
   const last = first.code === 0 || (interruption === undefined && life.hasLocks)
     ? first
     : await life.operator.runOn(machine, all);
-  // The interruption may have come after the work was done.
-  if (last.code !== 0 && last !== first && /not empty|an earlier run has made/.test(last.text)) return first.text;
+  // The interruption may have come after the work was done, or nearly so.
+  if (last !== first && /not empty|an earlier run has made|Finished the recovery/.test(last.text)) return first.text;
   if (last.code !== 0) life.story.abort(4, `\`${args[0]} ${args[1]}\` cannot be completed`, last.text);
   return last.text;
 }

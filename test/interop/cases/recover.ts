@@ -49,6 +49,7 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
   // An archive that begins after the survivor's last entry cannot be proven to be its history, and is refused.
   await untilStored(context, store, 1);
   await delay(BUSY_MS);
+  for (const member of survivors) await cluster.caughtUp(member);
   await Promise.all(survivors.map((member) => member.stop("SIGKILL")));
   const before = writer.written.size;
   await until(() => writer.written.size > before + 50, "the others go on", SETTLING);
