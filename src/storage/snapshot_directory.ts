@@ -15,6 +15,8 @@ import {
 } from "./snapshot_file.ts";
 
 const RECEIVED_SUFFIX = ".snap.db";
+/** A database for a repair has a name of its own: a snapshot at the same index may arrive beside it. A start removes it. */
+const REPAIR_NAME = `${TEMPORARY_PREFIX}-repair.db`;
 /** Where a defragmentation by etcd was interrupted. */
 const DEFRAGMENTATION_PREFIX = "db.tmp";
 /** Snapshot files are a few KiB; a larger one is not read to be checked. */
@@ -63,17 +65,17 @@ export class SnapshotDirectory {
   }
 
   /**
-   * Writes a database that comes piece by piece for the snapshot at `index`, and lets `check` look at it; under its
-   * name, and durable, once this resolves. Rejects with the error of the pieces or of `check`, or with DiskError, and
+   * Writes a database that comes piece by piece for the snapshot at an index or for a repair, and lets `check` look at
+   * it; under its name, and durable, once this resolves. Rejects with the error of the pieces or of `check`, or with DiskError, and
    * leaves no file behind. Resolves with its size.
    */
   async receive(
-    index: number,
+    purpose: number | "repair",
     pieces: AsyncIterable<Uint8Array>,
     check: (file: File) => Promise<void>,
     onProgress?: OnProgress,
   ): Promise<number> {
-    const name = receivedName(index);
+    const name = purpose === "repair" ? REPAIR_NAME : receivedName(purpose);
     const temporary = `${this.path}/${TEMPORARY_PREFIX}-${++this.#receivedCount}-${name}`;
     let size = 0;
     this.#receivingCount++;
@@ -84,7 +86,7 @@ export class SnapshotDirectory {
         await file.syncData();
         await check(file);
       });
-      this.#discarded.delete(index);
+      if (purpose !== "repair") this.#discarded.delete(purpose);
       return size;
     } finally {
       this.#receivingCount--;
@@ -110,9 +112,12 @@ export class SnapshotDirectory {
     return await this.#disk.stat(`${this.path}/${name}`) === undefined ? undefined : name;
   }
 
-  /** Opens the database that was received for the snapshot at `index`, to be read. Rejects with DiskError. */
-  openReceived(index: number): Promise<File> {
-    return this.#disk.open(`${this.path}/${receivedName(index)}`);
+  /** Opens the database that was received for a repair, to be read. Closing it frees its space. Rejects with DiskError. */
+  async takeRepair(): Promise<File> {
+    const path = `${this.path}/${REPAIR_NAME}`, file = await this.#disk.open(path);
+    // Otherwise a low disk or the next start removes it.
+    await this.#disk.remove(path).catch(() => {});
+    return file;
   }
 
   /**
@@ -134,6 +139,7 @@ export class SnapshotDirectory {
 
   async #discard(isNeeded: (index: number) => boolean): Promise<void> {
     for (const name of await this.#disk.list(this.path)) {
+      if (name === REPAIR_NAME) await this.#removeOrphan(name);
       const index = parseInt(name, 16);
       if (name !== receivedName(index) || isNeeded(index)) continue;
       this.#discarded.add(index);

@@ -90,3 +90,24 @@ test("received databases are discarded unless they are needed, or another is arr
   expect(await disk.list("snap")).toEqual(names.slice(1));
   expect([directory.isDiscarded(7), directory.isDiscarded(26)]).toEqual([true, false]);
 });
+
+test("a repair's database does not take the place of a snapshot's, and leaves no file once it is opened", async () => {
+  const disk = new SimulatedDisk({ seed: 1 });
+  await disk.makeDirectory("snap");
+  const directory = new SnapshotDirectory(disk, "snap", silentLogger);
+  async function* database(pageCount: number): AsyncGenerator<Uint8Array> {
+    const bytes = new Uint8Array(pageCount * 4096);
+    const meta = { pageSize: 4096, root: 3, sequence: 0n, freelist: undefined, highWater: pageCount, txid: 1 };
+    bytes.set(encodeMeta(0, meta, undefined));
+    yield bytes;
+  }
+  await directory.receive(7, database(4), async () => {});
+  await directory.receive("repair", database(5), async () => {});
+  const file = await directory.takeRepair();
+  expect([await file.size(), await disk.list("snap")]).toEqual([5 * 4096, ["0000000000000007.snap.db"]]);
+  expect((await disk.stat("snap/0000000000000007.snap.db"))!.size).toBe(4 * 4096);
+
+  await directory.receive("repair", database(5), async () => {});
+  await directory.discardReceived((index) => index === 7);
+  expect(await disk.list("snap")).toEqual(["0000000000000007.snap.db"]);
+});

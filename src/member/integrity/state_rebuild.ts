@@ -139,7 +139,7 @@ export class StateRebuild {
 
   async #load(index: number): Promise<Built> {
     const { options, directory } = this.#parts;
-    const file = await directory.snapshots.openReceived(index);
+    const file = await directory.snapshots.takeRepair();
     // Old values stay in the file: a member may not have the memory for all of them.
     const held = directory.database.adopt(file);
     const valueFile = options.keepsOldValues ? undefined : heldValueFile(held, file.path, options);
