@@ -187,7 +187,7 @@ export class Peers implements TransportHandler {
     if (!isSnapshot(message) || !this.#isForThisMember(message)) throw new Error("not a snapshot for this member");
     const { forkGuard } = this.#parts;
     if (isRepair(message)) await forkGuard.checkRepair(message.from);
-    else forkGuard.checkSnapshot(message.from, reportIn(message));
+    else await forkGuard.checkSnapshot(message.from, reportIn(message));
     await this.#receiver.receive(message, pieces);
   }
 

@@ -9,7 +9,8 @@
  * below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is dropped, and the
  * logs are compared again, until the leader has shown that it holds what this member has committed.
  *
- * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked.
+ * A snapshot replaces all data, so it brings its sender's failover log along, and is refused if that has forked. A
+ * sender without one may be on either side of a fork, so its snapshot is refused while any peer has forked.
  *
  * **The floor** (membership/floor.ts). Each comparison raises it, and requests for votes that are below it are dropped in both
  * directions.
@@ -90,7 +91,7 @@ export class ForkGuard {
   tick(): void {
     const { options: { transport }, peerIds, nowMs } = this.#parts;
     const ids = peerIds();
-    for (const id of this.#comparisons.keys()) if (!ids.includes(id)) this.#forget(id);
+    for (const id of [...this.#comparisons.keys(), ...this.#revisions.keys()]) if (!ids.includes(id)) this.#forget(id);
     for (const id of ids) {
       const connection = transport?.activeSinceMs(id), last = this.#comparisons.get(id);
       if (connection === undefined) continue;
@@ -121,15 +122,18 @@ export class ForkGuard {
   }
 
   /**
-   * Throws if this peer's database must not replace this member's. `report` has come with it, because the sender may have an
+   * Rejects if this peer's database must not replace this member's. `report` has come with it, because the sender may have an
    * address that this member's log does not have yet. It is undefined from etcd and release 0.2.0.
    */
-  checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): void {
-    const { data, membership } = this.#parts;
+  async checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): Promise<void> {
+    const { options: { electionTicks, tickMs }, data, peerIds, tasks } = this.#parts;
     this.#judge(id, report);
-    const isForked = this.isForked(id);
-    if (membership.get(id) === undefined) this.#forget(id);
-    if (isForked) throw new Error("the sender's log has forked from this member's");
+    if (this.isForked(id)) throw new Error("the sender's log has forked from this member's");
+    if (report.log === undefined) {
+      // Right after a start, the snapshot arrives before the first comparisons.
+      await within(tasks, electionTicks * tickMs, Promise.all(peerIds().map((peer) => this.#compare(peer))));
+      if (data.forkedPeers.size > 0) throw new Error("the sender has no failover log, and another member has forked");
+    }
     data.failover.expectSnapshot(report.log?.ranges ?? []);
   }
 
@@ -137,7 +141,7 @@ export class ForkGuard {
   async checkRepair(id: bigint): Promise<void> {
     const report = await this.#ask(id);
     if (report === undefined) throw new Error("the sender has not responded to the comparison of logs");
-    this.checkSnapshot(id, report);
+    await this.checkSnapshot(id, report);
   }
 
   /**

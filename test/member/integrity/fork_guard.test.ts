@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type FailoverLog, sharedIndex } from "../../../src/cluster/membership/mod.ts";
-import { MessageType } from "../../../src/cluster/raft/mod.ts";
+import { MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { parseObject } from "../../../src/base/text/json_text.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
@@ -62,6 +62,10 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
   await start(cluster, a, b);
   for (let i = 0; i < count; i++) await put(cluster, a, `other${i}`, "x");
   await cluster.restart(intact);
+  // As from etcd or 0.2.0, which the reverted ones have added. It arrives before any comparison.
+  const snapshot = { ...newMessage(MessageType.SNAPSHOT, intact.running.id), from: 7n };
+  const { handler } = cluster.network.endpoints.get(intact.running.id)!;
+  await expect(cluster.wait(handler.receiveSnapshot(snapshot, (async function* () {})()))).rejects.toThrow("forked");
   await cluster.clock.advance(10_000);
   expect(await put(cluster, b, "after", "x")).toBe("done");
   expect(b.running.forkErrors).toEqual([
