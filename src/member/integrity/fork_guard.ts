@@ -44,6 +44,10 @@ const FORKED_TEXT =
   "overwritten; a quorum of disks was reverted, or a new cluster was forced. Keep a copy of the data to give up, remove its " +
   "member, and add it again with an empty data directory";
 
+const UNPROVEN_TEXT =
+  "refused a snapshot from etcd or an earlier release, because a peer's log has forked from this member's. To let the " +
+  "snapshot replace this member's data, stop that peer and then restart this member";
+
 /** The last comparison with a peer. */
 interface Comparison {
   /** `Transport.activeSinceMs` when it began, which identifies the connection. */
@@ -126,13 +130,17 @@ export class ForkGuard {
    * address that this member's log does not have yet. It is undefined from etcd and release 0.2.0.
    */
   async checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): Promise<void> {
-    const { options: { electionTicks, tickMs }, data, peerIds, tasks } = this.#parts;
+    const { options: { electionTicks, tickMs }, data, log, peerIds, tasks } = this.#parts;
     this.#judge(id, report);
     if (this.isForked(id)) throw new Error("the sender's log has forked from this member's");
     if (report.log === undefined) {
       // Right after a start, the snapshot arrives before the first comparisons.
       await within(tasks, electionTicks * tickMs, Promise.all(peerIds().map((peer) => this.#compare(peer))));
-      if (data.forkedPeers.size > 0) throw new Error("the sender has no failover log, and another member has forked");
+      // One that has stopped since still counts: an operator who stops that side does so to keep this member's data.
+      if (data.forkedPeers.size > 0) {
+        log.warn(UNPROVEN_TEXT, { "from": idText(id), "forked-peer-ids": [...data.forkedPeers].map(idText) });
+        throw new Error("the sender has no failover log, and another member has forked");
+      }
     }
     data.failover.expectSnapshot(report.log?.ranges ?? []);
   }

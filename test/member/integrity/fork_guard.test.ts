@@ -83,6 +83,11 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
   expect(intact.running.isInQuarantine).toBe(false);
   expect(cluster.machines.flatMap(({ fatal }) => fatal)).toEqual([]);
   expect(JSON.stringify(log)).toContain("have committed different entries");
+
+  // The operator stops the reverted members one by one, to keep the intact disk.
+  await cluster.stop(leader === a ? b : a);
+  await expect(cluster.wait(handler.receiveSnapshot(snapshot, (async function* () {})()))).rejects.toThrow("forked");
+  expect(JSON.stringify(log)).toContain("refused a snapshot");
   await cluster.stopAll();
 });
 
