@@ -128,6 +128,8 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
   const archived = site.ledger.archivedAmong(tokensInBackup(site.cloud.objects));
   const result = await machine.run(["backup", "restore", "--from", BACKUP_URL, ...cluster, ...member]);
   const { episode } = site, isDone = result.code === 0;
+  // An operator who names a cluster gives up the writes that only the others have.
+  if (isDone && cluster.length > 0) site.ledger.forgiveBackup(tokensOnlyOutside(site, cluster[1]));
   if (archived.length === 0 || episode.hadStoreFault || mayFail(site, result)) return isDone;
   if (!isDone) site.fail("command", `backup restore fails on ${machine.name}: ${result.stderr}`);
   // Of several histories, the newest need not have the writes of the others.
@@ -136,6 +138,11 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
   const restored = tokensOn(machine.computer.volume), lost = archived.find(({ token }) => !restored.has(token));
   if (lost !== undefined) site.fail("loss", `backup restore has dropped ${lost.token}`);
   return isDone;
+}
+
+function tokensOnlyOutside({ cloud }: Site, clusterId: string): Set<string> {
+  const own = new Map([...cloud.objects].filter(([url]) => url.startsWith(`${BACKUP_URL}/${clusterId}-`)));
+  return tokensInBackup(cloud.objects).difference(tokensInBackup(own));
 }
 
 export function timelinesOf(names: Iterable<string>): Set<string> {
