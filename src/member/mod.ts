@@ -44,7 +44,6 @@ export {
   beginNewCluster,
   encodeAddMember,
   FailoverFile,
-  FIRST_TERM,
   HistoryFile,
   joinExistingCluster,
   JoiningError,

@@ -13,20 +13,13 @@ import {
   systemCrypto,
   systemDisk,
 } from "../../io/system/mod.ts";
-import {
-  Bucket,
-  encodeAddMember,
-  encodeV2Store,
-  FIRST_TERM,
-  HistoryFile,
-  type InitialMember,
-  MetaKey,
-} from "../../member/mod.ts";
+import { Bucket, encodeAddMember, encodeV2Store, HistoryFile, type InitialMember, MetaKey } from "../../member/mod.ts";
 import {
   ancestorsAfter,
   bootstrapClusterId,
   bootstrapMemberId,
   type ClusterMember,
+  FIRST_TERM,
   type Fork,
   idText,
   memberJson,

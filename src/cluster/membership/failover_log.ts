@@ -20,6 +20,9 @@ import { isForcedChange } from "./forced_change.ts";
 const RANGES_MAX = 256;
 const RECENT_RANGES_MAX = 32;
 
+/** The term of the entries that begin a new or restored cluster's log. Every leader has a later one. */
+export const FIRST_TERM = 1;
+
 export interface LogPosition {
   readonly term: number;
   readonly index: number;
@@ -118,7 +121,7 @@ export function extendRanges(ranges: readonly TermRange[], entries: readonly Ent
     if (open?.term !== term || isForcedChange(entry)) {
       if (open !== undefined) extended.push(open);
       // Term 1 is written by each initial member from its command line, and is the same after every restore.
-      open = { term, first: index, last: index, digest: term === 1 ? undefined : "" };
+      open = { term, first: index, last: index, digest: term === FIRST_TERM ? undefined : "" };
     }
     open.last = index;
     if (open.digest === "" && data.length > 0) open.digest = updateCrc32c(0, data).toString(16);

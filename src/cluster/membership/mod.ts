@@ -41,6 +41,7 @@ export {
   endRangesAt,
   extendRanges,
   type FailoverLog,
+  FIRST_TERM,
   isBehind,
   isFailoverLog,
   isRanges,

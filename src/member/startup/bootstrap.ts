@@ -21,6 +21,7 @@ import {
   bootstrapClusterId,
   bootstrapMemberId,
   type ClusterMember,
+  FIRST_TERM,
   idText,
   memberJson,
   type Membership,
@@ -198,9 +199,6 @@ async function begin(
   return { ...opened, ...identity, raft, others: origin.existing.members };
 }
 
-/** The term of the entries that begin a new or restored cluster's log. Every leader has a later one. */
-export const FIRST_TERM = 1;
-
 /**
  * Writes the entries that every log of a new cluster begins with: its members, each by a conf change. They are committed
  * by being durable, since every member begins with the same ones.
@@ -274,7 +272,7 @@ async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSna
  * acknowledged and no vote was cast, since the first election of a cluster brings term 2.
  */
 function isUnbegun({ hardState, tail }: OpenedWal): boolean {
-  return hardState.commit === 0 && hardState.term <= 1 && tail.every(isInitial);
+  return hardState.commit === 0 && hardState.term <= FIRST_TERM && tail.every(isInitial);
 }
 
 async function beginAgain(options: MemberOptions, state: Opened, { wal, metadata }: OpenedWal): Promise<Started> {
@@ -357,7 +355,7 @@ function faultOf(
 
 /** Whether a new cluster's log may begin with this entry. */
 function isInitial({ term, type }: Entry): boolean {
-  return term === 1 && type === EntryType.CONF_CHANGE;
+  return term === FIRST_TERM && type === EntryType.CONF_CHANGE;
 }
 
 const NO_HARD_STATE: HardState = { term: 0, vote: 0n, commit: 0 };

@@ -11,7 +11,7 @@
  * joining (peer_urls), initial_election, publication.
  */
 
-export { bootstrap, type Bootstrapped, encodeAddMember, FIRST_TERM } from "./bootstrap.ts";
+export { bootstrap, type Bootstrapped, encodeAddMember } from "./bootstrap.ts";
 export { defragmentAtStart } from "./bootstrap_defragment.ts";
 export { FailoverFile } from "./failover_file.ts";
 export { HistoryFile } from "./history_file.ts";
