@@ -150,7 +150,7 @@ async function roleGrantPermission(
   // Other callers get etcd's error, and learn nothing about the role.
   if (perm !== undefined && facade.access.checkAdmin(caller) === undefined) {
     const granted = { type: perm.permType, key: perm.key.slice(), rangeEnd: perm.rangeEnd.slice() };
-    const problem = await facade.access.checkGrant(name, granted);
+    const problem = await facade.access.checkGrant(name, granted, call);
     if (problem !== undefined) return fail(call, problem === "not_reduced" ? NOT_REDUCED : fromMember(problem));
   }
   propose(facade, caller, call, RaftOperation.AUTH_ROLE_GRANT_PERMISSION, body);

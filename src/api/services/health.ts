@@ -33,7 +33,7 @@ export function healthService(member: Member | undefined): ServiceMethod[] {
         member.linearizableRead((error) => {
           if (error === undefined) call.reply(statusMessage(ServingStatus.SERVING));
           else fail(call, fromMember(error));
-        });
+        }, call);
       },
     },
     {

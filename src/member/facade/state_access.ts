@@ -1,5 +1,5 @@
 import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
-import type { Caller, MemberError, Replica } from "../core/mod.ts";
+import type { Caller, MemberError, Patience, Replica } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** What callers may do, as far as that does not depend on the state that a request is about to read or change. */
@@ -38,9 +38,13 @@ export class StateAccess {
   }
 
   /** Whether the grant would leave the role access that it is meant to take away, as of every acknowledged change. */
-  async checkGrant(role: string, granted: Permission): Promise<"not_reduced" | MemberError | undefined> {
+  async checkGrant(
+    role: string,
+    granted: Permission,
+    call: Patience,
+  ): Promise<"not_reduced" | MemberError | undefined> {
     const unreadable = await new Promise<MemberError | undefined>((resolve) =>
-      this.#requests.linearizableRead(resolve)
+      this.#requests.linearizableRead(resolve, call)
     );
     if (unreadable !== undefined) return unreadable;
     return failsToReduce(this.#replica.keyspace.auth.permissions(role) ?? [], granted) ? "not_reduced" : undefined;

@@ -5,6 +5,8 @@ import type { MemberError, Statistics } from "../core/mod.ts";
 const RECENT_MS = 60_000;
 /** Clients renew after this part of the TTL. A renewal that takes longer is late: the next one is already due. */
 const LATE_FRACTION = 1 / 3;
+/** "Not found" after a longer wait counts as a failure: the lease may have expired while its renewal waited. */
+const NOT_FOUND_WAIT_MS_MAX = 2000;
 
 export interface RenewalTrouble {
   readonly failedCount: number;
@@ -31,8 +33,10 @@ export class RenewalRecord {
   /** A renewal that arrived at `sinceMs` has its result. */
   add(sinceMs: number, ttl: number, error: MemberError | undefined): void {
     const nowMs = this.#clock.monotonicMs();
-    const isLate = ttl > 0 && nowMs - sinceMs > LATE_FRACTION * ttl * 1000;
-    if (error === undefined && !isLate) return;
+    if (error === undefined && nowMs - sinceMs <= (ttl > 0 ? LATE_FRACTION * ttl * 1000 : NOT_FOUND_WAIT_MS_MAX)) {
+      return;
+    }
+    const isLate = ttl > 0;
     if (this.trouble === undefined) this.#trouble = { failedCount: 0, lateCount: 0 };
     this.#lastMs = nowMs;
     this.#trouble[isLate ? "lateCount" : "failedCount"]++;

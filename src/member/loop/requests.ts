@@ -40,7 +40,7 @@ export interface RequestsParts {
 export class Requests {
   readonly #parts: RequestsParts;
   /** The last term in which this member had a leader. */
-  #ledTerm = 0;
+  #termWithLeader = 0;
   /** The applied index, and the tick at which it was first seen. */
   #applied = { index: 0, sinceMs: 0 };
 
@@ -105,8 +105,8 @@ export class Requests {
     const { raft, replica: { appliedIndex }, proposals, reads, leadership, timeoutMs } = this.#parts;
     if (appliedIndex !== this.#applied.index) this.#applied = { index: appliedIndex, sinceMs: nowMs };
     const hasLeader = raft.leader !== NO_MEMBER;
-    if (hasLeader && raft.term !== this.#ledTerm) {
-      this.#ledTerm = raft.term;
+    if (hasLeader && raft.term !== this.#termWithLeader) {
+      this.#termWithLeader = raft.term;
       // Only a login is safe to repeat.
       proposals.abandon(RaftOperation.AUTHENTICATE);
     }

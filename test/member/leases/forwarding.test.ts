@@ -102,3 +102,18 @@ test("a renewal waits until its deadline, or for the request timeout; failed and
   expect(follower.running.conditions).toEqual([]);
   await cluster.stopAll();
 });
+
+test("a renewal whose lease expires while it waits counts as failed, and one of an unknown lease does not", async () => {
+  let isSilent = false;
+  const { cluster, leader, follower, renew } = await start(() => isSilent ? never() : undefined);
+  expect(await cluster.wait(renew(8n))).toBe(0);
+  expect(follower.running.statistics.failedRenewalCount).toBe(0);
+  await cluster.grant(leader, 8n, 3);
+  isSilent = true;
+  const renewed = renew(8n, { isClosed: false, deadlineMs: 1e12 });
+  await cluster.clock.advance(4500);
+  isSilent = false;
+  expect(await cluster.wait(renewed)).toBe(0);
+  expect(follower.running.statistics.failedRenewalCount).toBe(1);
+  await cluster.stopAll();
+});
