@@ -152,15 +152,21 @@ async function runChecks(
   const type = path.startsWith("/livez") ? "livez" : "readyz";
   let report = "";
   let isHealthy = true;
+  // The reads come first, since they may wait. One list of conditions then serves all other checks.
+  const readProblems: Record<string, string | undefined> = {};
+  for (const name of names) if (!(name in CHECKS)) readProblems[name] = await readProblemOf(name, status);
+  const known = names.some((name) => name in CHECKS) ? status.conditions() : undefined;
   for (const name of names) {
-    const problem = await problemOf(name, status);
+    const problem = name in CHECKS ? problemOf(name, known!) : readProblems[name];
     statistics.checked(type, name, problem === undefined);
     isHealthy &&= problem === undefined;
     if (problem !== undefined) report += `[-]${name} failed: ${problem}\n`;
     else if (!OWN_CHECKS.has(name)) report += `[+]${name} ok\n`;
   }
   const isJson = query.get("format") === "json";
-  const conditions = !isHealthy || isJson || (path === "/readyz" && query.has("verbose")) ? status.conditions() : [];
+  const conditions = !isHealthy || isJson || (path === "/readyz" && query.has("verbose"))
+    ? known ?? status.conditions()
+    : [];
   const advice = conditions.map((one) => `${isHealthy ? "[+]" : "[>]"}${lineOf(one)}\n`).join("");
   if (!isHealthy) log.error("Health check error", { path, reason: report, advice, "status-code": 503 });
   if (isJson) return Response.json({ memberId: status.memberId, conditions }, { status: isHealthy ? 200 : 503 });
@@ -176,13 +182,14 @@ function lineOf(one: Condition): string {
   return `${headOf(one)}${one.remedy ? `; ${one.remedy}` : ""} (${one.code})`;
 }
 
-async function problemOf(check: string, status: ServerStatus): Promise<string | undefined> {
-  if (check in CHECKS) {
-    const [code, text] = CHECKS[check], failure = find(status.conditions(), code);
-    return failure && fill(text, failure.facts);
-  }
+function problemOf(check: string, conditions: readonly Condition[]): string | undefined {
+  const [code, text] = CHECKS[check], failure = find(conditions, code);
+  return failure && fill(text, failure.facts);
+}
+
+function readProblemOf(check: string, status: ServerStatus): Promise<string | undefined> {
   const read = check === "serializable_read" ? status.serializableRead() : status.linearizableRead();
-  return await read.then(() => undefined, textOf);
+  return read.then(() => undefined, textOf);
 }
 
 export function versionResponse(method: string, status: ServerStatus): Response {

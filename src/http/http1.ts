@@ -98,8 +98,14 @@ export class Http1Server {
     const adapter = getRequestListener(async (request, env) => {
       const incoming = env.incoming as IncomingMessage as AdaptedMessage;
       const response = await app.fetch(request, incoming.info);
-      if (!(response instanceof StreamResponse)) return response;
-      this.#stream(response, incoming, env.outgoing as ServerResponse);
+      const outgoing = env.outgoing as ServerResponse;
+      if (response instanceof StreamResponse) this.#stream(response, incoming, outgoing);
+      else if (Number(response.headers.get("content-length") ?? Infinity) <= JOINED_BODY_SIZE_MAX) {
+        sendShort(response, await response.bytes(), outgoing, duplexOf(incoming));
+      } else {
+        joinHeadAndBody(outgoing, duplexOf(incoming));
+        return response;
+      }
       return RESPONSE_ALREADY_SENT;
     }, { overrideGlobalObjects: false, autoCleanupIncoming: false });
     const listener = (incoming: IncomingMessage, outgoing: ServerResponse): unknown => {
@@ -108,7 +114,6 @@ export class Http1Server {
       if (typeof target === "string") return refuseHead(outgoing, `400 Bad Request: ${target}`);
       if (!hasKnownFraming(incoming)) return refuseHead(outgoing, "501 Not Implemented: unsupported transfer encoding");
       if (target.rawPath === "*") return incoming.method === "OPTIONS" ? outgoing.end() : refuseHead(outgoing);
-      joinHeadAndBody(outgoing, duplexOf(incoming));
       const adapted = Object.assign(incoming, { info: infoOf(incoming, target), url: applicationUrl(target.rawPath) });
       return adapter(adapted satisfies AdaptedMessage, outgoing);
     };
@@ -393,8 +398,15 @@ function infoOf(incoming: IncomingMessage, { host, rawPath }: RequestTarget): Re
 
 /**
  * Sends a short response in one write, as Go does. Health checks and scripts read once, or cancel the request as soon as
- * they have the head, and would lose the body.
+ * they have the head, and would lose the body. The adapter would read it through a web stream, which costs more.
  */
+function sendShort({ status, headers }: Response, body: Uint8Array, outgoing: ServerResponse, duplex: Duplex): void {
+  duplex.cork();
+  outgoing.writeHead(status, Object.fromEntries(headers)).end(body);
+  duplex.uncork();
+}
+
+/** The same for a response whose length the adapter finds out. */
 function joinHeadAndBody(outgoing: ServerResponse, duplex: SocketDuplex): void {
   const { writeHead, write, end } = outgoing;
   const thenUncork = (method: (...args: never[]) => unknown) => (...args: never[]): unknown => {

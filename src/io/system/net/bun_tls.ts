@@ -145,7 +145,7 @@ class ServerHandshake implements SocketOwner {
   drain(): void {}
 
   closed(): void {
-    this.#refuse("", closedEarly());
+    if (!this.#isOver) this.#refuse("", closedEarly());
     this.#acceptor.onStreamClosed(this.#remoteAddress);
   }
 

@@ -10,6 +10,7 @@
 
 import { Buffer } from "node:buffer";
 import { type CipherGCMTypes, createCipheriv, createHmac } from "node:crypto";
+import { latin1 } from "../../../base/bytes.ts";
 import type { TlsAlert } from "../../net.ts";
 
 const CODES: Readonly<Record<TlsAlert, number>> = {
@@ -59,7 +60,7 @@ export function sealedAlert(alert: TlsAlert, suiteName: string, secret: Uint8Arr
 
 /** The secret in a line of the NSS key log format, if the line has this label. */
 export function secretIn(line: Uint8Array, label: string): Uint8Array | undefined {
-  const [name, , secret] = new TextDecoder().decode(line).trimEnd().split(" ");
+  const [name, , secret] = latin1(line).trimEnd().split(" ");
   return name === label ? Buffer.from(secret, "hex") : undefined;
 }
 
