@@ -102,7 +102,7 @@ function servicesBuiltOn(methods: readonly ServiceMethod[], clock: Clock, member
     ...electionService(local),
     ...healthService(member),
     ...reflectionService(serviceDescriptors),
-    ...browserWatchService(local, clock),
+    ...browserWatchService(local, clock, member),
     ...browserLeaseService(local),
   ];
 }

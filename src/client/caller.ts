@@ -10,8 +10,8 @@ import { Endpoints } from "./endpoints.ts";
 import { abortError, cancellation, EtcdError, isMomentary, isOutcomeUnknown, isPassing } from "./error.ts";
 import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
-import { type Init, KV, Lease, type Method } from "./messages/mod.ts";
-import { callUnary, type Headers, REQUIRES_LEADER, type Transport } from "./transport.ts";
+import { type Init, KeelsonWatch, KV, Lease, type Method } from "./messages/mod.ts";
+import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";
 
@@ -62,7 +62,11 @@ export class Caller {
     this.#options = options;
     this.#endpoints = new Endpoints(transports, options.connectTimeoutMs);
     this.#login = new Login(this.#endpoints, options);
-    this.watches = new Watches(this.#endpoints, this.#login);
+    this.watches = new Watches(this.#endpoints, this.#login, (request, signal, onAttempt) =>
+      this.persist(() => {
+        onAttempt();
+        return this.call(KeelsonWatch.change, request, { signal });
+      }, signal));
   }
 
   /** Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. */
@@ -73,27 +77,23 @@ export class Caller {
     onUnknownOutcome?: () => void,
   ): Promise<Response> {
     const bytes = this.#encode(method, request);
-    const { signal } = options, isRepeatedWrite = method.isRepeatable && WRITES.includes(method.path);
+    const { signal } = options, isWrite = !method.isRepeatable || WRITES.includes(method.path);
     let doubt: EtcdError | undefined;
     try {
       const response = await this.#attempt(method, options, (transport, headers, patienceMs) => {
         const waitMs = mayLeave(method) ? patienceMs : undefined;
-        if (!isRepeatedWrite || signal?.aborted) {
-          return callUnary(transport, method.path, bytes, headers, signal, waitMs);
-        }
+        if (!isWrite || signal?.aborted) return callUnary(transport, method.path, bytes, headers, signal, waitMs);
         // A transport reports a request that is repeatable as unsent without proof.
         return callUnary(transport, method.path, bytes, headers, signal, waitMs, false).catch((error: EtcdError) => {
-          if (signal?.aborted || isOutcomeUnknown(error)) {
-            doubt = error;
-            onUnknownOutcome?.();
-          }
+          const isUnknown = signal?.aborted || isOutcomeUnknown(error);
+          if (isUnknown || mayHideFirstAttempt(transport, error)) doubt = error;
+          if (isUnknown) onUnknownOutcome?.();
           throw error;
         });
       });
       return decode(method, response);
     } catch (error) {
       await this.untilEnded(signal);
-      const isWrite = isRepeatedWrite || !method.isRepeatable;
       throw isWrite && error instanceof EtcdError ? writeFailure(error, signal, doubt) : error;
     }
   }
@@ -147,7 +147,7 @@ export class Caller {
         if (options.requiresLeader === true) headers = [...headers, ...REQUIRES_LEADER];
         if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
         // The server refuses what comes with the same key once more.
-        if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", randomKey()]];
+        if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", hex(randomId())]];
         return make(transport, headers, patienceMs);
       },
       mayRepeat: (error) =>
@@ -193,12 +193,15 @@ export class Caller {
     return true;
   }
 
-  /** Waits for the program's own code, as a part of a call: `signal` and `close` end that. */
+  /** Waits for a step of a call other than a request, such as the program's own code: `signal` and `close` end that. */
   waitFor<Result>(work: Result | Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
-    return unlessAborted(work, signal, this.closed).catch(async (error) => {
-      await this.untilEnded(signal);
-      throw error === signal?.reason && error instanceof EtcdError ? writeFailure(error, signal, undefined) : error;
-    });
+    return unlessAborted(work, signal, this.closed).catch((error) => this.fail(error, signal));
+  }
+
+  /** Rejects as `call` does for a write, for one of several steps that has failed with `error`. */
+  async fail(error: unknown, signal: AbortSignal | undefined): Promise<never> {
+    await this.untilEnded(signal);
+    throw error instanceof EtcdError ? writeFailure(error, signal, undefined) : error;
   }
 
   /** A caller for the last requests of one that is closed. Each endpoint has one attempt. */
@@ -228,18 +231,26 @@ export class Caller {
  * earlier attempt whose outcome is in `doubt`. Only a missing lease does: its keys are gone with it.
  */
 function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: EtcdError | undefined): EtcdError {
-  if (error === signal?.reason) return error.applied === "maybe" ? error : cancellation(error);
+  if (error === signal?.reason) return isCancellation(error) ? error : cancellation(error);
   if (doubt === undefined || isOutcomeUnknown(error) || error.status === "NOT_FOUND") return error;
   return new EtcdError(error.status, error.message, { cause: error, details: error.details, applied: "maybe" });
+}
+
+function isCancellation({ code }: EtcdError): boolean {
+  return code === "CANCELED" || code === "DEADLINE_EXCEEDED";
+}
+
+/**
+ * A `fetch` that resends reports only the last response. Behind a load balancer that may be another member's refusal, which
+ * is proof only if every member would have given it.
+ */
+function mayHideFirstAttempt({ mayRepeat, tellsUnsent }: Transport, { status, isUnsent }: EtcdError): boolean {
+  return mayRepeat && !tellsUnsent && !isUnsent && status !== "INVALID_ARGUMENT" && status !== "PERMISSION_DENIED";
 }
 
 /** Whether a call leaves a silent member early. One that has only paused executes it later, when a transaction may do harm. */
 function mayLeave({ isRepeatable, path }: Method<unknown, unknown>): boolean {
   return isRepeatable && path !== KV.txn.path;
-}
-
-function randomKey(): string {
-  return hex(crypto.getRandomValues(new Uint8Array(16)));
 }
 
 function decode<Response>(method: Method<unknown, Response>, response: Uint8Array): Response {

@@ -3,7 +3,15 @@ import { Caller, type CallerOptions, type CallOptions } from "./caller.ts";
 import { Entry } from "./entry.ts";
 import type { EntryList, ListOptions, ReadOptions, WriteOptions } from "./key_values.ts";
 import { grant, type Lease, revokeAll, wholeSeconds } from "./lease.ts";
-import { type Election, electionOf, type Held, hold, type HoldOptions, tryHold } from "./locks/mod.ts";
+import {
+  type ClientElection,
+  type Election,
+  electionOf,
+  type Held,
+  hold,
+  type HoldOptions,
+  tryHold,
+} from "./locks/mod.ts";
 import { type Init, KV, Lease as LeaseService, type Method } from "./messages/mod.ts";
 import { Observed } from "./observed.ts";
 import { BOOLEAN, CALL, CONDITIONAL, COUNT, ON_KEY, ON_KEYS, PARTIAL, SECONDS, UNSUPPORTED_READ } from "./options.ts";
@@ -184,6 +192,9 @@ export class Client implements Disposable, AsyncDisposable {
   }
 
   /** The election of this name, to campaign in or to observe. */
+  election<Result extends Election = ClientElection>(name: string, ...rest: never[]): Result;
+  /** @internal With this signature and the type parameter above, a stand-in for this method may return a plain `Election`. */
+  election(name: string, ...rest: never[]): Election;
   election(name: string, ...rest: never[]): Election {
     if (typeof name !== "string") throw wrongType("the name", "a string", name);
     refuseMore(rest, "pass the options to campaign");

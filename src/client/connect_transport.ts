@@ -5,7 +5,7 @@
 
 import { bytesFromBase64, concatBytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
-import { fetchFailure, fetchSendsOnce, TELLS_REASONS } from "./failure.ts";
+import { fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
 import {
   appliedAfter,
   type CallListener,
@@ -19,17 +19,8 @@ import { fetchThroughTunnel } from "./tunnel.ts";
 
 const END_OF_STREAM = 2;
 
-/**
- * When a connection is lost, Deno sends the request again, unless its body is a stream. If the member has died, that second
- * connection is refused, and a write that was applied would pass for one that was never sent.
- */
-const RESENDS_BYTES = "Deno" in globalThis;
-
-/** Each takes a connection. Bun runs at most 256 requests in a process, and browsers allow about 200 WebSockets. */
-const WATCH_STREAMS_MAX = 64;
 /** Where `fetch` may resend, only a probe lets a write fail over. A request that directly follows another needs none. */
 const RESENDING_TRUST_MS = 50;
-const WATCH_PATH = "/keelson.v1.Watch/Watch";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
@@ -41,10 +32,8 @@ export class ConnectTransport implements Transport {
   readonly mayRepeat = true;
   readonly #fetch: Fetch;
   readonly #mayTunnel: boolean;
-  readonly #open = new Map<AbortController, { readonly path: string; readonly listener: CallListener }>();
+  readonly #open = new Map<AbortController, CallListener>();
   #hasResponded = false;
-  /** `fetch` has reached the server where a WebSocket has not. */
-  #isTunnelBlocked = false;
 
   /** `endpoint` is "host:port" or a URL, of this page's own server where it is empty. */
   constructor(endpoint: string, ownFetch?: Fetch) {
@@ -59,20 +48,14 @@ export class ConnectTransport implements Transport {
     // Browsers refuse to call it as a method of something else.
     this.#fetch = (url, init) => (ownFetch ?? fetch)(url, init);
     this.#mayTunnel = !TELLS_REASONS && ownFetch === undefined && "location" in globalThis;
-    this.tellsUnsent = ownFetch === undefined && fetchSendsOnce();
+    this.tellsUnsent = ownFetch === undefined && TELLS_REASONS && !isOldBun();
     // A page would pay for the probe with a round trip over the internet, and has never been told of a refused connection.
     this.trustMs = TELLS_REASONS && !this.tellsUnsent ? RESENDING_TRUST_MS : undefined;
   }
 
-  /** A browser's `fetch` may have only six connections to a server, for all tabs together. */
-  get watchStreamsMax(): number {
-    const hasConnections = this.#mayTunnel ? !this.#isTunnelBlocked : TELLS_REASONS && !("document" in globalThis);
-    return hasConnections ? WATCH_STREAMS_MAX : 1;
-  }
-
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
     const abort = new AbortController();
-    this.#open.set(abort, { path, listener });
+    this.#open.set(abort, listener);
     const gate = new Gate();
     const isStream = STREAMS.has(path), { isRepeatable = isStream } = listener;
     let request: Uint8Array = new Uint8Array(0);
@@ -120,29 +103,37 @@ export class ConnectTransport implements Transport {
     };
     const url = this.#tunnelUrl(path), tunneled = url && await fetchThroughTunnel(url, request);
     signal.throwIfAborted();
-    const once = RESENDS_BYTES && !isRepeatable ? { body: streamOf(body), duplex: "half" } : {};
+    const once = isRepeatable ? {} : withoutResending(body);
     const response = tunneled ?? await this.#fetch(this.endpoint + path, { ...request, ...once });
     this.#hasResponded = true;
-    if (url !== undefined) this.#isTunnelBlocked = tunneled === undefined;
     if (!response.ok) throw errorOf(await response.text(), response.status, this.endpoint);
     return response;
   }
 
-  /** Over TLS, browsers usually share one connection by HTTP/2, but do not tell. So only one stream of watchers relies on it. */
+  /** Over TLS, browsers share one connection by HTTP/2. */
   #tunnelUrl(path: string): URL | undefined {
     if (!this.#mayTunnel || !ENDLESS_STREAMS.has(path)) return undefined;
     const url = new URL(this.endpoint + path, location.href);
-    const isFurther = path === WATCH_PATH && [...this.#open.values()].filter((call) => call.path === path).length > 1;
-    return url.protocol === "http:" || (isFurther && !this.#isTunnelBlocked) ? url : undefined;
+    return url.protocol === "http:" ? url : undefined;
   }
 
   close(): void {
-    for (const [abort, { listener }] of [...this.#open]) {
+    for (const [abort, listener] of [...this.#open]) {
       if (!this.#open.delete(abort)) continue;
       abort.abort();
       listener.onEnd(new EtcdError("UNAVAILABLE", "the client was closed"));
     }
   }
+}
+
+/**
+ * Options of `fetch` that keep a runtime from sending a request again when its connection is lost. The second one could reach
+ * another member, which does not know its `idempotency-key`. Browsers have no such option.
+ */
+function withoutResending(body: Uint8Array): object {
+  if ("Deno" in globalThis) return { body: streamOf(body), duplex: "half" };
+  // It resends only on a reused connection. With a stream as the body, it would never report the loss.
+  return isOldBun() ? { keepalive: false } : {};
 }
 
 /** Deno would see through the stream of a `Response`. */
@@ -165,7 +156,7 @@ function isUrl(endpoint: string): boolean {
 
 /** Calls that stay open for as long as the caller listens. */
 const ENDLESS_STREAMS: ReadonlySet<string> = new Set([
-  WATCH_PATH,
+  "/keelson.v1.Watch/Watch",
   "/keelson.v1.Inspect/Overview",
   "/keelson.v1.Inspect/SlowCalls",
 ]);

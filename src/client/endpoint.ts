@@ -67,10 +67,6 @@ export class Endpoint implements Transport {
     this.trustMs = transport.trustMs;
   }
 
-  get watchStreamsMax(): number | undefined {
-    return this.#transport.watchStreamsMax;
-  }
-
   get isConnected(): boolean | undefined {
     return this.#transport.isConnected;
   }

@@ -14,13 +14,12 @@ const CLOSED =
   /UND_ERR_SOCKET|ECONNRESET|HPE_|HTTPParserError|Malformed_HTTP|invalid HTTP version|was lost|speak HTTP\/2/;
 
 /**
- * Whether the runtime's own `fetch` sends a request only once. Bun 1.3 repeats it if a reused connection is lost, and then
- * reports only that the second connection was refused. 1.4.5 is the first Bun that is tested not to.
+ * Bun 1.3 repeats a request if a reused connection is lost, and then reports only that the second connection was refused.
+ * 1.4.5 is the first Bun that is tested not to.
  */
-export function fetchSendsOnce(): boolean {
+export function isOldBun(): boolean {
   const [major, minor, patch] = (globalThis as { Bun?: { version: string } }).Bun?.version.match(/\d+/g) ?? [];
-  return TELLS_REASONS &&
-    (major === undefined || Number(major) * 1e6 + Number(minor) * 1e3 + Number(patch) >= 1_004_005);
+  return Number(major) * 1e6 + Number(minor) * 1e3 + Number(patch) < 1_004_005;
 }
 
 /** A failed connection proves that the request is unsent only if it `wasTriedOnce`. */

@@ -77,6 +77,7 @@ export { grant, type Lease, renew } from "./lease.ts";
 export { isTokenError } from "./login.ts";
 export {
   Candidacy,
+  type ClientElection,
   type Election,
   type Held,
   type HoldOptions,

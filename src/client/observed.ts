@@ -63,7 +63,7 @@ export class Observed<Value = Entry>
     reading?: Reading<Value>,
   ): Promise<Observed<Value>> {
     const observed = new Observed(caller, range, options, reading), first = await caller.call(KV.range, range, options);
-    await caller.waitFor(observed.#replace(first), options.signal);
+    await observed.#replace(first);
     observed.#follow(first).catch(async (error) => {
       if (observed.#closing.signal.aborted) return;
       observed.#onLink(false);
@@ -113,9 +113,10 @@ export class Observed<Value = Entry>
   async #apply(events: readonly Partial<Event>[], revision: bigint, first?: (names: string[]) => void): Promise<void> {
     const reading = this.#reading, entries = events.map(({ kv }) => new Entry(kv!));
     const names = entries.map(({ key }) => key.slice(reading?.prefix.length));
-    const values = reading === undefined
-      ? entries
-      : await Promise.all(entries.map((entry, i) => events[i].type === EVENT_DELETE || reading.parse(entry)));
+    const values = reading === undefined ? entries : await this.#caller.waitFor(
+      Promise.all(entries.map((entry, i) => events[i].type === EVENT_DELETE || reading.parse(entry))),
+      this.#signal,
+    );
     this.#closing.signal.throwIfAborted();
     first?.(names);
     for (const [i, name] of names.entries()) {

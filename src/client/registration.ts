@@ -46,7 +46,7 @@ export class Registration implements AsyncDisposable {
   /** The last write that was acknowledged. */
   #written: { readonly value: Uint8Array; readonly header: ResponseHeader };
   #isWritten = true;
-  /** Values of its last puts that got no response, and so may still be applied. */
+  /** Values of its last puts that have no response, and so may still be applied. */
   #unsure: readonly Uint8Array[] = [];
 
   /** @internal Resolves once the key is written. Rejects with an EtcdError. */
@@ -92,7 +92,9 @@ export class Registration implements AsyncDisposable {
   async put(value: Bytes, options: CallOptions = {}): Promise<void> {
     CALL.check(options);
     const bytes = toBytes(value, "value"), sinceMs = performance.now();
-    const leave = await this.#lines.enter("", options.signal);
+    const leave = await this.#lines.enter("", options.signal).catch((error) =>
+      this.#caller.fail(error, options.signal)
+    );
     await this.#write(bytes, { ...options, sinceMs }).finally(leave);
   }
 
@@ -124,10 +126,11 @@ export class Registration implements AsyncDisposable {
    * write the key but not watch it relies on the lease alone.
    */
   async #untilChanged(since: ResponseHeader): Promise<void> {
-    const { lost, id } = this.#lease, { value } = this.#written;
+    const { lost, id } = this.#lease;
     const isChange = ({ type, kv }: Event) =>
       type === EVENT_DELETE ||
-      (kv!.lease === id && !equalBytes(kv!.value, value) && this.#unsure.some((own) => equalBytes(own, kv!.value)));
+      (kv!.lease === id && !equalBytes(kv!.value, this.#written.value) &&
+        this.#unsure.some((own) => equalBytes(own, kv!.value)));
     while (!lost.aborted) {
       try {
         return await waitForEvent(this.#caller, this.#key, since, lost, isChange);
@@ -147,10 +150,12 @@ export class Registration implements AsyncDisposable {
         if (released.aborted) this.#lease.revoke().catch(() => {});
       }
       if (released.aborted) throw new EtcdError("FAILED_PRECONDITION", "the registration was released");
+      // Its event may come before its outcome is known.
+      const before = this.#unsure, request = { key: this.#key, value, lease: this.#lease.id };
+      let isUnsure = false;
+      this.#unsure = [value, ...before.filter((other) => other !== value)].slice(0, UNSURE_MAX);
       try {
-        const { header } = await caller.call(OWN_PUT, { key: this.#key, value, lease: this.#lease.id }, options, () => {
-          this.#unsure = [value, ...this.#unsure.filter((other) => other !== value)].slice(0, UNSURE_MAX);
-        });
+        const { header } = await caller.call(OWN_PUT, request, options, () => isUnsure = true);
         this.#written = { value, header: header! };
         this.#isWritten = true;
         return;
@@ -158,6 +163,8 @@ export class Registration implements AsyncDisposable {
         if ((error as EtcdError).status !== "NOT_FOUND") throw error;
         // The cluster has ended the lease before this client could notice.
         this.#lease.revoke().catch(() => {});
+      } finally {
+        if (!isUnsure) this.#unsure = before;
       }
     }
   }

@@ -44,6 +44,11 @@ export interface TransportCall {
   resume(): void;
 }
 
+/** For an idempotency key, or a stream. */
+export function randomId(): Uint8Array {
+  return crypto.getRandomValues(new Uint8Array(16));
+}
+
 export type Headers = readonly (readonly [name: string, value: string])[];
 
 /** Asks a member that has no leader to say so at once instead of waiting for one. */
@@ -60,8 +65,6 @@ export interface Transport {
   readonly mayRepeat: boolean;
   /** Set if a write needs a probe unless the server has responded within so many milliseconds, even without a choice. */
   readonly trustMs?: number;
-  /** If it is not bidirectional: how many streams of watchers may be open at once. Default: 1. */
-  readonly watchStreamsMax?: number;
   /** Only a transport that makes its own connections has these three. `connect` rejects with an EtcdError. */
   readonly isConnected?: boolean;
   /** Grows while bulk data arrives. */

@@ -66,8 +66,7 @@ export class Updates {
       timer = setTimeout(leave, TURN_MS_MAX);
       return await update(caller, key, step, lease, options, Math.max(beganMs, this.#reachedMs));
     } catch (error) {
-      await caller.untilEnded(signal);
-      throw error;
+      return await caller.fail(error, signal);
     } finally {
       clearTimeout(timer);
       leave();

@@ -31,7 +31,7 @@ import type { TransferSettle } from "./leadership/mod.ts";
 import { Lifecycle, type StopOptions } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
-import type { ReconfigurationSettle, Versions } from "./cluster/mod.ts";
+import type { ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
 import { bestRecords, type StateFacade } from "./facade/mod.ts";
 
 /** The part of `Status` about raft. */
@@ -233,6 +233,10 @@ export class Member implements MemberDatabase {
     const { serving, cluster: { peerClient } } = this.#parts;
     const own = serving.revisionAt(ms), others = this.members.filter(({ id }) => id !== this.id);
     return bestRecords(own, await Promise.all(others.map(({ id }) => peerClient.revisionAt(id, ms))));
+  }
+
+  get watchRelay(): WatchRelay {
+    return this.#parts.cluster.peerClient.watchRelay;
   }
 
   /** How a member has done in the last hour, or day. */

@@ -59,6 +59,7 @@ export {
   type ReconfigurationError,
   type ReconfigurationSettle,
   shortVersion,
+  type WatchChangeOutcome,
 } from "./cluster/mod.ts";
 export { CorruptionError, type KvHashSettle, readQuarantine } from "./integrity/mod.ts";
 export type { TransferError } from "./leadership/mod.ts";

@@ -75,17 +75,19 @@ await trial.run("React's useSyncExternalStore follows an observer, and its conne
 });
 
 const NO_SOCKETS = "connect-src http://127.0.0.1:* https://127.0.0.1:*";
-for (const [api, policy, socketCount] of [[url, "", 10], [secureUrl, "", 9], [url, NO_SOCKETS, 0]] as const) {
-  await trial.run(`ten watches of ${api} take ${socketCount} WebSockets, and leave room for a put`, async () => {
+for (const [api, policy, socketCount] of [[url, "", 1], [secureUrl, "", 0], [url, NO_SOCKETS, 0]] as const) {
+  await trial.run(`300 watches of ${api} take ${socketCount} WebSockets, and leave room for a put`, async () => {
     const { page, seen } = await open(
-      `const etcd = connect("${api}"), watches = Array.from({ length: 10 }, () => etcd.watch("many"));
+      `const etcd = connect("${api}"), watches = [etcd.watch("many")];
+      await watches[0].begun;
+      while (watches.length < 300) watches.push(etcd.watch("many"));
       await Promise.all(watches.map(({ begun }) => begun));
       await etcd.put("many", "x");
       await Promise.all(watches.map((watch) => watch.next()));
-      document.body.append("all ten");`,
+      document.body.append("all have seen it");`,
       policy,
     );
-    await sees(page, "all ten");
+    await sees(page, "all have seen it");
     check(seen.socketCount === socketCount, `${seen.socketCount} WebSockets`);
     await page.close();
   });

@@ -3,8 +3,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Namespaces } from "../../src/client/messages/mod.ts";
-import { connect } from "../../src/client/mod.ts";
-import { delay, until } from "../harness/until.ts";
+import { connect, EtcdError } from "../../src/client/mod.ts";
+import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 
 const server = await startServer();
@@ -25,15 +25,18 @@ function refusable(message: string) {
   return { etcd, refused };
 }
 
-test("a rate limit refuses a new watch, and those that have begun continue", async () => {
+test("a rate limit refuses the first watch, and only delays one that joins a stream", async () => {
   const { etcd, refused } = refusable(RATE_LIMIT);
   await using _ = etcd;
-  const watch = etcd.watch("throttled");
-  await watch.begun;
   refused.add("Watch");
   expect(await etcd.watch("new").begun.catch(({ message }) => message)).toBe(RATE_LIMIT);
+  const watches = [etcd.watch("throttled")];
+  await watches[0].begun;
+  refused.add("Change");
+  await watches[watches.push(etcd.watch("throttled")) - 1].begun;
   await other.put("throttled", "1");
-  expect((await watch.next()).value).toMatchObject({ type: "put" });
+  for (const watch of watches) expect((await watch.next()).value).toMatchObject({ type: "put" });
+  expect(refused.size).toBe(0);
 });
 
 test("a lock waits in its queue, and leaves it, through a rate limit", async () => {
@@ -72,17 +75,22 @@ test("over Connect, a tenant can use all of its watchers, and only one more is r
   for (const watch of watches) expect((await watch.next()).value).toMatchObject({ type: "put" });
 });
 
-test("over Connect, a watch begins although others begin faster than a stream opens", async () => {
-  await using etcd = connect(server.url, {
-    async fetch(url, init) {
-      // Each stream provokes another change before it opens.
-      etcd.watch("steady change");
-      await delay(5);
-      return await fetch(url, init);
-    },
-  });
-  await etcd.watch("first").begun;
-  expect(await etcd.watch("second").begun).toBeGreaterThan(0);
+test("a refusal proves nothing of a write that fetch may have sent before, unless every member would give it", async () => {
+  const { etcd, refused } = refusable(RATE_LIMIT);
+  await using _ = etcd;
+  refused.add("Put");
+  await expect(etcd.put("a", "")).rejects.toMatchObject({ reason: "RATE_LIMIT_EXCEEDED", applied: "maybe" });
+  await expect(etcd.put("", "")).rejects.toMatchObject({ reason: "KEY_IS_NOT_PROVIDED", applied: "no" });
+});
+
+test("a lock's `lost` cancels a write in its read and in its queue", async () => {
+  await using registration = await other.register("signaled", "");
+  for (const status of ["NOT_FOUND", "ABORTED"] as const) {
+    const signal = AbortSignal.abort(new EtcdError(status, "the lock is lost"));
+    const writes = [1, 2].flatMap(() => [other.update("a", () => "", { signal }), registration.put("", { signal })]);
+    const codes = await Promise.all(writes.map((write) => write.catch(({ code }) => code)));
+    expect(codes).toEqual(writes.map(() => "CANCELED"));
+  }
 });
 
 test("close does not wait for a token function that hangs", async () => {

@@ -29,3 +29,14 @@ test.each([
     expect((await execute(runtime, [...args, script])).stdout).toBe("false\ntrue\n");
   },
 );
+
+test("an older Bun is told to use a new connection for a write, since it resends only on a reused one", async () => {
+  const script = `const { connect } = await import(${JSON.stringify(join(ROOT, "src/client/mod.ts"))});
+  Object.defineProperty(globalThis, "Bun", { value: { version: "1.3.5" } });
+  delete globalThis.Deno;
+  const fetch = async (url, { keepalive }) => (console.log(url.split("/").at(-1), String(keepalive)), new Response());
+  const etcd = connect("member", { fetch });
+  await etcd.delete("a");`;
+  const { stdout } = await execute(join(ROOT, "node_modules/.bin/deno"), ["eval", "--no-config", script]);
+  expect(stdout).toBe("Check undefined\nDeleteRange false\n");
+});

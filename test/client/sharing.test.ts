@@ -1,47 +1,78 @@
-/** How many streams the watches of one client take. */
+/** All watches of a client take one stream, which opening or closing one does not restart. */
 
 import { afterAll, expect, test } from "bun:test";
-import { ConnectTransport } from "../../src/client/connect_transport.ts";
-import { GrpcTransport } from "../../src/client/grpc/mod.ts";
-import { Client, type Transport } from "../../src/client/mod.ts";
+import { KeelsonWatch, Namespaces } from "../../src/client/messages/mod.ts";
+import { type ClientOptions, connect } from "../../src/client/mod.ts";
+import { enveloped, PREFIX_SIZE } from "../../src/client/transport.ts";
+import { utf8 } from "../../src/base/bytes.ts";
+import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 
 const server = await startServer();
 afterAll(() => server.stop());
 
-/** Notes the streams of watches that are open, and how many there ever were. */
-function counting(transport: Transport): { readonly open: Set<object>; total: number } {
-  const counts = { open: new Set<object>(), total: 0 };
-  const open = transport.open.bind(transport);
-  transport.open = (path, headers, listener) => {
-    const call = open(path, headers, listener);
-    if (!path.endsWith("Watch/Watch")) return call;
-    counts.total++;
-    counts.open.add(call);
-    const cancel = call.cancel;
-    call.cancel = () => {
-      counts.open.delete(call);
-      cancel();
-    };
-    return call;
-  };
-  return counts;
+type Send = (url: string, init: RequestInit) => Promise<Response>;
+
+/** A client whose calls of `Watch` and `Change` go through the given functions, and are counted. */
+function open({ Watch = fetch, Change = fetch }: Record<string, Send> = {}, options: ClientOptions = {}) {
+  const counts: Record<string, number> = {};
+  const etcd = connect(server.url, {
+    ...options,
+    fetch(url, init) {
+      const name = url.slice(url.lastIndexOf("/") + 1);
+      counts[name] = (counts[name] ?? 0) + 1;
+      return ({ Watch, Change }[name] ?? fetch)(url, init);
+    },
+  });
+  return { etcd, counts };
 }
 
+const refusal = (code: string, status: number): Send => () => Promise.resolve(Response.json({ code }, { status }));
+
+test("hundreds of watches come and go on one stream, in calls of limited size", async () => {
+  const { etcd, counts } = open(), key = (i: number) => `many/${i}/`.padEnd(300, "x");
+  await using _ = etcd;
+  await etcd.call(Namespaces.create, { name: utf8("many"), prefix: utf8("many/"), limits: { watchers: 201n } });
+  const first = etcd.watch("many/");
+  await first.begun;
+  for (const round of ["1", "2"]) {
+    const watches = Array.from({ length: 200 }, (_, i) => etcd.watch(key(i)));
+    await Promise.all(watches.map(({ begun }) => begun));
+    const revision = await etcd.put(key(199), round);
+    for (const watch of [first, watches[199]]) expect((await watch.next()).value).toMatchObject({ revision });
+    await Promise.all(watches.map((watch) => watch.return()));
+  }
+  expect(counts["Watch"]).toBe(1);
+  expect(counts["Change"]).toBeLessThan(16);
+});
+
+const asOldMember: Send = (url, init) => {
+  const { request } = KeelsonWatch.watch, { creates } = request.decode((init.body as Uint8Array).slice(PREFIX_SIZE));
+  return fetch(url, { ...init, body: enveloped(request.encode({ creates })) as Uint8Array<ArrayBuffer> });
+};
+
+let sentCount = 0;
+const losingResponses: Send = async (url, init) => {
+  const response = await fetch(url, init);
+  return sentCount++ % 2 === 0 ? Promise.reject(new Error("the connection was lost")) : response;
+};
+
 test.each([
-  ["over gRPC one takes all", new GrpcTransport(server.url), [1, 1]],
-  ["over Connect each has its own, and beyond the limit one is reopened", new ConnectTransport(server.url), [3, 4]],
-])("%s", async (name, transport, counts) => {
-  Object.defineProperty(transport, "watchStreamsMax", { value: 3 });
-  const streams = counting(transport);
-  await using etcd = new Client([transport], {});
-  const watches = [0, 1, 2, 3].map((i) => etcd.watch(`${name}/${i % 3}`));
-  await Promise.all(watches.map(({ begun }) => begun));
-  watches.push(etcd.watch(`${name}/0`));
-  await watches[4].begun;
-  await etcd.put(`${name}/0`, "x");
-  for (const index of [0, 3, 4]) expect((await watches[index].next()).value).toMatchObject({ type: "put" });
-  expect([streams.open.size, streams.total]).toEqual(counts);
-  await Promise.all(watches.map((watch) => watch.return()));
-  expect(streams.open.size).toBe(0);
+  ["a change whose response is lost is made once", { Change: losingResponses }, 1],
+  ["the stream of a member of 0.3.0 is reopened", { Watch: asOldMember }, 3],
+  ["a stream that cannot be found is reopened", { Change: refusal("not_found", 404) }, 3],
+  ["after a refusal a watch gets another stream", { Change: refusal("permission_denied", 403) }, 3],
+])("%s, and no event is lost or repeated", async (name, sends, streamCount) => {
+  const { etcd, counts } = open(sends), seen: string[] = [];
+  await using _ = etcd;
+  for (const own of ["a", "b", "c"]) {
+    const watch = etcd.watch(name);
+    await watch.begun;
+    void (async () => {
+      for await (const event of watch) seen.push(own + (event.type === "put" && event.entry.text()));
+    })();
+    await etcd.put(name, own);
+  }
+  await until(() => seen.length >= 6, "all events have come");
+  expect([seen.sort().join(), counts["Watch"]]).toEqual(["aa,ab,ac,bb,bc,cc", streamCount]);
 });

@@ -66,3 +66,46 @@ test("an observer reports a bad value and keeps the last good one, also across a
   await until(() => numbers.size === 1 && numbers.errors.size === 0, "the key is gone with its error");
   proxy.close();
 });
+
+test("an update keeps the fields that its schema strips, unless they would change its result", async () => {
+  const Rule = v.object({ id: v.number() }), seen = v.optional(v.number(), Math.random);
+  const view = etcd.view("kept/", v.object({ limit: v.object({ rate: v.number() }), rules: v.array(Rule), seen }));
+  const stored = { limit: { rate: 1, burst: 5 }, rules: [{ id: 1, by: "ann" }, { id: 2, by: "bob" }], note: "x" };
+  await etcd.put("kept/a", JSON.stringify(stored));
+  const now = await view.update("a", (old) => ({
+    limit: { rate: 2 },
+    rules: [{ id: 9 }, ...old!.rules.map((rule) => ({ ...rule, id: rule.id + 1 })).reverse()],
+  }));
+  expect(now.limit).toEqual({ rate: 2 });
+  const rules = [{ id: 9 }, { id: 3, by: "bob" }, { id: 2, by: "ann" }];
+  expect((await etcd.get("kept/a"))!.json<object>()).toEqual({ limit: { rate: 2, burst: 5 }, rules, note: "x" });
+
+  const Old = v.pipe(v.object({ s: v.number() }), v.transform(({ s }) => ({ ms: 1000 * s })));
+  await etcd.put("kept/b", '{"s":1}');
+  await etcd.view("kept/", v.union([Old, v.object({ ms: v.number() })])).update("b", (old) => ({ ms: old!.ms + 1 }));
+  expect((await etcd.get("kept/b"))!.text()).toBe('{"ms":1001}');
+});
+
+test("a signal and close() end the wait for an async schema", async () => {
+  const own = connect(server.url);
+  let onWait = () => {};
+  const hanging = v.checkAsync((n: number) => n === 0 || (onWait(), new Promise<boolean>(() => {})));
+  const view = own.view("hanging/", v.pipeAsync(v.number(), hanging));
+  await view.put("a", 0);
+  const observed = await view.observe(), loop = Array.fromAsync(observed);
+  await new Promise<void>((resolve) => (onWait = resolve, etcd.put("hanging/a", "1")));
+  const calls: ((options: { signal: AbortSignal }) => Promise<unknown>)[] = [
+    (options) => view.get("a", options),
+    (options) => view.list(options),
+    (options) => view.put("b", 1, options),
+    (options) => view.update("b", () => 1, options),
+    (options) => view.observe(options),
+  ];
+  for (const call of calls) {
+    const deadline = new AbortController();
+    onWait = () => deadline.abort();
+    await expect(call({ signal: deadline.signal })).rejects.toMatchObject({ code: "CANCELED" });
+  }
+  await own.close();
+  expect((await loop).length).toBe(1);
+});

@@ -4,6 +4,7 @@ import {
   WatchProgressRequestSchema,
   WatchRequestSchema as EtcdWatchRequestSchema,
 } from "../../gen/etcdserverpb/watch_pb.ts";
+import { WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { jobOf } from "../../base/steps.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -19,9 +20,11 @@ import {
   type StreamMethod,
 } from "../../transport/rpc/call/mod.ts";
 import type { LocalServices } from "./local_client.ts";
-import { countWatchCreates, Parts, watchCreatesIn } from "../../transport/wire/mod.ts";
+import { countWatchCreates, Parts, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
 import { decodeStreamed } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
+import type { Member } from "../../member/mod.ts";
+import { type ChangeableStream, WatchChanges } from "./watch_changes.ts";
 
 /** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
 const BROWSER_WATCH_HEARTBEAT_MS = 12_000;
@@ -35,21 +38,27 @@ const BROWSER_WATCH_CREATES_PER_TURN = 64;
 const HEARTBEATS_PER_STEP = 32;
 
 /** keelson.v1.Watch: a list of create requests on one stream of responses, over etcd's Watch. */
-export function browserWatchService(services: LocalServices, clock: Clock): ServiceMethod[] {
-  const heartbeats = new Heartbeats(clock);
+export function browserWatchService(services: LocalServices, clock: Clock, member?: Member): ServiceMethod[] {
+  const heartbeats = new Heartbeats(clock), changes = new WatchChanges(member);
   return [{
     kind: "server_streaming",
     path: "/keelson.v1.Watch/Watch",
     access: "request",
     handle: (call, request, caller) => {
-      const createCount = decodeStreamed(countWatchCreates, request);
+      const createCount = decodeStreamed(countWatchCreates, request), id = watchStreamIdIn(request);
       if (createCount === 0) {
         throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
       }
       // A copy, as what is read of it outlives this call of the handler.
       const watch = new BrowserWatch(call, heartbeats, watchCreatesIn(request.slice()), createCount);
-      return watch.start(services.stream("/etcdserverpb.Watch/Watch", caller));
+      const changing = id.length === 0 ? undefined : changes.add(id, watch, caller);
+      watch.start(services.stream("/etcdserverpb.Watch/Watch", changing ?? caller), changing && changes.memberId);
     },
+  }, {
+    kind: "unary",
+    path: "/keelson.v1.Watch/Change",
+    access: "request",
+    handle: (call, request, caller) => changes.handle(call, request, caller),
   }];
 }
 
@@ -109,10 +118,10 @@ class Heartbeats {
 }
 
 /** The call as the handler of etcd's Watch sees it: its requests are the creates, and its responses are wrapped on their way. */
-class BrowserWatch extends ForwardedStreamCall {
+class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
   readonly #heartbeats: Heartbeats;
   /** Undefined once all were given to the handler. */
-  #creates: Iterator<Uint8Array, void> | undefined;
+  #requests: Iterator<Uint8Array, void> | undefined;
   #onRequest: ((request: Uint8Array) => void) | undefined = undefined;
   #onCancel: ((cause: RpcError) => void) | undefined = undefined;
   /** Creates without a response yet, and watchers that were created and not canceled. */
@@ -124,21 +133,38 @@ class BrowserWatch extends ForwardedStreamCall {
   #isPaused = false;
   #isTurnDue = false;
   #isBlocked = false;
+  #isChangeable = false;
 
   /** `creates` are `createCount` requests for the watch. */
   constructor(call: StreamCall, heartbeats: Heartbeats, creates: Iterator<Uint8Array, void>, createCount: number) {
     super(call);
     this.#heartbeats = heartbeats;
-    this.#creates = creates;
+    this.#requests = creates;
     this.#pendingCount = createCount;
   }
 
-  start(method: StreamMethod): void {
+  /** `memberId` is given if the stream can be changed. */
+  start(method: StreamMethod, memberId: bigint | undefined): void {
     if (method.kind === "bidi_streaming") void method.handle(this);
     this.#heartbeats.add(this);
     this.#lastSentMs = this.#heartbeats.nowMs;
     this.target.onCancel((cause) => this.#close(cause));
-    this.#sendCreates();
+    if (memberId !== undefined) {
+      this.#isChangeable = true;
+      const message = { case: "memberId", value: memberId } as const;
+      this.#noteSent(this.target.send(toBinary(WatchResponseSchema, create(WatchResponseSchema, { message }))));
+    }
+    this.#sendRequests();
+  }
+
+  get isBusy(): boolean {
+    return this.#requests !== undefined;
+  }
+
+  take(requests: Iterator<Uint8Array, void>, createCount: number): void {
+    this.#requests = requests;
+    this.#pendingCount += createCount;
+    this.#sendRequests();
   }
 
   /** For the timer. Returns whether it had anything to do. */
@@ -177,7 +203,7 @@ class BrowserWatch extends ForwardedStreamCall {
 
   override resume(): void {
     this.#isPaused = false;
-    this.#sendCreatesLater();
+    this.#sendRequestsLater();
   }
 
   override mustWait(): boolean {
@@ -231,27 +257,27 @@ class BrowserWatch extends ForwardedStreamCall {
 
   #close(cause: RpcError): void {
     const onCancel = this.#onCancel;
-    this.#onCancel = this.#creates = undefined;
+    this.#onCancel = this.#requests = undefined;
     this.#heartbeats.delete(this);
     onCancel?.(cause);
   }
 
   /** As fast as the handler takes them. Each takes about 10 us, and others get their turns in between. */
-  #sendCreates(): void {
-    for (let count = 0; this.#creates !== undefined && !this.#isPaused; count++) {
-      if (count === BROWSER_WATCH_CREATES_PER_TURN) return this.#sendCreatesLater();
-      const { done, value } = this.#creates.next();
-      if (done) this.#creates = undefined;
+  #sendRequests(): void {
+    for (let count = 0; this.#requests !== undefined && !this.#isPaused; count++) {
+      if (count === BROWSER_WATCH_CREATES_PER_TURN) return this.#sendRequestsLater();
+      const { done, value } = this.#requests.next();
+      if (done) this.#requests = undefined;
       else this.#request(value);
     }
   }
 
-  #sendCreatesLater(): void {
-    if (this.#creates === undefined || this.#isTurnDue) return;
+  #sendRequestsLater(): void {
+    if (this.#requests === undefined || this.#isTurnDue) return;
     this.#isTurnDue = true;
     Scheduler.of(this.#heartbeats.clock).later(this.budget.time, () => {
       this.#isTurnDue = false;
-      this.#sendCreates();
+      this.#sendRequests();
     });
   }
 
@@ -276,7 +302,7 @@ class BrowserWatch extends ForwardedStreamCall {
     this.#lastSentMs = this.#heartbeats.nowMs;
     this.#asksProgress = false;
     this.#isBlocked ||= !isFlowing;
-    if (this.#pendingCount + this.#openCount === 0) this.end();
+    if (this.#pendingCount + this.#openCount === 0 && !this.#isChangeable) this.end();
     return isFlowing;
   }
 }

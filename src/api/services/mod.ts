@@ -4,7 +4,7 @@
  * They know nothing of transports or interceptors.
  *
  * Read: validation, long_requests, kv, watch, lease, maintenance (snapshot), cluster, auth, namespaces; local_client, lease_queue
- * (queue_claims), lock, election; health, reflection, browser_watch, browser_lease.
+ * (queue_claims), lock, election; health, reflection, browser_watch (watch_changes), browser_lease.
  */
 
 export { authService } from "./auth.ts";

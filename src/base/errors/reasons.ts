@@ -173,6 +173,18 @@ export const REASONS = {
     cause: "The watchers of one client would fill the member's memory.",
     remedy: "Watch a prefix instead of each key.",
   },
+  WATCH_STREAM_BUSY: {
+    status: "RESOURCE_EXHAUSTED",
+    applied: "no",
+    text: "keelson: the watch stream has not finished its previous change; read its responses, then retry",
+    cause: "A `Change` came while the stream's earlier requests were still waiting.",
+  },
+  WATCH_STREAM_NOT_FOUND: {
+    status: "NOT_FOUND",
+    applied: "maybe",
+    text: "keelson: the watch stream has ended, or its member cannot be reached; open a new stream",
+    cause: "A `Change` names a stream that this caller cannot change through this member.",
+  },
   TOO_MANY_SNAPSHOTS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",

@@ -16,6 +16,14 @@ export interface LeaderOptions extends CallOptions {
 export interface Election {
   /** Resolves once this client leads; others see `value`. */
   campaign(value: Bytes, options?: HoldOptions): Promise<Held>;
+  /** The leader's entry, now and whenever it changes. */
+  observe(options?: CallOptions): AsyncGenerator<Entry, void, undefined>;
+}
+
+// Programs implement `Election`, as for tests, so that interface cannot gain a method.
+
+/** The `Election` that a client returns. */
+export interface ClientElection extends Election {
   /** The leader's entry, or undefined if there is none. */
   leader(options?: CallOptions): Promise<Entry | undefined>;
   /** With `hasVacancies`, it also reports that there is no leader. */
@@ -26,7 +34,7 @@ export interface Election {
 
 const OBSERVE = CALL.with({ hasVacancies: BOOLEAN });
 
-export function electionOf(caller: Caller, name: string): Election {
+export function electionOf(caller: Caller, name: string): ClientElection {
   async function* leaders(options: Partial<LeaderOptions>): AsyncGenerator<Entry | undefined, void, undefined> {
     for await (const { kvs } of observeLeader(caller, name, options.signal, options)) yield kvs[0] && new Entry(kvs[0]);
   }

@@ -56,13 +56,19 @@ export const Lease = {
   leases: repeatable("Lease/LeaseLeases", tables.EmptyRequest, tables.LeaseLeasesResponse),
 } as const;
 
-/** Keelson's own: a watch with all its requests at the start, and a renewal without a stream. */
+/** Keelson's own: a watch and a renewal without a stream of requests. */
 export const KeelsonWatch = {
   watch: {
     path: "/keelson.v1.Watch/Watch",
     request: tables.KeelsonWatchRequest,
     response: tables.KeelsonWatchResponse,
     isRepeatable: false,
+  },
+  change: {
+    path: "/keelson.v1.Watch/Change",
+    request: tables.WatchChangeRequest,
+    response: tables.WatchChangeResponse,
+    isRepeatable: true,
   },
 } as const;
 

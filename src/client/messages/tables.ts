@@ -547,12 +547,14 @@ export type AuthRoleRevokePermissionRequest = Of<typeof AuthRoleRevokePermission
 
 export const KeelsonWatchRequest = /* @__PURE__ */ schema("WatchRequest", () => ({
   creates: repeated(message(1, () => WatchCreateRequest)),
+  stream_id: bytes(2),
 }));
 export type KeelsonWatchRequest = Of<typeof KeelsonWatchRequest>;
 
 export const KeelsonWatchResponse = /* @__PURE__ */ schema("WatchResponse", () => ({
   response: message(1, () => WatchResponse),
   heartbeat: message(2, () => Heartbeat),
+  member_id: optional(uint64(3)),
 }));
 export type KeelsonWatchResponse = Of<typeof KeelsonWatchResponse>;
 
@@ -560,6 +562,18 @@ export const Heartbeat = /* @__PURE__ */ schema("Heartbeat", () => ({
   revision: int64(1),
 }));
 export type Heartbeat = Of<typeof Heartbeat>;
+
+export const WatchChangeRequest = /* @__PURE__ */ schema("WatchChangeRequest", () => ({
+  creates: repeated(message(1, () => WatchCreateRequest)),
+  stream_id: bytes(2),
+  member_id: uint64(3),
+  sequence: uint64(4),
+  cancels: repeated(int64(5)),
+}));
+export type WatchChangeRequest = Of<typeof WatchChangeRequest>;
+
+export const WatchChangeResponse = /* @__PURE__ */ schema("WatchChangeResponse", () => ({}));
+export type WatchChangeResponse = Of<typeof WatchChangeResponse>;
 
 export const WhoAmIRequest = /* @__PURE__ */ schema("WhoAmIRequest", () => ({}));
 export type WhoAmIRequest = Of<typeof WhoAmIRequest>;

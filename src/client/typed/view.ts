@@ -6,11 +6,17 @@ import { Observed } from "../observed.ts";
 import { CALL, FUNCTION } from "../options.ts";
 import { rangeOf } from "../range.ts";
 import { parse, ValueError, type ValueSchema } from "./schema.ts";
+import { marked, restored } from "./stripped_fields.ts";
 import { DELETE, SKIP } from "../update.ts";
 
 export interface ViewObserveOptions extends CallOptions {
   /** Called for each stored value that the schema refuses. The map keeps the last good value of that name. */
   readonly onError?: (error: ValueError) => void;
+}
+
+interface Encoded<Output> {
+  readonly text: string;
+  readonly output: Output;
 }
 
 const OBSERVE = CALL.with({ onError: FUNCTION });
@@ -39,25 +45,26 @@ export class View<Input, Output = Input> {
   /** Resolves to undefined if the key does not exist. */
   async get(name: string, options?: ReadOptions): Promise<Output | undefined> {
     const entry = await this.#keys.get(this.#keyOf(name), options);
-    return entry && await this.#valueOf(entry);
+    return entry && await this.#caller.waitFor(this.#valueOf(entry), options?.signal);
   }
 
   /** All values by name, in key order. */
   async list(options?: ListOptions): Promise<Map<string, Output>> {
-    const values = new Map<string, Output>();
-    for (const entry of await this.#keys.list(this.prefix, options)) {
-      values.set(entry.key.slice(this.prefix.length), await this.#valueOf(entry));
-    }
-    return values;
+    const entries = await this.#keys.list(this.prefix, options);
+    const values = await this.#caller.waitFor(
+      Promise.all(entries.map((entry) => this.#valueOf(entry))),
+      options?.signal,
+    );
+    return new Map(entries.map(({ key }, i) => [key.slice(this.prefix.length), values[i]]));
   }
 
   /** Resolves to the revision of the new value. */
   async put(name: string, value: Input, options?: WriteOptions): Promise<number> {
-    const key = this.#keyOf(name);
-    return await this.#keys.put(key, await this.#caller.waitFor(this.#textOf(key, value), options?.signal), options);
+    const key = this.#keyOf(name), { text } = await this.#caller.waitFor(this.#encoded(key, value), options?.signal);
+    return await this.#keys.put(key, text, options);
   }
 
-  /** As the client's `update`. It resolves to the new value. */
+  /** As the client's `update`. It keeps the stored fields that the schema strips, and resolves to the new value. */
   update(
     name: string,
     change: (current: Output | undefined) => Input | Promise<Input>,
@@ -78,11 +85,20 @@ export class View<Input, Output = Input> {
   ): Promise<Output | undefined> {
     const key = this.#keyOf(name);
     if (typeof change !== "function") throw wrongType("the update", "a function", change, "to set a value, use put");
-    const entry = await this.#keys.update(key, async (current) => {
-      const value = await change(current && await this.#valueOf(current));
-      return value === SKIP ? SKIP : value === DELETE ? DELETE : await this.#textOf(key, value);
+    // It is parsed before the write, so that no schema can delay or fail an update that is applied.
+    let result: Output | undefined;
+    await this.#keys.update(key, async (entry) => {
+      const current = result = entry && await this.#valueOf(entry), stored = entry?.json();
+      const value = await change(marked(current, stored));
+      if (value === SKIP) return SKIP;
+      result = undefined;
+      if (value === DELETE) return DELETE;
+      const own = await this.#encoded(key, value);
+      result = own.output;
+      const whole = JSON.stringify(restored(value, marked(current, stored)));
+      return whole === own.text || await this.#readsAlike(key, whole, own) ? whole : own.text;
     }, options);
-    return entry && await this.#valueOf(entry);
+    return result;
   }
 
   /** Resolves to whether the key existed. */
@@ -107,11 +123,19 @@ export class View<Input, Output = Input> {
     return this.#checked(entry.key, () => entry.text());
   }
 
+  /** A field that the schema transforms is missing from its output too, but may overrule the new value if it comes back. */
+  async #readsAlike(key: string, text: string, own: Encoded<Output>): Promise<boolean> {
+    const output = await parse(this.#schema, key, () => text), wanted = textOf(own.output);
+    if (output instanceof ValueError) return false;
+    // A default such as the time differs between any two readings.
+    return textOf(output) === wanted || textOf(await parse(this.#schema, key, () => own.text)) !== wanted;
+  }
+
   /** It checks what readers will parse: JSON turns NaN into null, and a Date into a string. */
-  async #textOf(key: string, value: unknown): Promise<string> {
+  async #encoded(key: string, value: unknown): Promise<Encoded<Output>> {
     let text = "";
-    await this.#checked(key, () => text = JSON.stringify(value));
-    return text;
+    const output = await this.#checked(key, () => text = JSON.stringify(value));
+    return { text, output };
   }
 
   async #checked(key: string, text: () => string): Promise<Output> {
@@ -119,4 +143,9 @@ export class View<Input, Output = Input> {
     if (value instanceof ValueError) throw value;
     return value;
   }
+}
+
+/** To compare two outputs of a schema. */
+function textOf(output: unknown): string {
+  return JSON.stringify(output, (_, item) => typeof item === "bigint" ? String(item) : item);
 }

@@ -13,34 +13,27 @@ import { pause } from "../waiting.ts";
 /** Longest pause between attempts to reach a server, in steps of `CLIENT_RETRY_MS`. */
 const PAUSE_STEPS_MAX = 20;
 
-export type GroupListener = Pick<WatchStreamListener, "onAlive" | "onOldToken">;
+export type GroupParent = Pick<WatchStreamListener, "change"> & Pick<WatcherOwner, "follow">;
 
 /** It ends with its last watcher. */
 export class WatchGroup implements WatcherOwner {
   readonly watchers = new Set<Watcher>();
-  /** The server no longer accepts the token of its stream for new watchers. Those that it has created continue. */
-  hasOldToken = false;
+  /** False once its stream has rejected watchers, as for an expired token. Those that it has created continue. */
+  takesWatchers = true;
   readonly #endpoints: Endpoints;
   readonly #login: Login;
-  readonly #listener: GroupListener;
+  readonly #parent: GroupParent;
   readonly #emptied = new AbortController();
   #stream: WatchStream | undefined;
   /** Doubles with each stream that is left before its first response, so that a slow cluster gets to respond. */
   #patienceMs = SUSPICION_MS;
 
-  constructor(endpoints: Endpoints, login: Login, listener: GroupListener) {
+  constructor(endpoints: Endpoints, login: Login, parent: GroupParent) {
     this.#endpoints = endpoints;
     this.#login = login;
-    this.#listener = listener;
+    this.#parent = parent;
     // It rejects once the group is empty.
     this.#run().catch(() => {});
-  }
-
-  /** The oldest revision from which one of its watchers would continue. */
-  get position(): number {
-    let position = Infinity;
-    for (const { next } of this.watchers) if (next !== 0n) position = Math.min(position, Number(next));
-    return position;
   }
 
   follow(watcher: Watcher): void {
@@ -73,7 +66,6 @@ export class WatchGroup implements WatcherOwner {
         await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => {
           failures = refusals = 0;
           this.#patienceMs = SUSPICION_MS;
-          this.#listener.onAlive();
         });
       } catch (reason) {
         signal.throwIfAborted();
@@ -97,13 +89,14 @@ export class WatchGroup implements WatcherOwner {
       const stream = this.#stream = openWatchStream(transport, headers, {
         patienceMs: () => this.#patienceMs,
         onAlive,
-        onOldToken: (watcher) => {
-          this.hasOldToken = true;
-          this.#listener.onOldToken(watcher);
+        change: this.#parent.change,
+        onRejected: (watchers) => {
+          this.takesWatchers = false;
+          for (const watcher of watchers) if (watcher !== undefined) this.#parent.follow(watcher);
         },
         onEnd: (error) => {
           this.#stream = undefined;
-          this.hasOldToken = false;
+          this.takesWatchers = true;
           reject(error);
         },
       });

@@ -24,6 +24,11 @@ export class WatchRoutes {
     this.#asked.push(watcher);
   }
 
+  /** Stops waiting for the watchers that were asked for, and returns them. No further one may be asked for. */
+  giveUp(): (Watcher | undefined)[] {
+    return this.#asked.splice(0);
+  }
+
   /** Returns the id that the server should forget. Undefined: it has given none yet. */
   remove(watcher: Watcher): bigint | undefined {
     const id = this.#ids.get(watcher);

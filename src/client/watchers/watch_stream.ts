@@ -1,18 +1,28 @@
-/** Streams that hold the watchers of a group: in both directions, as etcd has them, and one for browsers. */
+/** Streams that hold the watchers of a group: in both directions, as etcd has them, and over Connect. */
 
 import { WireError } from "../../base/varint.ts";
 import { EtcdError, refusalOf } from "../error.ts";
-import { type Init, KeelsonWatch, Watch, type WatchRequest } from "../messages/mod.ts";
-import type { CallListener, Headers, Transport, TransportCall } from "../transport.ts";
+import {
+  type Init,
+  KeelsonWatch,
+  Watch,
+  type WatchChangeRequest,
+  type WatchCreateRequest,
+  type WatchRequest,
+} from "../messages/mod.ts";
+import { type CallListener, type Headers, randomId, type Transport, type TransportCall } from "../transport.ts";
 import type { Watcher, WatcherOwner } from "./watcher.ts";
 import { WatchRoutes } from "./watch_routes.ts";
 
-/** Milliseconds of silence after which a browser's stream of watches counts as lost. (The server breaks it every 15 s.) */
+/** Milliseconds of silence after which a stream of Connect counts as lost. (The server breaks it every 15 s.) */
 const CLIENT_SILENCE_MS = 20_000;
 /** Milliseconds that a server gets to notice a canceled stream, and to stop counting its watchers. */
 const RELEASE_MS = 200;
 /** Why a watcher is refused at the limit of its namespace or its client. */
 const WATCHER_LIMITS = ["NAMESPACE_QUOTA_EXCEEDED", "TOO_MANY_WATCHERS"];
+
+/** A call of `Change` may have 64 KiB. A create takes less than `CREATE_SIZE` bytes beside its keys. */
+const CHANGE_CANCELS_MAX = 2048, CHANGE_CREATES_SIZE = 48 * 1024, CREATE_SIZE = 48;
 
 export interface WatchStream extends WatcherOwner {
   /** Asks the server to tell all watchers how far they are. */
@@ -25,8 +35,10 @@ export interface WatchStreamListener {
   patienceMs(): number;
   /** The server has sent something. */
   onAlive(): void;
-  /** `watcher` needs a stream with a new token. */
-  onOldToken(watcher: Watcher): void;
+  /** Calls `Change`, through outages and rate limits. Rejects with other EtcdErrors. */
+  change(request: Init<WatchChangeRequest>, signal: AbortSignal, onAttempt: () => void): Promise<unknown>;
+  /** These watchers, and all later ones, need another stream. */
+  onRejected(watchers: readonly (Watcher | undefined)[]): void;
   /** The stream is lost, or refused. Nothing follows. */
   onEnd(error: EtcdError): void;
 }
@@ -34,7 +46,7 @@ export interface WatchStreamListener {
 export function openWatchStream(transport: Transport, headers: Headers, listener: WatchStreamListener): WatchStream {
   return transport.isBidirectional
     ? new EtcdWatchStream(transport, headers, listener)
-    : new BrowserWatchStream(transport, headers, listener);
+    : new ConnectWatchStream(transport, headers, listener);
 }
 
 const ENDED = new EtcdError("UNAVAILABLE", "the server ended the watch stream");
@@ -49,7 +61,7 @@ function failureOf(error: unknown): EtcdError {
 class EtcdWatchStream implements WatchStream, CallListener {
   readonly #call: TransportCall;
   readonly #listener: WatchStreamListener;
-  readonly #routes = new WatchRoutes((watcher) => this.#listener.onOldToken(watcher));
+  readonly #routes = new WatchRoutes((watcher) => this.#listener.onRejected([watcher]));
   /** To be asked for when the server has responded. */
   readonly #waiting = new Set<Watcher>();
   #lastId = 0n;
@@ -124,26 +136,33 @@ class EtcdWatchStream implements WatchStream, CallListener {
 }
 
 /**
- * A stream of keelson.v1. Browsers send nothing after the first response, so it has its watchers from the start. If they
- * change it is reopened, and each continues from where it is.
+ * A stream of keelson.v1. `fetch` sends nothing after the first response, so further requests travel as calls of `Change`, one
+ * at a time. If the server cannot change the stream, it is reopened, and each watcher continues from where it is.
  */
-class BrowserWatchStream implements WatchStream, CallListener {
+class ConnectWatchStream implements WatchStream, CallListener {
   readonly #open: () => TransportCall;
   readonly #listener: WatchStreamListener;
   readonly #watchers = new Set<Watcher>();
+  /** What the server has not been told yet. */
+  readonly #waiting = new Set<Watcher>();
+  #cancels: bigint[] = [];
   #call: TransportCall | undefined;
   #routes = new WatchRoutes();
-  /** The watchers have changed since it was opened. */
-  #isOutdated = false;
+  #lastId = 0n;
+  /** What `Change` needs. Without `member_id` the server has not offered it. */
+  #address: { stream_id: Uint8Array; sequence: bigint; member_id?: bigint } | undefined;
+  /** The call of `Change` that is under way, and when its last attempt began. */
+  #change: { readonly ended: AbortController; sentMs: number } | undefined;
   /** A watcher was refused at a limit, perhaps because the server still counted those of a canceled stream. */
   #isRetrying = false;
   #heardMs = 0;
-  /** Reopens it if that is due, and otherwise watches for silence. */
+  /** Opens it if that is due, and otherwise watches for silence. */
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
     this.#open = () => transport.open(KeelsonWatch.watch.path, headers, this);
     this.#listener = listener;
+    this.#reopenAfter(0);
   }
 
   get patienceMs(): number {
@@ -152,70 +171,105 @@ class BrowserWatchStream implements WatchStream, CallListener {
 
   follow(watcher: Watcher): void {
     this.#watchers.add(watcher);
-    this.#renew();
+    this.#waiting.add(watcher);
+    this.#update();
   }
 
   leave(watcher: Watcher): void {
     this.#watchers.delete(watcher);
-    this.#routes.remove(watcher);
-    this.#renew();
+    this.#waiting.delete(watcher);
+    this.#forget(this.#routes.remove(watcher));
+    this.#update();
   }
 
-  /** What changes while it is being opened waits for the next time: under steady change it would never open otherwise. */
-  #renew(): void {
-    if (!this.#isOutdated && !this.#routes.isWaiting) this.#after(0, () => this.#reopen());
-    this.#isOutdated = true;
+  #forget(id: bigint | undefined): void {
+    if (id !== undefined) this.#cancels.push(id);
   }
 
-  #reopen(): void {
-    this.cancel();
-    this.#isOutdated = false;
-    this.#routes = new WatchRoutes();
-    const creates = [...this.#watchers].map((watcher, index) => {
+  #update(): void {
+    if (this.#call === undefined || this.#routes.isWaiting || this.#change !== undefined) return;
+    if (this.#waiting.size + this.#cancels.length === 0) return;
+    if (this.#address!.member_id === undefined) this.#reopenAfter(0);
+    else void this.#sendChange();
+  }
+
+  /** The requests for waiting watchers, until they have about `sizeMax` bytes. */
+  #ask(sizeMax: number): Init<WatchCreateRequest>[] {
+    const creates = [];
+    for (const watcher of this.#waiting) {
+      const { create, next } = watcher;
+      sizeMax -= CREATE_SIZE + (create.key?.length ?? 0) + (create.range_end?.length ?? 0);
+      if (sizeMax < 0 && creates.length > 0) break;
+      this.#waiting.delete(watcher);
       this.#routes.ask(watcher);
-      return { ...watcher.create, start_revision: watcher.next, watch_id: BigInt(index + 1) };
-    });
-    this.#heardMs = performance.now();
-    this.#expectLife();
-    this.#call = this.#open();
-    this.#call.send(KeelsonWatch.watch.request.encode({ creates }));
-    this.#call.end();
+      creates.push({ ...create, start_revision: next, watch_id: ++this.#lastId });
+    }
+    return creates;
   }
 
-  #after(delayMs: number, work: () => void): void {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(work, delayMs);
+  async #sendChange(): Promise<void> {
+    const change = this.#change = { ended: new AbortController(), sentMs: Infinity }, { signal } = change.ended;
+    const cancels = this.#cancels.splice(0, CHANGE_CANCELS_MAX);
+    // The remaining cancellations come first, since they may make room within a limit of watchers.
+    const creates = this.#cancels.length > 0 ? [] : this.#ask(CHANGE_CREATES_SIZE);
+    this.#address!.sequence++;
+    try {
+      const request = { ...this.#address, cancels, creates };
+      await this.#listener.change(request, signal, () => change.sentMs = performance.now());
+    } catch (error) {
+      if (signal.aborted) return;
+      const { status } = error as EtcdError;
+      if (status === "NOT_FOUND" || status === "UNIMPLEMENTED") return this.#reopenAfter(0);
+      // As for a token that cannot be renewed, which is no reason to end the running watchers.
+      if (creates.length > 0) this.#listener.onRejected([...this.#routes.giveUp(), ...this.#waiting]);
+    }
+    if (signal.aborted) return;
+    this.#change = undefined;
+    this.#update();
+  }
+
+  #reopenAfter(delayMs: number): void {
+    this.cancel();
+    this.#timer = setTimeout(() => {
+      this.#routes = new WatchRoutes();
+      this.#cancels = [];
+      // With equal IDs, the server encodes an event once for all its clients.
+      this.#lastId = 0n;
+      for (const watcher of this.#watchers) this.#waiting.add(watcher);
+      const { stream_id } = this.#address = { stream_id: randomId(), sequence: 0n };
+      this.#heardMs = performance.now();
+      this.#expectLife();
+      this.#call = this.#open();
+      this.#call.send(KeelsonWatch.watch.request.encode({ creates: this.#ask(Infinity), stream_id }));
+      this.#call.end();
+    }, delayMs);
   }
 
   #expectLife(): void {
-    const leftMs = this.#heardMs + CLIENT_SILENCE_MS - performance.now();
-    if (leftMs > 0) this.#after(leftMs, () => this.#expectLife());
+    const leftMs = Math.min(this.#heardMs, this.#change?.sentMs ?? Infinity) + CLIENT_SILENCE_MS - performance.now();
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#expectLife(), leftMs);
     else this.onEnd(new EtcdError("UNAVAILABLE", "the server stopped sending heartbeats"));
   }
 
   onMessage(message: Uint8Array): void {
-    const { isWaiting } = this.#routes;
+    const address = this.#address!;
     this.#heardMs = performance.now();
     try {
-      const { response, heartbeat } = KeelsonWatch.watch.response.decode(message);
-      if (
-        response?.canceled && !this.#isRetrying && WATCHER_LIMITS.includes(refusalOf(response.cancel_reason).reason)
-      ) {
+      const { response, heartbeat, member_id } = KeelsonWatch.watch.response.decode(message);
+      // It comes before any watcher is accepted, so it proves no more than the connection.
+      if (member_id !== undefined) return void (address.member_id = member_id);
+      const mayRetry = response?.canceled && address.sequence === 0n && !this.#isRetrying;
+      if (mayRetry && WATCHER_LIMITS.includes(refusalOf(response.cancel_reason).reason)) {
         this.#isRetrying = true;
-        this.cancel();
-        return this.#after(RELEASE_MS, () => this.#reopen());
+        return this.#reopenAfter(RELEASE_MS);
       }
-      if (response !== undefined) this.#routes.receive(response, message.length);
+      if (response !== undefined) this.#forget(this.#routes.receive(response, message.length));
       if (heartbeat !== undefined && heartbeat.revision > 0n) this.#routes.progress(heartbeat.revision);
     } catch (error) {
       return this.onEnd(failureOf(error));
     }
-    // It was canceled meanwhile.
-    if (this.#call === undefined) return;
-    if (isWaiting && !this.#routes.isWaiting) {
-      this.#isRetrying = false;
-      if (this.#isOutdated) this.#after(0, () => this.#reopen());
-    }
+    this.#isRetrying &&= this.#routes.isWaiting;
+    this.#update();
     this.#listener.onAlive();
   }
 
@@ -230,6 +284,7 @@ class BrowserWatchStream implements WatchStream, CallListener {
   cancel(): void {
     clearTimeout(this.#timer);
     this.#call?.cancel();
-    this.#call = undefined;
+    this.#change?.ended.abort();
+    this.#call = this.#change = undefined;
   }
 }

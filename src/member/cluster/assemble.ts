@@ -86,6 +86,7 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     origin: (inviter) => integrity.firstContact.report(inviter),
     repair: () => integrity.quarantine.onReport(),
     sendDatabase: (to) => peers.sendDatabase(to),
+    changeWatch: (request) => peerClient.watchRelay.respond(request),
     isInQuarantine: () => integrity.quarantine.isOn,
     storageVersion: () => storageVersionOf(membership.clusterVersion),
   });

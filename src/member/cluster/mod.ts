@@ -13,7 +13,7 @@
  *
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
  * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service (peer_texts,
- * peer_hash); assemble.
+ * peer_hash, watch_relay); assemble.
  */
 
 export { learnersProblem } from "./learners_limit.ts";
@@ -25,4 +25,5 @@ export { Reconfiguration, type ReconfigurationSettle } from "./reconfiguration.t
 export type { LearnerProgress, ReconfigurationError } from "./reconfiguration_checks.ts";
 export { type DowngradeError, type DowngradeSettle, shortVersion, Versions } from "./versions.ts";
 export { assembleCluster, type ClusterSubsystem } from "./assemble.ts";
+export type { WatchChangeOutcome, WatchRelay } from "./watch_relay.ts";
 export { PeerClient } from "./peer_client.ts";

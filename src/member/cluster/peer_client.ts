@@ -49,6 +49,7 @@ import {
   type RepairResponse,
   type StatePosition,
 } from "../integrity/mod.ts";
+import { WatchRelay } from "./watch_relay.ts";
 
 /** Milliseconds in which another member has to say how it is. */
 const PEER_STATE_MS_MAX = 1000;
@@ -56,7 +57,7 @@ const PEER_STATE_MS_MAX = 1000;
 const PEER_REPAIR_MS_MAX = 120_000;
 const PEER_DATABASE_MS_MAX = 3_600_000;
 
-/** For a position or an origin, which take no work to report. */
+/** For requests that take no work, such as a position or an origin. */
 const REPORT_TIMEOUT_MS = 5000;
 
 const NO_BODY = { method: "GET", contentType: "", body: EMPTY_BYTES } as const;
@@ -77,6 +78,7 @@ export interface PeerClientParts {
 
 /** Everything here resolves to undefined where there is no response, or none that makes sense; nothing rejects. */
 export class PeerClient {
+  readonly watchRelay: WatchRelay = new WatchRelay((to, request) => this.#ask(to, request, REPORT_TIMEOUT_MS));
   readonly #parts: PeerClientParts;
 
   constructor(parts: PeerClientParts) {

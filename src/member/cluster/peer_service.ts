@@ -45,6 +45,7 @@ import {
   SERIES_PATH,
   STATE_PATH,
   textResponse,
+  WATCH_CHANGE_PATH,
 } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 
@@ -93,6 +94,7 @@ export interface PeerServiceParts
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
+  readonly changeWatch: Handler;
 }
 
 const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };
@@ -128,6 +130,7 @@ export class PeerService {
       ]],
       [REVISION_AT_PATH, ["POST", (request) => this.#revisionAt(request)]],
       [CAPACITY_PATH, ["POST", ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) })]],
+      [WATCH_CHANGE_PATH, ["POST", parts.changeWatch]],
       [LEASE_BATCH_PATHS.renewal, ["POST", (request) => this.#serveBatch("renewal", request)]],
       [LEASE_BATCH_PATHS.query, ["POST", (request) => this.#serveBatch("query", request)]],
       [LEASES_PATH, ["POST", (request) => this.#renewLease(request)]],

@@ -36,7 +36,7 @@ interface Open {
   readonly watch: GuardedWatch;
   /** On whose behalf watchers were created, by name: a user with several groups keeps those that any of them permits. */
   readonly requesters: Map<string, Requester>;
-  /** The caller has logged in with a password. A certificate or an OIDC token does not depend on it. */
+  /** A caller has logged in with a password. A certificate or an OIDC token does not depend on it. */
   usesPassword: boolean;
   /** The last round in which all its watchers were reviewed. */
   round: number;
@@ -97,7 +97,7 @@ export class WatchRights {
     if (typeof requester === "string") return requester;
     const open = this.#streams.get(stream)!;
     open.requesters.set(requester.username, requester);
-    open.usesPassword = caller.proof === "simple token" || caller.proof === "jwt";
+    open.usesPassword ||= caller.proof === "simple token" || caller.proof === "jwt";
     return denied(requester);
   }
 

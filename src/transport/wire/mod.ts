@@ -14,7 +14,13 @@
  * Read: requests, watch_request, raft_request, v2_request, response.
  */
 export * from "./requests.ts";
-export { countWatchCreates, decodeWatchRequest, watchCreatesIn, type WatchRequest } from "./watch_request.ts";
+export {
+  countWatchCreates,
+  decodeWatchRequest,
+  watchCreatesIn,
+  type WatchRequest,
+  watchStreamIdIn,
+} from "./watch_request.ts";
 export * from "./raft_request.ts";
 export * from "./v2_request.ts";
 export * from "./response.ts";

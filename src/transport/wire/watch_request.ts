@@ -73,6 +73,17 @@ export function countWatchCreates(request: Uint8Array): number {
   return count;
 }
 
+/** The `stream_id` of a keelson.v1.WatchRequest, as a view. */
+export function watchStreamIdIn(request: Uint8Array): Uint8Array {
+  const reader = new WireReader(request);
+  let id: Uint8Array = EMPTY_BYTES;
+  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
+    if (tag === 18) id = reader.view();
+    else reader.skip(tag);
+  }
+  return id;
+}
+
 function newCreateRequest(): WatchCreateRequest {
   return {
     key: EMPTY_BYTES,

@@ -216,6 +216,7 @@ const SOURCES = [
     const value = random.chance(0.1) ? { rangeEnd: utf8(random.pick(["", "a", "\0"])) } : range(random);
     return { requestUnion: { case: "createRequest" as const, value: { ...value, prevKv: random.chance(0.3) } } };
   }, (message) => refusalOf(fromBinary(WatchResponseSchema, message!))),
+  source(1, BrowserWatch.method.change, NOTHING),
   source(3, BrowserWatch.method.watch, (random) => ({ creates: [range(random)] }), (message) => {
     const { message: answer } = fromBinary(BrowserWatchResponseSchema, message!);
     return answer.case === "response" ? refusalOf(answer.value) : "";

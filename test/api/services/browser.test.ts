@@ -5,6 +5,7 @@ import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Watch as BrowserWatch, type WatchResponse } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { TestMember, type TestStream } from "../../harness/member.ts";
+import { enableAccess, logIn, withToken } from "../../harness/users.ts";
 
 const WATCH = BrowserWatch.method.watch;
 type Stream = TestStream<typeof WATCH.input, typeof WATCH.output>;
@@ -16,7 +17,7 @@ function line(response: WatchResponse | undefined): string {
   if (response === undefined) return "end";
   const { message } = response;
   if (message.case === "heartbeat") return `heartbeat ${message.value.revision}`;
-  if (message.case === undefined) return "nothing";
+  if (message.case !== "response") return message.case ?? "nothing";
   const { watchId, created, canceled, cancelReason, events } = message.value;
   const parts = [`${watchId}:`];
   if (created) parts.push("created");
@@ -122,6 +123,49 @@ test("a client that leaves takes its watchers and its timer with it", async () =
   await member.clock.settle();
   expect(member.clock.timerCount).toBe(timers);
   expect(member.member.keyspace.watchHub.watcherCount).toBe(0);
+  await member.stop();
+});
+
+const CHANGE = BrowserWatch.method.change, streamId = new Uint8Array(16);
+
+test("a change cancels and creates watchers of an open stream, once", async () => {
+  const member = await TestMember.start(), address = { streamId, memberId: member.member.id };
+  const stream = member.stream(WATCH, { streamId, creates: [{ key: key("a"), watchId: 1n }] });
+  expect(await lines(stream, 2)).toEqual(["memberId", "1: created"]);
+  expect(await lines(member.stream(WATCH, { streamId, creates: [{ key: key("same ID") }] }), 1)).toEqual([
+    "0: created",
+  ]);
+  await member.call(CHANGE, { ...address, sequence: 1n, cancels: [1n] });
+  const creates = Array.from({ length: 200 }, () => ({ key: key("b") }));
+  const changes = [2n, 2n, 3n].map((sequence) => member.startCall(CHANGE, { ...address, sequence, creates }).response);
+  await member.clock.run(Promise.all(changes.slice(0, 2)));
+  await expect(changes[2]).rejects.toThrow("has not finished its previous change");
+  expect((await lines(stream, 201)).slice(0, 2)).toEqual(["1: canceled ", "0: created"]);
+  expect(member.member.keyspace.watchHub.watcherCount).toBe(201);
+  const large = { ...address, sequence: 4n, creates: [{ key: new Uint8Array(65_536) }] };
+  expect(await member.errorOf(CHANGE, large)).toEndWith("may have 65536 bytes");
+  expect(await member.errorOf(CHANGE, { streamId, memberId: 7n, sequence: 4n })).toEndWith("open a new stream");
+  stream.call.cancel(new RpcError(Code.CANCELED, "context canceled"));
+  expect(await member.errorOf(CHANGE, { ...address, sequence: 4n })).toEndWith("open a new stream");
+  await expect(member.stream(WATCH, { streamId: key("short"), creates }).next()).rejects.toThrow("must have 16 bytes");
+  await member.stop();
+});
+
+test("a change creates watchers with the permissions of its own caller", async () => {
+  const member = await TestMember.start();
+  await enableAccess(member, { ann: ["r a"], bob: ["r b"] });
+  const [ann, bob] = [await logIn(member, "ann"), await logIn(member, "bob")];
+  const stream = member.stream(WATCH, { streamId, creates: [{ key: key("a") }] }, ann);
+  const change = {
+    streamId,
+    memberId: member.member.id,
+    sequence: 1n,
+    creates: [{ key: key("a") }, { key: key("b") }],
+  };
+  expect(await member.errorOf(CHANGE, change)).toEndWith("open a new stream");
+  expect(await member.errorOf(CHANGE, change, withToken("stale.1"))).toEndWith("invalid auth token");
+  await member.call(CHANGE, change, bob);
+  expect((await lines(stream, 4)).slice(2)).toEqual([expect.stringContaining("permission denied"), "1: created"]);
   await member.stop();
 });
 

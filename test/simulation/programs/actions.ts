@@ -98,6 +98,24 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       () => program.call("update", "request", (options) => program.etcd.update(program.name, () => "x", options)),
     )),
 
+  async view(program) {
+    const validate = (value: unknown) => program.sleep(program.random.exponential(50)).then(() => ({ value }));
+    const viewOf = (prefix: string) => program.etcd.view(prefix, { "~standard": { validate } });
+    await write(program, "view.update", (key, options) => viewOf("").update(key, () => "x", options));
+    if (program.isClosing) return;
+    await program.call("view.list", "request", (options) => viewOf(`${DATA}0`).list(options));
+    if (program.isClosing) return;
+    const observed = await program.call("view.observe", "handle", () => viewOf(DATA).observe());
+    if (observed instanceof EtcdError) return;
+    let isEnded = false;
+    void program.loop(`the view ${program.nextId()}`, async () => {
+      for await (const _ of observed);
+    }, () => isEnded);
+    await program.lifetime();
+    isEnded = true;
+    observed.close();
+  },
+
   async lease(program) {
     const { etcd } = program, key = `own/${program.nextId()}`;
     const lease = await program.call("lease", "request", (options) => etcd.lease(ttlOf(program), options));

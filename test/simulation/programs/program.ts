@@ -1,7 +1,7 @@
 /** One program with one client, and the checks that hold for all its calls and loops. */
 
 import { latin1 } from "../../../src/base/bytes.ts";
-import { ConnectTransport } from "../../../src/client/connect_transport.ts";
+import { ConnectTransport, type Fetch } from "../../../src/client/connect_transport.ts";
 import { openTransports } from "../../../src/client/grpc/mod.ts";
 import { type CallOptions, Client, EtcdError, type Transport } from "../../../src/client/mod.ts";
 import { Process } from "../os/mod.ts";
@@ -10,6 +10,7 @@ import { SimulatedFetch } from "./fetch.ts";
 import type { Rule, Stage } from "./stage.ts";
 
 export const LOGIN = { user: "app", password: "app" };
+const CHANGE = "/keelson.v1.Watch/Change";
 const CLOSE_MS = 2000;
 /** What `connectTimeoutMs` may be exceeded by: a turn of `update`, and the pauses between attempts. */
 const LATENESS_MS = 2500;
@@ -33,6 +34,7 @@ export class Program {
   readonly #fetch: SimulatedFetch | undefined;
   readonly #connectTimeoutMs: number;
   #count = 0;
+  #streamCount = 0;
 
   constructor(stage: Stage, random: Random, name: string) {
     const kind = random.pick(["gRPC", "gRPC", "Connect", "Connect with a fetch that resends"]);
@@ -42,12 +44,15 @@ export class Program {
     this.process = new Process(stage.laptop, []);
     this.#connectTimeoutMs = random.pick([5000, 5000, 60_000]);
     this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(kind !== "Connect");
-    this.process.fetch = this.#fetch?.fetch;
-    const first = random.below(3), { endpoints } = stage;
+    const first = random.below(3), { endpoints } = stage, isBalanced = random.chance(0.5);
+    // Behind a load balancer, a change of a stream reaches any member.
+    const fetch: Fetch = (url, init) =>
+      this.#fetch!.fetch(isBalanced && url.endsWith(CHANGE) ? random.pick(endpoints) + CHANGE : url, init);
+    this.process.fetch = this.#fetch && fetch;
     const list = endpoints.map((_, i) => endpoints[(first + i) % endpoints.length]);
     const transports = kind === "gRPC"
       ? openTransports(list, {}, true)
-      : list.map((url) => new ConnectTransport(url, kind === "Connect" ? undefined : this.#fetch!.fetch));
+      : list.map((url) => new ConnectTransport(url, kind === "Connect" ? undefined : fetch));
     this.etcd = new Client(transports.map((transport) => this.#tap(transport)), {
       connectTimeoutMs: this.#connectTimeoutMs,
       ...stage.hasUsers ? LOGIN : {},
@@ -56,13 +61,17 @@ export class Program {
     this.tell(`starts over ${kind} with ${list}, connectTimeoutMs ${this.#connectTimeoutMs}`);
   }
 
-  /** Without a fault, a watcher that has begun is never created again. */
+  /** Without a fault, a watcher that has begun is never created again, and over Connect all take one connection. */
   #tap(transport: Transport): Transport {
     const open = transport.open.bind(transport);
     transport.open = (path, headers, listener) => {
-      const call = open(path, headers, listener), { send } = call;
+      const call = open(path, headers, listener), { send, cancel } = call;
+      if (path.endsWith("v1.Watch/Watch") && this.stage.isCalm) {
+        if (this.#streamCount++ > 0) this.fail("independence", "its watchers take a second connection");
+        call.cancel = () => (this.#streamCount--, cancel());
+      }
       call.send = (message) => {
-        const marks = path.endsWith("/Watch") && this.stage.isCalm ? latin1(message).match(/~[\w.]+~/g) : null;
+        const marks = path.includes("Watch/") && this.stage.isCalm ? latin1(message).match(/~[\w.]+~/g) : null;
         const again = marks?.find((mark) => this.begun.has(mark));
         if (again !== undefined) this.fail("independence", `the watcher ${again} is restarted`);
         send(message);

@@ -294,6 +294,17 @@ const NAMESPACES: Record<string, AuditedMethod> = {
 
 const belowPrefix = (prefix: Uint8Array) => oneRange("read", prefix, prefixEnd(prefix));
 
+function watchedRanges(bytes: Uint8Array): string {
+  const list = new RangeList();
+  let count = 0;
+  for (const request of watchCreatesIn(bytes)) {
+    const watch = decodeWatchRequest(request);
+    if (watch.kind === "create") list.add("watch", watch.create.key, watch.create.rangeEnd);
+    if (++count === TXN_STEP_OPERATIONS) break;
+  }
+  return list.text;
+}
+
 const SERVICES: Readonly<Record<string, Readonly<Record<string, AuditedMethod>>>> = {
   "etcdserverpb.KV": KV,
   "etcdserverpb.Lease": LEASE,
@@ -306,18 +317,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, AuditedMethod>>>
       return oneRange("watch", requestUnion.value.key, requestUnion.value.rangeEnd);
     })),
   },
-  "keelson.v1.Watch": {
-    Watch: read((bytes) => {
-      const list = new RangeList();
-      let count = 0;
-      for (const request of watchCreatesIn(bytes)) {
-        const watch = decodeWatchRequest(request);
-        if (watch.kind === "create") list.add("watch", watch.create.key, watch.create.rangeEnd);
-        if (++count === TXN_STEP_OPERATIONS) break;
-      }
-      return list.text;
-    }),
-  },
+  "keelson.v1.Watch": { Watch: read(watchedRanges), Change: read(watchedRanges) },
   "keelson.v1.Lease": {
     KeepAlive: read(about(LeaseKeepAliveRequestSchema, ({ ID }) => ({ lease: leaseText(ID) }))),
   },

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/watch.proto.
  */
 export const file_keelson_v1_watch: GenFile = /*@__PURE__*/
-  fileDesc("ChZrZWVsc29uL3YxL3dhdGNoLnByb3RvEgprZWVsc29uLnYxIkEKDFdhdGNoUmVxdWVzdBIxCgdjcmVhdGVzGAEgAygLMiAuZXRjZHNlcnZlcnBiLldhdGNoQ3JlYXRlUmVxdWVzdCJ3Cg1XYXRjaFJlc3BvbnNlEi8KCHJlc3BvbnNlGAEgASgLMhsuZXRjZHNlcnZlcnBiLldhdGNoUmVzcG9uc2VIABIqCgloZWFydGJlYXQYAiABKAsyFS5rZWVsc29uLnYxLkhlYXJ0YmVhdEgAQgkKB21lc3NhZ2UiHQoJSGVhcnRiZWF0EhAKCHJldmlzaW9uGAEgASgDMkcKBVdhdGNoEj4KBVdhdGNoEhgua2VlbHNvbi52MS5XYXRjaFJlcXVlc3QaGS5rZWVsc29uLnYxLldhdGNoUmVzcG9uc2UwAWIGcHJvdG8z", [file_etcdserverpb_watch]);
+  fileDesc("ChZrZWVsc29uL3YxL3dhdGNoLnByb3RvEgprZWVsc29uLnYxIlQKDFdhdGNoUmVxdWVzdBIxCgdjcmVhdGVzGAEgAygLMiAuZXRjZHNlcnZlcnBiLldhdGNoQ3JlYXRlUmVxdWVzdBIRCglzdHJlYW1faWQYAiABKAwikAEKEldhdGNoQ2hhbmdlUmVxdWVzdBIxCgdjcmVhdGVzGAEgAygLMiAuZXRjZHNlcnZlcnBiLldhdGNoQ3JlYXRlUmVxdWVzdBIRCglzdHJlYW1faWQYAiABKAwSEQoJbWVtYmVyX2lkGAMgASgEEhAKCHNlcXVlbmNlGAQgASgEEg8KB2NhbmNlbHMYBSADKAMiFQoTV2F0Y2hDaGFuZ2VSZXNwb25zZSKMAQoNV2F0Y2hSZXNwb25zZRIvCghyZXNwb25zZRgBIAEoCzIbLmV0Y2RzZXJ2ZXJwYi5XYXRjaFJlc3BvbnNlSAASKgoJaGVhcnRiZWF0GAIgASgLMhUua2VlbHNvbi52MS5IZWFydGJlYXRIABITCgltZW1iZXJfaWQYAyABKARIAEIJCgdtZXNzYWdlIh0KCUhlYXJ0YmVhdBIQCghyZXZpc2lvbhgBIAEoAzKSAQoFV2F0Y2gSPgoFV2F0Y2gSGC5rZWVsc29uLnYxLldhdGNoUmVxdWVzdBoZLmtlZWxzb24udjEuV2F0Y2hSZXNwb25zZTABEkkKBkNoYW5nZRIeLmtlZWxzb24udjEuV2F0Y2hDaGFuZ2VSZXF1ZXN0Gh8ua2VlbHNvbi52MS5XYXRjaENoYW5nZVJlc3BvbnNlYgZwcm90bzM", [file_etcdserverpb_watch]);
 
 /**
  * @generated from message keelson.v1.WatchRequest
@@ -26,6 +26,13 @@ export type WatchRequest = Message<"keelson.v1.WatchRequest"> & {
    * @generated from field: repeated etcdserverpb.WatchCreateRequest creates = 1;
    */
   creates: WatchCreateRequest[];
+
+  /**
+   * 16 random bytes, if the stream is to be changed. Keep them secret: they let a caller cancel its watchers.
+   *
+   * @generated from field: bytes stream_id = 2;
+   */
+  streamId: Uint8Array;
 };
 
 /**
@@ -34,6 +41,66 @@ export type WatchRequest = Message<"keelson.v1.WatchRequest"> & {
  */
 export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
   messageDesc(file_keelson_v1_watch, 0);
+
+/**
+ * At most 64 KiB.
+ *
+ * @generated from message keelson.v1.WatchChangeRequest
+ */
+export type WatchChangeRequest = Message<"keelson.v1.WatchChangeRequest"> & {
+  /**
+   * They are created after the cancellations, with the permissions of this request's caller.
+   *
+   * @generated from field: repeated etcdserverpb.WatchCreateRequest creates = 1;
+   */
+  creates: WatchCreateRequest[];
+
+  /**
+   * @generated from field: bytes stream_id = 2;
+   */
+  streamId: Uint8Array;
+
+  /**
+   * From the stream's first response.
+   *
+   * @generated from field: uint64 member_id = 3;
+   */
+  memberId: bigint;
+
+  /**
+   * Counts the changes of the stream, from 1. A number that does not rise is ignored, so a request may be repeated.
+   *
+   * @generated from field: uint64 sequence = 4;
+   */
+  sequence: bigint;
+
+  /**
+   * The IDs of the watchers to cancel.
+   *
+   * @generated from field: repeated int64 cancels = 5;
+   */
+  cancels: bigint[];
+};
+
+/**
+ * Describes the message keelson.v1.WatchChangeRequest.
+ * Use `create(WatchChangeRequestSchema)` to create a new message.
+ */
+export const WatchChangeRequestSchema: GenMessage<WatchChangeRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_watch, 1);
+
+/**
+ * @generated from message keelson.v1.WatchChangeResponse
+ */
+export type WatchChangeResponse = Message<"keelson.v1.WatchChangeResponse"> & {
+};
+
+/**
+ * Describes the message keelson.v1.WatchChangeResponse.
+ * Use `create(WatchChangeResponseSchema)` to create a new message.
+ */
+export const WatchChangeResponseSchema: GenMessage<WatchChangeResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_watch, 2);
 
 /**
  * @generated from message keelson.v1.WatchResponse
@@ -56,6 +123,14 @@ export type WatchResponse = Message<"keelson.v1.WatchResponse"> & {
      */
     value: Heartbeat;
     case: "heartbeat";
+  } | {
+    /**
+     * The first response, if the stream can be changed by its `stream_id`: the member that holds it, or 0 for a proxy.
+     *
+     * @generated from field: uint64 member_id = 3;
+     */
+    value: bigint;
+    case: "memberId";
   } | { case: undefined; value?: undefined };
 };
 
@@ -64,7 +139,7 @@ export type WatchResponse = Message<"keelson.v1.WatchResponse"> & {
  * Use `create(WatchResponseSchema)` to create a new message.
  */
 export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_watch, 1);
+  messageDesc(file_keelson_v1_watch, 3);
 
 /**
  * Nothing else was sent for a while.
@@ -86,10 +161,10 @@ export type Heartbeat = Message<"keelson.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_watch, 2);
+  messageDesc(file_keelson_v1_watch, 4);
 
 /**
- * etcdserverpb.Watch with all its watchers named at the start.
+ * etcdserverpb.Watch without a stream of requests.
  *
  * @generated from service keelson.v1.Watch
  */
@@ -97,7 +172,7 @@ export const Watch: GenService<{
   /**
    * Opens every watcher of the request on one stream, in order, and responds to each as etcd would. Ending the call ends
    * them all. A heartbeat comes at least every 15 seconds, so that a silent stream is a broken one. The stream ends by
-   * itself when its last watcher was canceled by the server.
+   * itself when its last watcher was canceled by the server, unless it has a `stream_id`.
    *
    * @generated from rpc keelson.v1.Watch.Watch
    */
@@ -105,6 +180,17 @@ export const Watch: GenService<{
     methodKind: "server_streaming";
     input: typeof WatchRequestSchema;
     output: typeof WatchResponseSchema;
+  },
+  /**
+   * Cancels and creates watchers of an open stream, without disturbing its others. Their responses arrive on that stream.
+   * Any member takes the request, and passes it on. After NOT_FOUND, open a new stream.
+   *
+   * @generated from rpc keelson.v1.Watch.Change
+   */
+  change: {
+    methodKind: "unary";
+    input: typeof WatchChangeRequestSchema;
+    output: typeof WatchChangeResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_keelson_v1_watch, 0);

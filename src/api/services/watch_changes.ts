@@ -1,0 +1,132 @@
+/** keelson.v1.Watch/Change: the requests that a stream of etcd's Watch would carry, for clients that cannot stream them. */
+
+import { create, toBinary } from "@bufbuild/protobuf";
+import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
+import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
+import { WatchChangeRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
+import { type Caller, type Member, shownToken, type WatchChangeOutcome } from "../../member/mod.ts";
+import { type Call, metadataFromPairs, ownError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { watchCreatesIn } from "../../transport/wire/mod.ts";
+import { fromApply } from "../errors.ts";
+import { decodeMessage } from "../request.ts";
+
+const STREAM_ID_SIZE = 16;
+/** What a request between members may have. */
+const CHANGE_SIZE_MAX = 64 * 1024;
+const BY_TOKEN = "token=", BY_USER = "user=";
+
+export interface ChangeableStream extends Call {
+  /** Earlier requests are still waiting. */
+  readonly isBusy: boolean;
+  /** Takes requests of etcd's Watch, of which `createCount` create a watcher. */
+  take(requests: Iterator<Uint8Array, void>, createCount: number): void;
+}
+
+/** A stream that can be changed. It is the caller of its own creates, since a token may expire while it is open. */
+class Changeable implements Caller {
+  readonly stream: ChangeableStream;
+  readonly opener: Caller;
+  /** Of the last change that has created watchers. */
+  caller: Caller;
+  sequence = 0n;
+
+  constructor(stream: ChangeableStream, opener: Caller) {
+    this.stream = stream;
+    this.caller = this.opener = opener;
+  }
+
+  get proof(): Caller["proof"] {
+    return this.caller.proof;
+  }
+
+  get credential(): unknown {
+    return this.caller.credential;
+  }
+
+  identify(...may: Parameters<Caller["identify"]>): ReturnType<Caller["identify"]> {
+    return this.caller.identify(...may);
+  }
+}
+
+export class WatchChanges {
+  readonly memberId: bigint;
+  /** Undefined in a proxy, whose streams keep the token that opened them. */
+  readonly #member: Member | undefined;
+  readonly #streams = new Map<string, Changeable>();
+
+  constructor(member: Member | undefined) {
+    this.memberId = member?.id ?? 0n;
+    this.#member = member;
+    member?.watchRelay.onChange((change, credentials) => this.#apply(change, credentials));
+  }
+
+  /** Returns the caller of the stream's creates, or undefined if the ID is taken. Throws an RpcError. */
+  add(id: Uint8Array, stream: ChangeableStream, opener: Caller): Caller | undefined {
+    if (id.length !== STREAM_ID_SIZE) {
+      throw ownError("INVALID_REQUEST", { detail: `a stream_id must have ${STREAM_ID_SIZE} bytes` });
+    }
+    const key = latin1(id);
+    if (this.#streams.has(key)) return undefined;
+    const changeable = new Changeable(stream, opener);
+    this.#streams.set(key, changeable);
+    stream.onCancel(() => this.#streams.delete(key));
+    return changeable;
+  }
+
+  async handle(call: UnaryCall, request: Uint8Array, caller: Caller): Promise<void> {
+    if (request.length > CHANGE_SIZE_MAX) {
+      throw ownError("INVALID_REQUEST", { detail: `a change of a watch stream may have ${CHANGE_SIZE_MAX} bytes` });
+    }
+    const change = request.slice(), { memberId } = decodeMessage(WatchChangeRequestSchema, change);
+    const credentials = credentialsOf(call, caller);
+    const outcome =
+      await (memberId === this.memberId
+        ? this.#apply(change, credentials)
+        : this.#member?.watchRelay.send(memberId, change, credentials) ?? "gone");
+    if (outcome === "gone") throw ownError("WATCH_STREAM_NOT_FOUND");
+    if (outcome === "busy") throw tryLater("WATCH_STREAM_BUSY");
+    if (outcome !== "done") throw fromApply(outcome);
+    call.reply(EMPTY_BYTES);
+  }
+
+  async #apply(change: Uint8Array, credentials: string): Promise<WatchChangeOutcome> {
+    const { streamId, sequence, cancels, creates } = decodeMessage(WatchChangeRequestSchema, change);
+    const found = this.#streams.get(latin1(streamId));
+    if (found === undefined) return "gone";
+    const caller = creates.length === 0 ? found.caller : await this.#callerOf(credentials, found);
+    if (typeof caller === "string") return caller;
+    if (found.stream.isClosed) return "gone";
+    if (sequence <= found.sequence) return "done";
+    if (found.stream.isBusy) return "busy";
+    found.caller = caller;
+    found.sequence = sequence;
+    found.stream.take(requestsOf(cancels, change), creates.length);
+    return "done";
+  }
+
+  /** The member that holds the stream checks the token, since a simple token expires on each member by itself. */
+  async #callerOf(credentials: string, { stream, opener }: Changeable): Promise<Caller | WatchChangeOutcome> {
+    if (this.#member === undefined) return opener;
+    if (!credentials.startsWith(BY_TOKEN)) return credentials === credentialsOf(stream, opener) ? opener : "gone";
+    const metadata = metadataFromPairs([["token", decodeURIComponent(credentials.slice(BY_TOKEN.length))]]);
+    const caller = await this.#member.facade.callerOf({ metadata, certificate: undefined, isClosed: false });
+    if (typeof caller === "string") return "busy";
+    const user = caller.identify();
+    return user === "invalid_auth_token" || user === "auth_old_revision" ? "invalid_auth_token" : caller;
+  }
+}
+
+/** A certificate cannot be shown to another member. So a caller without a token must be the user who opened the stream. */
+function credentialsOf(call: Call, { proof, credential }: Caller): string {
+  const token = shownToken(call);
+  if (token) return BY_TOKEN + encodeURIComponent(token);
+  return BY_USER + (proof === "certificate" ? encodeURIComponent(String(credential)) : "");
+}
+
+function* requestsOf(cancels: readonly bigint[], change: Uint8Array): Generator<Uint8Array, void> {
+  for (const watchId of cancels) {
+    const requestUnion = { case: "cancelRequest", value: { watchId } } as const;
+    yield toBinary(WatchRequestSchema, create(WatchRequestSchema, { requestUnion }));
+  }
+  yield* watchCreatesIn(change);
+}

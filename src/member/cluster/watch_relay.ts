@@ -1,0 +1,38 @@
+/** Behind a load balancer, a client's change of its watch stream may reach another member than the one that holds the stream. */
+
+import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
+import { PROTOBUF_TYPE, textResponse, WATCH_CHANGE_PATH } from "./peer_texts.ts";
+
+/** The statuses of the peer's response (frozen). */
+const STATUSES = { done: 200, invalid_auth_token: 401, gone: 404, busy: 429 } as const;
+
+export type WatchChangeOutcome = keyof typeof STATUSES;
+
+/** Changes a stream of this member. Only the service that holds the streams can read the arguments. */
+type Apply = (change: Uint8Array, credentials: string) => Promise<WatchChangeOutcome>;
+
+export class WatchRelay {
+  #apply: Apply = () => Promise.resolve("gone");
+  readonly #ask: (to: bigint, request: PeerRequest) => Promise<PeerResponse | undefined>;
+
+  constructor(ask: (to: bigint, request: PeerRequest) => Promise<PeerResponse | undefined>) {
+    this.#ask = ask;
+  }
+
+  onChange(apply: Apply): void {
+    this.#apply = apply;
+  }
+
+  /** Has another member apply a change. */
+  async send(to: bigint, body: Uint8Array, authorization: string): Promise<WatchChangeOutcome> {
+    const path = WATCH_CHANGE_PATH;
+    const response = await this.#ask(to, { method: "POST", path, contentType: PROTOBUF_TYPE, body, authorization });
+    return (Object.keys(STATUSES) as WatchChangeOutcome[]).find((name) => STATUSES[name] === response?.status) ??
+      "gone";
+  }
+
+  async respond({ body, authorization = "" }: PeerRequest): Promise<PeerResponse> {
+    const outcome = await this.#apply(body, authorization).catch(() => "gone" as const);
+    return textResponse(STATUSES[outcome], outcome);
+  }
+}
