@@ -9,6 +9,13 @@ import { EMPTY_BYTES, latin1 } from "./bytes.ts";
 export const SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
 export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as const;
 
+/**
+ * Metadata that makes a Range a page, as for a list over plain HTTP: it ends at PAGE_SIZE_MAX. A caller that cut the response
+ * itself would still be charged for all of it.
+ */
+export const PAGE_METADATA = "keelson-page";
+export const PAGE_SIZE_MAX = 256 * 1024;
+
 /** A plain range at the head. int64 fields are clamped numbers. */
 export function newRangeRequest(key: Uint8Array = EMPTY_BYTES, rangeEnd: Uint8Array = EMPTY_BYTES) {
   return {
@@ -17,6 +24,8 @@ export function newRangeRequest(key: Uint8Array = EMPTY_BYTES, rangeEnd: Uint8Ar
     rangeEnd,
     /** 0 or negative: no limit. */
     limit: 0,
+    /** Bytes of records, as a second limit that lets the first record pass; 0: none. It is no field of the message. */
+    sizeMax: 0,
     /** 0 or negative: the head. */
     revision: 0,
     sortOrder: 0,

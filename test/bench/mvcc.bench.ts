@@ -47,6 +47,7 @@ function query(fields: Partial<RangeQuery>): RangeQuery {
     maxModRevision: 0,
     minCreateRevision: 0,
     maxCreateRevision: 0,
+    sizeMax: 0,
     ...fields,
   };
 }

@@ -477,4 +477,5 @@ const ALL = {
   maxModRevision: 0,
   minCreateRevision: 0,
   maxCreateRevision: 0,
+  sizeMax: 0,
 };

@@ -1,4 +1,5 @@
 import { successor } from "../../base/bytes.ts";
+import { PAGE_METADATA, PAGE_SIZE_MAX } from "../../base/range_request.ts";
 import {
   countDepth,
   decodeCompactionRequest,
@@ -108,6 +109,7 @@ function range(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Uint
   if (objection !== undefined) return fail(call, objection);
   const refusal = facade.namespaces.admitRead(caller, call, request.key, request.rangeEnd);
   if (refusal !== undefined) return fail(call, fromRefusal(refusal));
+  if (request.limit > 1 && call.metadata.get(PAGE_METADATA) === "true") request.sizeMax = PAGE_SIZE_MAX;
   facade.range(caller, call, request, (found, held, error) => {
     if (found === undefined) fail(call, fromRead(error!));
     else if (held === undefined) replyWithSmallRange(call, facade, found);

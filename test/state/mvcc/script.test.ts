@@ -54,6 +54,7 @@ class Script {
       maxModRevision: number("max-mod"),
       minCreateRevision: number("min-create"),
       maxCreateRevision: number("max-create"),
+      sizeMax: 0,
     }));
     if (typeof job === "string") return job;
     while (job.step(1) === "running");

@@ -29,6 +29,7 @@ function randomQuery(random: Random, keys: readonly Uint8Array[], revision: numb
     maxModRevision: filter(),
     minCreateRevision: filter(),
     maxCreateRevision: filter(),
+    sizeMax: 0,
   });
 }
 

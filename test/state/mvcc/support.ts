@@ -36,6 +36,7 @@ export function query(fields: Partial<RangeQuery>): RangeQuery {
     maxModRevision: 0,
     minCreateRevision: 0,
     maxCreateRevision: 0,
+    sizeMax: 0,
     ...fields,
   };
 }

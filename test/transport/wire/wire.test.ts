@@ -51,6 +51,7 @@ describe("requests", () => {
       key: utf8("a"),
       rangeEnd: utf8("b"),
       limit: CLAMP_MAX,
+      sizeMax: 0,
       revision: -CLAMP_MAX,
       sortOrder: 2,
       sortTarget: 4,

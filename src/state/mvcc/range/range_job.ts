@@ -65,7 +65,6 @@ export class RangeJob {
     pinnedRevision: number = revision,
   ) {
     this.#state = state;
-    this.#search = new RowSearch(state, query, revision, withCount);
     this.#loadKind = query.rangeEnd.length === 0 ? "point" : "scan";
     this.revision = revision;
     this.headerRevision = headerRevision;
@@ -74,6 +73,7 @@ export class RangeJob {
       : query.sortTarget === SortTarget.VALUE
       ? RECORD_WITHOUT_VALUE
       : RECORD_KEYS_ONLY;
+    this.#search = new RowSearch(state, query, this.form, revision, withCount);
     this.#pin = state.pins.add(pinnedRevision);
     state.openRangeCount++;
   }

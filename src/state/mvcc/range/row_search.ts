@@ -12,7 +12,7 @@ import { hasFilters, isIndexOrder, passesFilters, SortOrder, SortTarget } from "
 import { CREATE, TOMBSTONE } from "../history_chunk.ts";
 import type { Leaf } from "../key_index.ts";
 import type { StoreState } from "../state.ts";
-import { NO_ROW, type RangeQuery } from "../types.ts";
+import { NO_ROW, type RangeQuery, type RecordForm } from "../types.ts";
 import { RowSort } from "./row_sort.ts";
 import { ValueSort } from "./value_sort.ts";
 
@@ -36,6 +36,7 @@ export class RowSearch {
 
   readonly #state: StoreState;
   readonly #query: RangeQuery;
+  readonly #form: RecordForm;
   readonly #revision: number;
   readonly #withCount: boolean;
   readonly #hasFilters: boolean;
@@ -53,9 +54,10 @@ export class RowSearch {
   #countEnd = 0;
   #sort: RowSort | ValueSort | undefined = undefined;
 
-  constructor(state: StoreState, query: RangeQuery, revision: number, withCount: boolean) {
+  constructor(state: StoreState, query: RangeQuery, form: RecordForm, revision: number, withCount: boolean) {
     this.#state = state;
     this.#query = query;
+    this.#form = form;
     this.#key = query.key;
     this.#rangeEnd = query.rangeEnd;
     this.#revision = revision;
@@ -318,8 +320,9 @@ export class RowSearch {
   }
 
   #finish(): void {
-    const { limit, sortTarget } = this.#query;
+    const { sizeMax, sortTarget } = this.#query;
     const state = this.#state;
+    const limit = sizeMax > 0 ? this.#limitWithin(sizeMax) : this.#query.limit;
     this.#phase = DONE;
     this.more = limit > 0 && this.rowCount > limit;
     if (!this.more) return;
@@ -329,5 +332,14 @@ export class RowSearch {
     if (this.#revision > state.revision) return;
     const lastKey = state.history.copyKey(this.rows[limit - 1]);
     state.pageCounts.remember(this.#revision, lastKey, this.#rangeEnd, this.count - limit);
+  }
+
+  #limitWithin(sizeMax: number): number {
+    const { limit } = this.#query, end = limit > 0 ? Math.min(limit, this.rowCount) : this.rowCount;
+    for (let count = 0, size = 0; count < end; count++) {
+      size += this.#state.recordSize(this.rows[count], this.#form);
+      if (size > sizeMax) return Math.max(1, count);
+    }
+    return limit;
   }
 }
