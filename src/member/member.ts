@@ -108,6 +108,11 @@ export class Member implements MemberDatabase {
     return member;
   }
 
+  /** What tells this founding or restore of the cluster from others with its ID: see membership/incarnation.ts. */
+  get marks(): Readonly<Record<string, string>> {
+    return this.#parts.bootstrapped.data.file.record.history.marks;
+  }
+
   /** The longest turn of the loop so far, in milliseconds. */
   get turnLongestMs(): number {
     return this.#parts.loop.turnLongestMs;

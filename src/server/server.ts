@@ -396,7 +396,9 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
     maxRequestSize: config.maxRequestBytes + WATCH_FRAGMENT_OVERHEAD,
     txnOperationsMax: config.maxTxnOps,
     hasGateway: config.enableGrpcGateway,
-    keys: config.httpKeys ? { clusterId: idText(member.clusterId), valueSizeMax: config.maxRequestBytes } : undefined,
+    keys: config.httpKeys
+      ? { clusterId: idText(member.clusterId), marks: member.marks, valueSizeMax: config.maxRequestBytes }
+      : undefined,
     cors: config.cors,
     hostWhitelist: config.hostWhitelist,
     console: {

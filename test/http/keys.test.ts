@@ -1,14 +1,19 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import fc from "fast-check";
+import { bytesFromLatin1, hex, latin1 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
+import { cleanPath } from "../../src/http/responses.ts";
+import { Budget } from "../../src/transport/admission/budget.ts";
 import { until } from "../harness/until.ts";
 import { bytes, Client } from "../processes/client.ts";
 import { ask, RawConnection, type RawRequest, startDoors, startServer } from "./support.ts";
 
 const VALUE_SIZE_MAX = 1.5 * 1024 * 1024;
-const server = await startServer({ keys: { clusterId: "c1", valueSizeMax: VALUE_SIZE_MAX } });
+const DATE = "Thu, 01 Jan 2026 00:00:00 GMT";
+const keys = { clusterId: "c1", marks: {}, valueSizeMax: VALUE_SIZE_MAX };
+const server = await startServer({ keys });
 const grpc = await Client.open(server.port);
 afterAll(async () => {
   grpc.close();
@@ -41,7 +46,13 @@ test("a value is put, read, swapped and deleted by its ETag", async () => {
   expect(await send("GET /kv/a/b")).toMatchObject({ status: 200, headers, body: "<b>" });
   expect(await send("HEAD /kv?key=a/b&serializable")).toMatchObject({ status: 200, headers, body: "" });
   expect(await status("GET /kv/a/b", { "if-none-match": `"other", W/${etag}` })).toBe(304);
-  expect(await status("PUT /kv/a/b", { "if-match": etag.replace("c1", "c2") })).toBe(412);
+  expect(await status("GET /kv/a/b", { "if-modified-since": DATE })).toBe(200);
+  // Of another cluster, and of another value at the same revision, as before a wipe.
+  for (const other of [etag.replace("c1", "c2"), etag.replace(/\w+"/, '0"')]) {
+    expect(await status("GET /kv/a/b", { "if-none-match": other })).toBe(200);
+    expect(await status("PUT /kv/a/b", { "if-match": other })).toBe(412);
+    expect(await status("DELETE /kv/a/b", { "if-match": other })).toBe(412);
+  }
   const before = await revision();
   const newer = String((await send("PUT /kv/a/b", { "if-match": `W/${etag}` }, Uint8Array.of(0xff))).headers.etag);
   expect((await send("GET /kv/a/b")).headers["content-type"]).toBe("application/octet-stream");
@@ -64,7 +75,7 @@ test.each<[line: string, status: number, detail: string, headers?: Record<string
   ["PUT /kv/a?key=b", 400, '"key" is given more than once'],
   ["DELETE /kv?prefix=", 400, 'no parameter "prefix"'],
   ["GET /kv?prefx=a", 400, 'no parameter "prefx"'],
-  ["GET /kv?prefix=a&limt=1", 400, 'did you mean "limit"'],
+  ["GET /kv?prefix=a&limt=1", 400, '"limt"; it takes prefix, after, limit'],
   ["GET /kv?prefix=a&__proto__=1", 400, '"__proto__"'],
   ["GET /kv?prefix=a&limit=1001", 400, "at most 1000"],
   ["GET /kv?prefix=a&children&keys", 400, 'no parameter "keys"'],
@@ -74,7 +85,8 @@ test.each<[line: string, status: number, detail: string, headers?: Record<string
   ["PUT /kv/a", 400, "with its quotes", { "if-match": "c1-2" }],
   ["PUT /kv/a", 400, "one ETag", { "if-match": '"c1-2", "c1-3"' }],
   ["PUT /kv/a", 400, "must be *", { "if-none-match": '"c1-2"' }],
-  ["PUT /kv/a", 400, "if-unmodified-since", { "if-unmodified-since": "Thu, 01 Jan 2026 00:00:00 GMT" }],
+  ["PUT /kv/a", 400, "if-unmodified-since", { "if-unmodified-since": DATE }],
+  ["DELETE /kv/a", 400, "if-modified-since", { "if-modified-since": DATE }],
   ["PUT /kv/a", 400, "content-encoding", { "content-encoding": "gzip" }],
   ["DELETE /kv/a", 400, "no body", { "content-length": "1" }, "x"],
   ["POST /kv/a", 405, "PUT"],
@@ -108,12 +120,27 @@ test("a value beyond the limit is refused before its end, and one that breaks of
   expect(await status("GET /kv/large")).toBe(404);
 });
 
-test("a key with a TTL has a lease of its own, and a refused put leaves none", async () => {
+const leases = async () => (await grpc.call(Lease.method.leaseLeases, {})).leases.map(({ ID }) => ID);
+const leaseOf = async (key: string) => BigInt((await json(`/kv?prefix=${key}`)).entries[0].lease);
+
+test("a key with a TTL has one lease of its own, however often it is put, and none once it is deleted", async () => {
+  await Promise.all([1, 2, 3, 4, 5].map(() => send("PUT /kv/leased?ttl=9m")));
   expect(await status("PUT /kv/leased?ttl=5m")).toBe(204);
   expect(await status("PUT /kv/leased?ttl=30", { "if-none-match": "*" })).toBe(412);
-  const { leases } = await grpc.call(Lease.method.leaseLeases, {});
-  expect(leases.map(({ ID }) => String(ID))).toEqual([(await json("/kv?prefix=leased")).entries[0].lease]);
-  expect((await grpc.call(Lease.method.leaseTimeToLive, { ID: leases[0].ID })).grantedTTL).toBe(300n);
+  const ID = await leaseOf("leased");
+  expect(await leases()).toEqual([ID]);
+  expect((await grpc.call(Lease.method.leaseTimeToLive, { ID })).grantedTTL).toBe(300n);
+  expect([await status("DELETE /kv/leased"), await leases()]).toEqual([204, []]);
+});
+
+test("a write revokes no lease that another client has granted, or has attached a key to", async () => {
+  const { ID } = await grpc.call(Lease.method.leaseGrant, { TTL: 300n });
+  await grpc.call(KV.method.put, { key: bytes("shared"), lease: ID });
+  await send("PUT /kv/shared?ttl=5m");
+  const lease = await leaseOf("shared");
+  await grpc.call(KV.method.put, { key: bytes("guest"), lease });
+  await send("DELETE /kv/shared");
+  expect([new Set(await leases()), await status("GET /kv/guest")]).toEqual([new Set([ID, lease]), 200]);
 });
 
 test("pages are limited in length and in size, stay at one revision, and are gone with it", async () => {
@@ -123,13 +150,29 @@ test("pages are limited in length and in size, stay at one revision, and are gon
   await send("DELETE /kv/pages/8%ff");
   while (pages.at(-1).next) pages.push(await json(`/kv${pages.at(-1).next}`));
   expect(pages.map(({ entries }) => entries.map(({ value }: { value: string }) => value.length)))
-    .toEqual([[1, 100_000, 100_000], [100_000], [600_000, 1, 1, 1], [1]]);
-  expect(Object.keys((await json("/kv?prefix=pages/&keys")).entries[0]))
-    .toEqual(["keyBase64", "createRevision", "modRevision", "version", "lease"]);
+    .toEqual([[1, 100_000, 100_000], [100_000], [600_000], [1, 1, 1, 1]]);
+  const { entries } = await json("/kv?prefix=pages/&keys");
+  expect([entries.length, ...Object.keys(entries[0])]).toEqual([
+    8,
+    "keyBase64",
+    "createRevision",
+    "modRevision",
+    "version",
+  ]);
   await grpc.call(KV.method.compact, { revision: BigInt(await revision()) });
   expect(await status(`GET /kv${pages[0].next}`)).toBe(410);
   expect(await status("HEAD /kv/pages/4%ff")).toBe(200);
   await until(() => server.budget.used < 100_000);
+});
+
+test("a rate limit counts the bytes of a page, not those of the keys behind it", async () => {
+  const budget = new Budget(undefined, { requestsMax: 1e9 }), limited = await startServer({ keys, budget });
+  for (let i = 0; i < 30; i++) await ask(limited.url, `/kv/${i}`, { method: "PUT", body: "x".repeat(100_000) });
+  const add = spyOn(budget.requests, "add");
+  const { body } = await ask(limited.url, "/kv?prefix=");
+  expect(JSON.parse(body).entries).toHaveLength(2);
+  expect(add.mock.calls.reduce((sum, [count]) => sum + count, 0)).toBeCloseTo(1 + body.length / 4096, 0);
+  await limited.stop();
 });
 
 test("children are the keys and folders of one level", async () => {
@@ -146,38 +189,45 @@ test("any key and value cross between HTTP and gRPC unchanged, and no other key 
       .map((parts) => Buffer.concat(parts));
   const all = { key: bytes("\0"), rangeEnd: bytes("\0") };
   const stored = async () =>
-    (await grpc.call(KV.method.range, all)).kvs.map(({ key, value }) => [[...key], [...value]]);
-  const bytesOf = (entry: Record<string, string>, name: string) =>
-    name in entry ? Buffer.from(entry[name]) : Buffer.from(entry[`${name}Base64`], "base64");
+    new Map((await grpc.call(KV.method.range, all)).kvs.map(({ key, value }) => [latin1(key), latin1(value)]));
+  const fieldOf = (entry: Record<string, string>, name: string) =>
+    name in entry ? latin1(bytes(entry[name])) : atob(entry[`${name}Base64`]);
   // What must be escaped in a path, in a query, and everything.
-  const forms = [["/kv/", /[^!-~]|[%?]/g], ["/kv/", /[^]/g], ["/kv?key=", /[^ -~]|[%&+]/g], [
-    "/kv?key=",
-    /[^]/g,
-  ]] as const;
-  await grpc.call(KV.method.deleteRange, all);
-  const property = fc.asyncProperty(
-    anyBytes(1),
-    anyBytes(0),
-    fc.constantFrom(...forms),
-    async (key, value, [start, unsafe]) => {
-      const text = key.toString("latin1");
-      const escaped = text.replace(unsafe, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`).replaceAll(
-        " ",
-        "+",
-      );
-      const target = start + escaped, put = await send(`PUT ${target}`, {}, value);
-      if (start === "/kv/" && text.split("/").some((segment) => ["", ".", ".."].includes(segment))) {
-        expect([put.status, put.body, await stored()]).toEqual([400, expect.stringContaining("/kv?key="), []]);
-        return;
-      }
-      expect([put.status, await stored()]).toEqual([204, [[[...key], [...value]]]]);
-      const other = Buffer.concat([value, key]);
-      await grpc.call(KV.method.put, { key, value: other });
-      expect((await send(`GET ${target}`)).body).toBe(other.toString("latin1"));
-      const [entry] = (await json("/kv?prefix=")).entries;
-      expect([bytesOf(entry, "key"), bytesOf(entry, "value")]).toEqual([key, other]);
-      expect([await status(`DELETE ${target}`), await stored()]).toEqual([204, []]);
-    },
+  const forms = fc.constantFrom<[string, RegExp]>(
+    ["/kv/", /[^!-~]|[%?]/g],
+    ["/kv/", /[^]/g],
+    ["/kv?key=", /[^ -~]|[%&+]/g],
+    ["/kv?key=", /[^]/g],
   );
-  await fc.assert(property, { numRuns: 60 });
+  const property = fc.asyncProperty(anyBytes(1), anyBytes(0), forms, async (key, value, [start, unsafe]) => {
+    const text = latin1(key);
+    const target = start + text.replace(unsafe, (byte) => `%${hex(bytesFromLatin1(byte))}`).replaceAll(" ", "+");
+    // The keys that a request would name if it were cleaned, decoded twice, cut, or taken as a prefix.
+    const near = [
+      cleanPath(text).slice(1),
+      unescape(text),
+      text.replaceAll("+", " "),
+      text.split(/[?#&;\0]/)[0],
+      `${text}\0`,
+    ];
+    await grpc.call(KV.method.deleteRange, all);
+    for (const other of near) {
+      if (other !== text && other !== "") await grpc.call(KV.method.put, { key: bytesFromLatin1(other) });
+    }
+    const others = await stored(), put = await send(`PUT ${target}`, {}, value);
+    if (start === "/kv/" && text.split("/").some((segment) => ["", ".", ".."].includes(segment))) {
+      for (const { status, body } of [put, await send(`GET ${target}`), await send(`DELETE ${target}`)]) {
+        expect([status, body, await stored()]).toEqual([400, expect.stringContaining("/kv?key="), others]);
+      }
+      return;
+    }
+    expect([put.status, await stored()]).toEqual([204, new Map(others).set(text, latin1(value))]);
+    const other = Buffer.concat([value, key]);
+    await grpc.call(KV.method.put, { key, value: other });
+    expect((await send(`GET ${target}`)).body).toBe(latin1(other));
+    const entries: Record<string, string>[] = (await json("/kv?prefix=")).entries;
+    expect(new Map(entries.map((entry) => [fieldOf(entry, "key"), fieldOf(entry, "value")]))).toEqual(await stored());
+    expect([await status(`DELETE ${target}`), await stored()]).toEqual([204, others]);
+  });
+  await fc.assert(property, { numRuns: 40 });
 });

@@ -1,14 +1,15 @@
 import { afterAll, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
-import { encodeResponse } from "../../src/http/keys/events.ts";
-import { Code, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
+import { encodeResponse, Positions } from "../../src/http/keys/events.ts";
+import { Code, type Method, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
+import { decodeRangeRequest } from "../../src/transport/wire/mod.ts";
 import { WatchResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
 import { until } from "../harness/until.ts";
 import { bytes, Client, encode, text } from "../processes/client.ts";
 import { ask, RawConnection, startDoors, startServer } from "./support.ts";
 
-const keys = { clusterId: "c1", valueSizeMax: 1.5 * 1024 * 1024 };
+const keys = { clusterId: "c1", marks: { a: "f0" }, valueSizeMax: 1.5 * 1024 * 1024 };
 const server = await startServer({ keys });
 const grpc = await Client.open(server.port);
 afterAll(async () => {
@@ -27,14 +28,14 @@ async function write(...pairs: [key: string | Uint8Array, value?: string | Uint8
 
 /** Over HTTP/1.0, as nginx asks, so that the body has no chunks. */
 class Stream extends RawConnection {
-  constructor(target: string, lastId = "") {
-    super(server.port);
+  constructor(target: string, lastId = "", port = server.port) {
+    super(port);
     this.send(`GET ${target} HTTP/1.0\r\nLast-Event-ID: ${lastId}\r\n\r\n`);
   }
 
   /** Waits for the event with this ID, and closes. */
   async eventsUpTo(revision: number) {
-    await this.until((text) => text.endsWith("\n\n") && text.includes(`id: c1-${revision}\n`));
+    await this.until((text) => text.endsWith("\n\n") && text.includes(`id: c1-000af0-${revision}\n`));
     this.socket.destroy();
     const blocks = Buffer.from(this.text.split("\r\n\r\n")[1], "latin1").toString().trimEnd().split("\n\n");
     expect(blocks.shift()).toMatch(/^retry: \d+$/);
@@ -58,9 +59,9 @@ test("a watch has the state in pages without an ID, and then one event for each 
     { event: "reset", id: "" },
     { event: "message", id: undefined, entries: [{ key: "a/1" }] },
     { event: "message", id: undefined, entries: [{ key: "a/2" }] },
-    { event: "synced", id: `c1-${start}` },
-    { id: `c1-${start + 1}`, entries: [{ key: "a/1", deleted: true }, { key: "a/3", value: "new\n\nline" }] },
-    { id: `c1-${start + 2}`, revision: start + 2, entries: [{ key: "a/2", value: "", version: 2 }] },
+    { event: "synced", id: `c1-000af0-${start}` },
+    { id: `c1-000af0-${start + 1}`, entries: [{ key: "a/1", deleted: true }, { key: "a/3", value: "new\n\nline" }] },
+    { id: `c1-000af0-${start + 2}`, revision: start + 2, entries: [{ key: "a/2", value: "", version: 2 }] },
   ]);
 });
 
@@ -69,8 +70,21 @@ test("it resumes behind an ID, unless that is compacted, of another cluster or i
   for (const value of ["2", "3", "4"]) await write(["c", value]);
   await grpc.call(KV.method.compact, { revision: BigInt(first + 1) });
   const after = (id: string) => new Stream("/kv/c?watch", id).eventsUpTo(first + 3);
-  expect(await after(`c1-${first + 1}`)).toMatchObject([{ entries: [{ value: "3" }] }, { entries: [{ value: "4" }] }]);
-  for (const id of [`c1-${first}`, `c2-${first + 1}`, `c1-${first + 4}`, "nonsense"]) {
+  // Another member may know other marks, or none.
+  for (const origin of ["c1-000af0", "c1-000cf2.000af0", "c1-000cf2", "c1-"]) {
+    expect(await after(`${origin}-${first + 1}`)).toMatchObject([{ entries: [{ value: "3" }] }, {
+      entries: [{ value: "4" }],
+    }]);
+  }
+  for (
+    const id of [
+      `c1-000af0-${first}`,
+      `c2-000af0-${first + 1}`,
+      `c1-000cf2.000af1-${first + 1}`,
+      `c1-000af0-${first + 4}`,
+      "nonsense",
+    ]
+  ) {
     expect([id, namesOf(await after(id))]).toEqual([id, "reset message synced"]);
   }
 });
@@ -92,11 +106,35 @@ test("a large event has the same entries as a list", async () => {
     query = page.next;
   }
   await write([`${longKey}/gone`], ["large/d", "x".repeat(100_000)]);
-  const [puts, deletes] = await new Stream("/kv?prefix=large/&watch", `c1-${start}`).eventsUpTo(start + 2);
+  const [puts, deletes] = await new Stream("/kv?prefix=large/&watch", `c1-000af0-${start}`).eventsUpTo(start + 2);
   expect(puts.entries).toEqual(entries.filter(({ modRevision }: { modRevision: number }) => modRevision > start));
   expect(puts.entries).toHaveLength(5);
   expect(deletes.entries[0]).toEqual({ key: `${longKey}/gone`, deleted: true, modRevision: start + 2 });
   await until(() => server.budget.used < 100_000);
+});
+
+test("a state of many pages outlasts a rate limit", async () => {
+  let refusalCount = 0;
+  const limited = await startServer((methods) => ({
+    keys,
+    methods: methods.map((method): Method =>
+      method.kind !== "unary" || !method.path.endsWith("/Range") ? method : {
+        ...method,
+        handle(call, request) {
+          if (decodeRangeRequest(request).serializable && refusalCount++ < 8) {
+            throw tryLater("RATE_LIMIT_EXCEEDED", {
+              waitMs: 1,
+            });
+          }
+          return method.handle(call, request);
+        },
+      }
+    ),
+  }));
+  for (const key of ["a", "b"]) await ask(limited.url, `/kv/${key}`, { method: "PUT", body: "x".repeat(200_000) });
+  const events = await new Stream("/kv?prefix=&watch", "", limited.port).eventsUpTo(3);
+  expect(namesOf(events)).toBe(`reset message ${"progress ".repeat(8)}message synced`);
+  await limited.stop();
 });
 
 test("a transient failure is a 200 that says when to return, and a permanent one has its status", async () => {
@@ -115,8 +153,8 @@ test("a transient failure is a 200 that says when to return, and a permanent one
 
 test.each(
   [
-    [{ case: "heartbeat", value: { revision: 7n } }, /^id: c1-7\nevent: progress\n/],
-    [{ case: "heartbeat", value: {} }, /^:\n\n$/],
+    [{ case: "heartbeat", value: { revision: 7n } }, /^event: progress\n.*\nid: c1--7\n\n$/],
+    [{ case: "heartbeat", value: {} }, /^event: progress\ndata: {}\n\n$/],
     [{ case: "response", value: { canceled: true, compactRevision: 7n } }, /^event: interrupted\n.*COMPACTED/],
     [
       { case: "response", value: { cancelReason: "keelson: too many watchers" } },
@@ -131,5 +169,5 @@ test.each(
     ],
   ] as const,
 )("a message without events becomes its own kind of event: %#", (message, expected) => {
-  expect(text(encodeResponse("c1", encode(WatchResponseSchema, { message })))).toMatch(expected);
+  expect(text(encodeResponse(new Positions("c1", {}), encode(WatchResponseSchema, { message })))).toMatch(expected);
 });

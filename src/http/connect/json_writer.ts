@@ -306,10 +306,10 @@ function numberText(field: FieldPlan, reader: WireReader): string {
 }
 
 /** The longest tag, and the longest length or number. */
-const FIELD_HEAD_SIZE_MAX = 5 + 10;
+export const FIELD_HEAD_SIZE_MAX = 5 + 10;
 
 /** The part of a body that was read but not converted. It grows to the size of the largest string. */
-class BodyWindow {
+export class BodyWindow {
   /** Undefined where all bytes are at hand. */
   readonly body: MessageBody | undefined;
   readonly pieceSize: number;

@@ -21,7 +21,7 @@ export { type ConnectHandler, createConnectHandler, type HandlerInfo, type Handl
 export { pacedJson, responseStream } from "./response_stream.ts";
 export { connectErrorJson, connectErrorResponse } from "./errors.ts";
 export { jsonLimits, tooManyValues } from "./json_bounds.ts";
-export { htmlEscaped, jsonPieces, messageToJson } from "./json_writer.ts";
+export { BodyWindow, FIELD_HEAD_SIZE_MAX, htmlEscaped, jsonPieces, messageToJson } from "./json_writer.ts";
 export { WHOLE_RESPONSE_SIZE_MAX } from "./adapter.ts";
 export { HTTP_READ_SIZE } from "./raw_messages.ts";
 export { bodyChunks } from "./request_body.ts";

@@ -275,7 +275,11 @@ function callOptions(context: GatewayContext, { peer, budget }: GatewayClient): 
 }
 
 /** Cancels a call when its client leaves or its time is over. Returns a function that removes the listeners. */
-function cancelWith(call: { cancel(cause: RpcError): void }, signal: AbortSignal, timeoutMs: number): () => void {
+export function cancelWith(
+  call: { cancel(cause: RpcError): void },
+  signal: AbortSignal,
+  timeoutMs: number,
+): () => void {
   const onAbort = () => call.cancel(CANCELED);
   if (signal.aborted) onAbort();
   signal.addEventListener("abort", onAbort, { once: true });

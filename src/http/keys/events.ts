@@ -7,112 +7,117 @@
  *     synced     position   {"revision":N}                      the state is complete
  *     message    position   {"entries":[...],"revision":N}      all changes of one revision
  *     progress   position   {"revision":N}                      nothing has changed up to here
+ *     progress              {}                                  the last position still holds
  *     interrupted, failed   problem details                     the stream ends
  *
  * `reset` clears the ID. Otherwise a client that lost its connection in the middle of the state would resume from its old
  * position, on a member that still has it, with some of its keys missing.
  */
 
+import { fromBinary } from "@bufbuild/protobuf";
 import { ApiError } from "../../api/mod.ts";
-import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
+import { utf8 } from "../../base/bytes.ts";
 import { parseGoError } from "../../base/errors/texts.ts";
-import { WireReader } from "../../base/varint.ts";
+import { WatchResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
+import { type Event, Event_EventType as EventType, type KeyValue } from "../../gen/mvccpb/kv_pb.ts";
 import { Code, RpcError } from "../../transport/rpc/call/mod.ts";
-import { bytesJson, type Entry, entryJson, readEntry } from "./entries.ts";
-import { positionText } from "./preconditions.ts";
-import { type Problem, problemOf } from "./responses.ts";
-
-/** Fields of keelson.v1.WatchResponse, and of etcd's inside it. */
-export const RESPONSE_FIELD = 1;
-export const EVENT_FIELD = 11;
-const COMPACT_REVISION_FIELD = 5;
-const CANCEL_REASON_FIELD = 6;
+import { bytesJson, entryJson } from "./entries.ts";
+import { problemOf } from "./responses.ts";
 
 export const RESET = "id:\nevent: reset\ndata: {}\n\n";
+export const HEARTBEAT = "event: progress\ndata: {}\n\n";
 
-export function pageText(entries: readonly Entry[], revision: number): string {
+/**
+ * Event IDs: `CLUSTER-MARKS-REVISION`. A cluster that is wiped or restored repeats its ID and its revisions, but not the marks
+ * of its initial members (cluster/membership/incarnation.ts). Each mark is four digits of a member's ID and eight of its own.
+ * Members may know different ones, or none, so only two marks of one member prove two clusters.
+ */
+export class Positions {
+  readonly #clusterId: string;
+  readonly #marks: readonly string[];
+
+  constructor(clusterId: string, marks: Readonly<Record<string, string>>) {
+    this.#clusterId = clusterId;
+    this.#marks = Object.entries(marks).map(([member, mark]) => member.padStart(4, "0").slice(-4) + mark.slice(0, 8));
+  }
+
+  /** The last lines of an event. The ID comes last, so that a reader which ignores the blank line never takes it early. */
+  end(revision: bigint): string {
+    return `id: ${this.#clusterId}-${this.#marks.join(".")}-${revision}\n\n`;
+  }
+
+  event(name: "synced" | "progress", revision: bigint): string {
+    return `event: ${name}\ndata: {"revision":${revision}}\n${this.end(revision)}`;
+  }
+
+  /** Undefined for an ID that is known to be of another cluster. */
+  revisionOf(id: string): bigint | undefined {
+    const [, cluster, marks, revision] = /^(\w+)-([\w.]*)-([1-9]\d{0,14})$/.exec(id) ?? [], own = this.#marks;
+    const contradicts = (mark: string): boolean =>
+      !own.includes(mark) && own.some((one) => one.slice(0, 4) === mark.slice(0, 4));
+    return cluster === this.#clusterId && !marks.split(".").some(contradicts) ? BigInt(revision) : undefined;
+  }
+}
+
+export function pageText(entries: readonly KeyValue[], revision: bigint): string {
   return entries.length === 0
     ? ""
     : `data: {"entries":[${entries.map(entryJson).join(",")}],"revision":${revision}}\n\n`;
 }
 
-export function positionEvent(name: "synced" | "progress", clusterId: string, revision: number): string {
-  return `id: ${positionText(clusterId, revision)}\nevent: ${name}\ndata: {"revision":${revision}}\n\n`;
-}
-
 /** Whether the same request may succeed later, or on another member. After a compaction it gets the state again. */
-export function isTransient({ status }: Problem): boolean {
+export function isTransient(error: RpcError): boolean {
+  const { status } = problemOf(error);
   return status === 410 || status >= 429;
 }
 
 export function endText(error: RpcError): string {
-  const problem = problemOf(error, "GET");
-  return `event: ${isTransient(problem) ? "interrupted" : "failed"}\ndata: ${JSON.stringify(problem)}\n\n`;
+  return `event: ${isTransient(error) ? "interrupted" : "failed"}\ndata: ${JSON.stringify(problemOf(error))}\n\n`;
 }
 
 /** Joins the changes of each revision into one event: a client that resumed inside a transaction would lose its rest. */
 export class Revisions {
-  readonly #clusterId: string;
+  readonly #positions: Positions;
   /** That of the open event; 0: there is none. */
-  #revision = 0;
+  #revision = 0n;
 
-  constructor(clusterId: string) {
-    this.#clusterId = clusterId;
+  constructor(positions: Positions) {
+    this.#positions = positions;
   }
 
-  /** The text of a whole mvccpb.Event. */
-  change(event: WireReader): string {
-    let isDelete = false, text = "";
-    for (let tag = event.nextTag(); tag !== 0; tag = event.nextTag()) {
-      if (tag >>> 3 === 1) isDelete = event.bool();
-      else if (tag >>> 3 !== 2) event.skip(tag);
-      else {
-        const entry = readEntry(event.message());
-        text = this.before(entry.modRevision) +
-          (isDelete ? `{${bytesJson("key", entry.key)},${deletionJson(entry)}}` : entryJson(entry));
-      }
-    }
-    return text;
+  change({ type, kv }: Event): string {
+    const text = type === EventType.DELETE ? `{${bytesJson("key", kv!.key)},${deletionJson(kv!)}}` : entryJson(kv!);
+    return this.before(kv!.modRevision) + text;
   }
 
   /** What precedes an entry of this revision. */
-  before(revision: number): string {
+  before(revision: bigint): string {
     if (revision === this.#revision) return ",";
     const end = this.end();
     this.#revision = revision;
     return `${end}data: {"entries":[`;
   }
 
-  /** The ID comes last, so that a reader which does not wait for the blank line never takes it early. */
   end(): string {
-    const revision = this.#revision;
-    return revision === 0 ? "" : `],"revision":${revision}}\nid: ${positionText(this.#clusterId, revision)}\n\n`;
+    return this.#revision === 0n ? "" : `],"revision":${this.#revision}}\n${this.#positions.end(this.#revision)}`;
   }
 }
 
-export function deletionJson({ modRevision }: Entry): string {
+export function deletionJson({ modRevision }: KeyValue): string {
   return `"deleted":true,"modRevision":${modRevision}`;
 }
 
 /** A keelson.v1.WatchResponse as events. */
-export function encodeResponse(clusterId: string, message: Uint8Array): Uint8Array {
-  const outer = new WireReader(message);
-  const isResponse = outer.nextTag() >>> 3 === RESPONSE_FIELD;
-  const reader = outer.message();
-  if (!isResponse) {
-    // A heartbeat has no revision while the watcher is behind.
-    return utf8(reader.nextTag() === 0 ? ":\n\n" : positionEvent("progress", clusterId, reader.int64()));
+export function encodeResponse(positions: Positions, bytes: Uint8Array): Uint8Array {
+  const { message } = fromBinary(WatchResponseSchema, bytes);
+  if (message.case !== "response") {
+    // A heartbeat has no revision while the watcher is behind, and before the cluster's first write since it began.
+    return utf8(message.value?.revision ? positions.event("progress", message.value.revision) : HEARTBEAT);
   }
-  const revisions = new Revisions(clusterId);
-  let text = "";
-  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    const field = tag >>> 3;
-    if (field === EVENT_FIELD) text += revisions.change(reader.message());
-    else if (field === COMPACT_REVISION_FIELD) return utf8(endText(ApiError.COMPACTED));
-    else if (field === CANCEL_REASON_FIELD) return utf8(endText(cancellationOf(utf8Text(reader.view()))));
-    else reader.skip(tag);
-  }
-  return text === "" ? EMPTY_BYTES : utf8(text + revisions.end());
+  const { events, compactRevision, cancelReason } = message.value, revisions = new Revisions(positions);
+  if (compactRevision > 0) return utf8(endText(ApiError.COMPACTED));
+  if (cancelReason !== "") return utf8(endText(cancellationOf(cancelReason)));
+  return utf8(events.map((event) => revisions.change(event)).join("") + revisions.end());
 }
 
 /** A reason without a status is that of a limit on watchers. */

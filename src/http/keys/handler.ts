@@ -1,9 +1,10 @@
 /** Which request is served by what. */
 
 import type { Clock } from "../../io/clock.ts";
-import { type Method, ownError, statusOf } from "../../transport/rpc/call/mod.ts";
+import { type Call, type Method, ownError, statusOf } from "../../transport/rpc/call/mod.ts";
 import { type AccessControl, type RequestOrigin, unknownHost } from "../access.ts";
-import { Calls, type Client, metadataOf } from "./calls.ts";
+import { Calls } from "./calls.ts";
+import { Positions } from "./events.ts";
 import { get, list, listChildren } from "./reads.ts";
 import { problemResponse } from "./responses.ts";
 import { isSet, queryOf } from "./target.ts";
@@ -14,6 +15,8 @@ import { put, remove } from "./writes.ts";
 export interface KeysOptions {
   /** In hexadecimal. */
   readonly clusterId: string;
+  /** As `Member.marks`. */
+  readonly marks: Readonly<Record<string, string>>;
   /** `--max-request-bytes` */
   readonly valueSizeMax: number;
 }
@@ -27,7 +30,7 @@ export interface KeysHandlerOptions {
   readonly stopSignal: AbortSignal;
 }
 
-interface RequestInfo extends RequestOrigin, Client {
+interface RequestInfo extends RequestOrigin, Pick<Call, "peer" | "budget"> {
   readonly rawPath: string;
 }
 
@@ -37,7 +40,7 @@ export type KeysHandler = (request: Request, info: RequestInfo) => Promise<Respo
 export function createKeysHandler({ keys, methods, clock, access, stopSignal }: KeysHandlerOptions): KeysHandler {
   if (keys === undefined) return async ({ method }) => problemResponse(ownError("HTTP_KEYS_DISABLED"), method);
   const services = { methods: new Map(methods.map((method) => [method.path, method])), clock, ...keys };
-  const watches = new Watches(services, stopSignal);
+  const watches = new Watches(new Positions(keys.clusterId, keys.marks), stopSignal);
 
   const route = (request: Request, info: RequestInfo, calls: Calls): Promise<Response> => {
     // A page's GET to its own origin has no Origin header, so only the host shows DNS rebinding.
@@ -46,13 +49,13 @@ export function createKeysHandler({ keys, methods, clock, access, stopSignal }: 
     if (method === "PUT") return put(request, query, calls, keys.valueSizeMax);
     if (method === "DELETE") return remove(request, query, calls);
     if (method !== "GET" && method !== "HEAD") throw ownError("METHOD_NOT_ALLOWED");
-    if (isSet(query, "watch")) return watches.respond(request, query, info);
+    if (isSet(query, "watch")) return watches.respond(request, query, calls);
     if (!("prefix" in query)) return get(request, query, calls);
     return isSet(query, "children") ? listChildren(request, query, calls) : list(request, query, calls);
   };
 
   return async (request, info) => {
-    const calls = new Calls(services, info, metadataOf(request.headers), request.signal);
+    const calls = new Calls(services, request, info);
     try {
       return await route(request, info, calls);
     } catch (reason) {

@@ -6,15 +6,16 @@
  *
  * 1. A request touches only the key that it names. The key is taken from the target as it was sent, and a path that a browser
  *    or proxy may have rewritten is refused, never redirected.
- * 2. A parameter or precondition that has no effect is refused.
+ * 2. A parameter or precondition that has no effect is refused, except `If-Modified-Since` on a read.
  * 3. A value is never served as anything that a browser executes: the console shares this origin.
- * 4. A response holds at most one page of entries in memory, and that counts against the client's budget.
+ * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The store
+ *    ends the page, so no more is read or charged than is sent.
  * 5. An event ID stands for a complete state. A client that has only a part of one has no ID.
  *
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *
- * Files, in reading order: `responses`, `target` (path and query), `preconditions`, `entries`, `calls`, `handler`,
- * `reads`, `writes`, `watches`, `events`, `large_events`.
+ * Files, in reading order: `responses`, `target` (path and query), `etags`, `entries`, `calls`, `handler`,
+ * `reads`, `writes`, `leases`, `watches`, `events`, `large_events`.
  */
 
 export { createKeysHandler, type KeysOptions } from "./handler.ts";

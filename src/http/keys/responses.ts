@@ -44,15 +44,12 @@ export function badRequest(detail: string): RpcError {
   return ownError("INVALID_REQUEST", { detail });
 }
 
-export function emptyResponse(status: 204 | 304, headers: Readonly<Record<string, string>> = {}): Response {
-  return new Response(null, { status, headers: { ...SAFE_HEADERS, ...headers } });
+export function emptyResponse(status: 204 | 304, etag?: string): Response {
+  return new Response(null, { status, headers: { ...SAFE_HEADERS, ...etag && { etag } } });
 }
 
-/** `method` is the request's: a read has never changed anything. */
-export function problemOf(error: RpcError, method: string): Problem {
-  const { reason, applied } = factsOf(error);
-  const status = STATUSES[reason] ?? httpStatusOf(error.code);
-  const isWrite = method === "PUT" || method === "DELETE";
+export function problemOf(error: RpcError, isWrite = false): Problem {
+  const { reason, applied } = factsOf(error), status = STATUSES[reason] ?? httpStatusOf(error.code);
   return {
     title: STATUS_CODES[status] ?? "",
     status,
@@ -63,7 +60,7 @@ export function problemOf(error: RpcError, method: string): Problem {
 }
 
 export function problemResponse(error: RpcError, method: string): Response {
-  const problem = problemOf(error, method), { status } = problem;
+  const problem = problemOf(error, method === "PUT" || method === "DELETE"), { status } = problem;
   const body = utf8(`${JSON.stringify(problem)}\n`) as Uint8Array<ArrayBuffer>;
   const headers = new Headers(SAFE_HEADERS);
   headers.set("content-type", "application/problem+json");

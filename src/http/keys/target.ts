@@ -4,14 +4,13 @@ import * as v from "valibot";
 import { bytesFromLatin1, utf8Text } from "../../base/bytes.ts";
 import { parseDuration } from "../../base/text/duration.ts";
 import { fitsPath, urlText } from "../../base/text/key_text.ts";
-import { isTypo } from "../../base/text/typo.ts";
 import { cleanPath } from "../responses.ts";
 import { badRequest } from "./responses.ts";
 
 export const KEYS_PATH = "/kv";
 
-/** Entries on a page, by default and at most. */
-export const PAGE_LENGTH_MAX = 1000;
+/** Items on a page, by default and at most. */
+export const PAGE_LENGTH_MAX = 1000n;
 
 const KEYS_TARGET = /^\/kv(?:[/?]|$)/;
 
@@ -71,24 +70,29 @@ const FLAG = v.optional(v.pipe(
   v.regex(/^(?:|true|false|1|0)$/i, "must be true, false or without a value"),
   v.transform((text) => !/^(?:false|0)$/i.test(text)),
 ));
-const POSITIVE = v.pipe(v.string(), v.regex(/^[1-9]\d{0,14}$/, "must be a positive integer"), v.transform(Number));
+const POSITIVE = v.pipe(
+  v.string(),
+  v.regex(/^[1-9]\d{0,14}$/, "must be a positive integer"),
+  v.transform((text) => BigInt(text)),
+);
 const LIMIT = v.pipe(POSITIVE, v.maxValue(PAGE_LENGTH_MAX, `must be at most ${PAGE_LENGTH_MAX}`));
 const TTL = v.pipe(
   v.string(),
   v.transform((text) => /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? 0) / 1000),
   v.check((seconds) => Number.isSafeInteger(seconds) && seconds > 0, "must be whole seconds, such as 30s or 5m"),
 );
-const PAGE = { prefix: BYTES, after: v.optional(BYTES), limit: v.optional(LIMIT), revision: v.optional(POSITIVE) };
+const READ = { revision: v.optional(POSITIVE), serializable: FLAG, watch: FLAG };
+const PAGE = { prefix: BYTES, after: v.optional(BYTES), limit: v.optional(LIMIT), children: FLAG, ...READ };
 
 /** The parameters of each kind of request. A flag that chooses the kind may also be present, and false, in the others. */
 const FORMS = {
-  "a get": v.strictObject({ key: KEY, revision: v.optional(POSITIVE), serializable: FLAG, watch: FLAG }),
-  "a list": v.strictObject({ ...PAGE, keys: FLAG, serializable: FLAG, children: FLAG, watch: FLAG }),
-  "a list of children": v.strictObject({ ...PAGE, children: FLAG, watch: FLAG }),
-  "a watch of a key": v.strictObject({ key: KEY, watch: FLAG }),
-  "a watch of a prefix": v.strictObject({ prefix: BYTES, watch: FLAG }),
-  "a put": v.strictObject({ key: KEY, ttl: v.optional(TTL) }),
-  "a delete": v.strictObject({ key: KEY }),
+  "a get": v.object({ key: KEY, ...READ }),
+  "a list": v.object({ ...PAGE, keys: FLAG }),
+  "a list of children": v.object(PAGE),
+  "a watch of a key": v.object({ key: KEY, watch: FLAG }),
+  "a watch of a prefix": v.object({ prefix: BYTES, watch: FLAG }),
+  "a put": v.object({ key: KEY, ttl: v.optional(TTL) }),
+  "a delete": v.object({ key: KEY }),
 };
 
 /** Whether a flag is on. An invalid value is left for `parametersOf` to refuse. */
@@ -104,9 +108,7 @@ export function parametersOf<Form extends keyof typeof FORMS>(
   const names = Object.keys(FORMS[form].entries);
   const unknown = Object.keys(query).find((name) => !names.includes(name));
   if (unknown !== undefined) {
-    const meant = names.find((name) => isTypo(unknown.toLowerCase(), name));
-    const advice = meant === undefined ? `it takes ${names.join(", ")}` : `did you mean "${meant}"?`;
-    throw badRequest(`${form} has no parameter ${quoted(unknown)}; ${advice}`);
+    throw badRequest(`${form} has no parameter ${quoted(unknown)}; it takes ${names.join(", ")}`);
   }
   const { success, output, issues } = v.safeParse(FORMS[form], query);
   if (success) return output;

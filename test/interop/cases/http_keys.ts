@@ -65,8 +65,9 @@ export const httpKeysClients: Case = {
     ...Object.values(PROXIES).map(({ program }) => program),
   ],
   async run(context) {
-    const member = await context.start("subject", ["--http-keys"]),
-      ways: Record<string, string> = { directly: member.url };
+    const metricsUrl = `http://127.0.0.1:${context.takePort()}`;
+    const member = await context.start("subject", ["--http-keys", "--listen-metrics-urls", metricsUrl]);
+    const ways: Record<string, string> = { directly: member.url };
     for (const [name, { program, configure }] of Object.entries(PROXIES)) {
       const port = context.takePort();
       await new Program(context, [program.path, ...configure(context.directory, port, [member.endpoint])]).listensAt(
@@ -93,6 +94,13 @@ export const httpKeysClients: Case = {
         await watch.stop();
       }
     }
+    // The second request has If-Modified-Since.
+    for (const body of ["old", "new"]) {
+      await fetch(`${member.url}/kv/mirrored`, { method: "PUT", body });
+      await executeOrThrow(WGET.path, ["-qN", "-P", context.directory, `${member.url}/kv/mirrored`]);
+      strictEqual(readFileSync(join(context.directory, "mirrored"), "utf8"), body);
+    }
+    strictEqual((await fetch(`${metricsUrl}/kv/mirrored`)).status, 404);
   },
 };
 
@@ -140,6 +148,7 @@ export const httpKeysCluster: Case = {
     const lines = [
       "GET /kv/count",
       "GET /kv?prefix=own",
+      "GET /kv?prefix=&children",
       "GET /kv?prefix=&watch",
       "PUT /kv/count?ttl=9m",
       "DELETE /kv/count",
@@ -150,11 +159,54 @@ export const httpKeysCluster: Case = {
         [line, "403 PERMISSION_DENIED", "401 USER_NAME_IS_EMPTY", "401 INVALID_AUTH_TOKEN"],
       );
     }
-    strictEqual((await outcome("GET /kv?prefix=&children", token)).includes("count"), false);
     const denied = () =>
       readFileSync(audit, "utf8").split("\n").slice(0, -1).map((line) => JSON.parse(line))
         .filter(({ user, code }) => user === "ann" && code === "PERMISSION_DENIED").map(({ keys }) => keys[0].do);
     await until(() => denied().length >= lines.length, () => `all refusals in the audit log, not ${denied()}`, AT_ONCE);
-    deepStrictEqual(denied(), ["read", "read", "read", "put", "delete"]);
+    deepStrictEqual(denied(), ["read", "read", "read", "read", "put", "delete"]);
+  },
+};
+
+export const httpKeysWipe: Case = {
+  name: "http_keys_wipe",
+  about:
+    "an ETag and an event ID hold on every member and through a restart, but not in a cluster that was founded again",
+  nightly: "takes more than 10 s",
+  async run(context) {
+    const cluster = await Cluster.start(context, ["subject", "subject", "subject"], { flags: ["--http-keys"] });
+    const { members } = cluster, [first] = members, url = `${first.url}/kv/theme`;
+    const eventsUpTo = async (text: string, url: string, id = ""): Promise<string> => {
+      const response = await fetch(`${url}?watch`, {
+        headers: { "last-event-id": id },
+        signal: AbortSignal.timeout(20_000),
+      });
+      let events = "";
+      for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
+        if ((events += chunk).includes(text) && events.endsWith("\n\n")) break;
+      }
+      return events;
+    };
+    const etag = (await fetch(url, { method: "PUT", body: "dark" })).headers.get("etag")!;
+    // A cluster without writes sends heartbeats too.
+    const [, id] = /^id: (.+)$/m.exec(await eventsUpTo("event: progress", url))!;
+    /** What each member makes of the ETag, and then of the ID. */
+    const outcomes = async (): Promise<string[]> => {
+      const urls = members.map(({ url }) => `${url}/kv/theme`), headers = { "if-none-match": etag };
+      const reads = await Promise.all(urls.map(async (url) => (await fetch(url, { headers })).status));
+      const swap = await fetch(url, { method: "PUT", body: "swapped", headers: { "if-match": etag } });
+      await fetch(url, { method: "PUT", body: "last" });
+      const streams = await Promise.all(urls.map((url) => eventsUpTo('"last"', url, id)));
+      return [`${reads} ${swap.status}`, ...streams.map((events) => events.includes("reset") ? "reset" : "resumed")];
+    };
+    await first.stop();
+    await cluster.restart(first);
+    deepStrictEqual(await outcomes(), ["304,304,304 204", "resumed", "resumed", "resumed"]);
+
+    await cluster.stop();
+    for (const member of members) member.wipe();
+    await Promise.all(members.map((member) => cluster.restart(member)));
+    const newer = (await fetch(url, { method: "PUT", body: "light" })).headers.get("etag")!;
+    deepStrictEqual(newer.split("-", 2), etag.split("-", 2), "the cluster ID and the revision repeat");
+    deepStrictEqual(await outcomes(), ["200,200,200 412", "reset", "reset", "reset"]);
   },
 };
