@@ -233,8 +233,8 @@ rule(Watch.method.watch, ({ requestUnion }) => {
   return requestUnion.case === "createRequest" ? watch(requestUnion.value) : [];
 });
 rule(BrowserWatch.method.watch, ({ creates }) => creates.flatMap(watch));
-// Its creates are refused on the stream that it names.
-rule(BrowserWatch.method.change, anybody);
+// The secret ID of a stream is enough to cancel its watchers. Creates are checked on that stream, as those of Watch are.
+rule(BrowserWatch.method.change, () => "open");
 
 rule(Lease.method.leaseGrant, user);
 rule(Lease.method.leaseRevoke, ({ ID }, rights) => ["user", ...holdLease(ID, rights)]);
