@@ -53,6 +53,8 @@ const EVIDENCE = {
   ranges: v.optional(v.custom<readonly TermRange[]>(isRanges)),
   /** Of all members, when the object was written. */
   peerUrls: v.optional(v.pipe(v.array(v.string()), v.readonly())),
+  /** The same; missing up to release 0.3.0. A snapshot file names its cluster only by these. */
+  memberIds: v.optional(v.pipe(v.array(v.string()), v.readonly())),
 };
 
 const Head1Schema = v.object({
@@ -145,7 +147,7 @@ export interface EncodedObject {
   readonly data: Uint8Array;
 }
 
-export interface NewChunk extends Pick<ChunkHead, "notes" | "breaks" | "current" | "ranges" | "peerUrls"> {
+export interface NewChunk extends Pick<ChunkHead, "notes" | "breaks" | "current" | keyof typeof EVIDENCE> {
   readonly previous: ChainPosition;
   readonly entries: readonly Entry[];
 }
@@ -160,7 +162,7 @@ export function endOf(head: ChunkHead): ChainPosition {
 
 /** `timeline` is the timeline's folder. */
 export function encodeChunk({ crypto, compression }: Tools, timeline: string, chunk: NewChunk): EncodedObject {
-  const { previous, entries, notes, breaks, current, ranges, peerUrls } = chunk;
+  const { previous, entries, notes, breaks, current, ranges, peerUrls, memberIds } = chunk;
   const records = encodeEntries(entries, CHUNK_SIZE);
   const end = positionAfter(crypto, previous, entries);
   const head: ChunkHead = {
@@ -178,6 +180,7 @@ export function encodeChunk({ crypto, compression }: Tools, timeline: string, ch
     current,
     ranges,
     peerUrls,
+    memberIds,
   };
   const line = encodeJson({ format: FORMAT, ...head });
   return {

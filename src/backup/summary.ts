@@ -14,6 +14,8 @@ export interface TimelineSummary {
   /** The highest that a readable object mentions. */
   readonly revision: number;
   readonly peerUrls: readonly string[] | undefined;
+  /** Those that its bases and its last chunk record. */
+  readonly memberIds: readonly string[];
   /** In milliseconds since 1970; 0 if no base can be read. */
   readonly beganMs: number;
   readonly endMs: number;
@@ -24,7 +26,7 @@ export async function summarizeTimelines(archive: Archive): Promise<TimelineSumm
   const summaries: TimelineSummary[] = [];
   for (const timeline of await archive.timelines()) {
     let isDamaged = false;
-    const base = (await timeline.bases(() => isDamaged = true)).at(-1);
+    const bases = await timeline.bases(() => isDamaged = true), base = bases.at(-1);
     const { chunks, heartbeats } = await timeline.log(base?.index);
     if (base === undefined && chunks.length === 0 && !isDamaged) continue;
     const [chunk, beat] = [chunks.toSorted((a, b) => a.last - b.last).at(-1), heartbeats.at(-1)];
@@ -40,6 +42,7 @@ export async function summarizeTimelines(archive: Archive): Promise<TimelineSumm
       history: incarnationOf(timeline, base),
       log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0) },
       peerUrls: head?.peerUrls ?? base?.peerUrls,
+      memberIds: [...new Set([...bases, head].flatMap((one) => one?.memberIds ?? []))],
       revision: Math.max(base?.revision ?? 0, ...notes.map(([, revision]) => revision)),
       beganMs: base?.origin.ms ?? 0,
       endMs: Math.max(0, ...notes.map(([, , ms]) => ms)),

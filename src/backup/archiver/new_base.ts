@@ -60,9 +60,8 @@ export async function uploadBase(
       throw error;
     });
     const ranges = recentRanges(endRangesAt(await parts.rangesOf?.(seen.status) ?? [], facts));
-    const { peerUrls } = seen.run;
     return {
-      manifest: { name, ...facts, link, ms, current, origin: { ms, ...origin }, pieces, ranges, peerUrls },
+      manifest: { name, ...facts, link, ms, current, origin: { ms, ...origin }, pieces, ranges, ...seen.run.members },
       seen,
     };
   } finally {

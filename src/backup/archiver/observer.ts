@@ -30,8 +30,8 @@ export interface MemberRun {
   readonly held: HeldLog;
   /** The WAL after this entry is held. */
   holdIndex: number;
-  /** Of all members, as last seen. */
-  peerUrls?: readonly string[] | undefined;
+  /** As last seen. */
+  members?: MemberStatus["members"];
 }
 
 export interface Seen {
@@ -87,7 +87,7 @@ export class Observer {
     try {
       const status = await source.status(waitMs);
       const run = this.#runOf(status);
-      run.peerUrls = status.peerUrls ?? run.peerUrls;
+      run.members = status.members ?? run.members;
       const isCurrent = status.isCurrent && clock.monotonicMs() - askedMs <= RESPONSE_MS_MAX;
       return this.#last = { status, run, moment: run.notes.add(status.appliedIndex, status.revision, isCurrent) };
     } finally {

@@ -14,8 +14,8 @@ export interface MemberStatus {
   readonly term: number;
   readonly appliedIndex: number;
   readonly revision: number;
-  /** Of all members; undefined if the member could not list them. */
-  readonly peerUrls?: readonly string[] | undefined;
+  /** Undefined if the member could not list them. IDs are hexadecimal. */
+  readonly members?: { readonly peerUrls: readonly string[]; readonly memberIds: readonly string[] } | undefined;
   /** Bytes of the database file. */
   readonly databaseSize: number;
 }

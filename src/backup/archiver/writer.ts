@@ -187,7 +187,7 @@ export class Writer {
     const notes = this.run.notes.between(previous.index + 1, position.index, revision);
     const { vouched, breaks } = this.#account(position.index);
     const ranges = recentRanges(extendRanges(this.#end.ranges, entries));
-    const chunk = { previous, entries, notes, breaks, current: vouched.note, ranges, peerUrls: this.run.peerUrls };
+    const chunk = { previous, entries, notes, breaks, current: vouched.note, ranges, ...this.run.members };
     const object = encodeChunk(timeline.parts, timeline.name.folder, chunk);
     await this.#append(object, {
       position,

@@ -2,7 +2,7 @@
 
 import type { BackupSource } from "../../backup/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
-import { Cluster, Maintenance } from "../../client/messages/mod.ts";
+import { Cluster, Maintenance, type Member } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
@@ -15,9 +15,9 @@ export function memberSource(session: Session): BackupSource {
     return `${transport.endpoint} ${transport instanceof GrpcTransport ? transport.connectionCount : 0}`;
   };
   /** A linearizable read, and the connection on which it succeeded. */
-  const confirm = (waitMs: number): Promise<{ connection: string; peerUrls: string[] } | undefined> =>
+  const confirm = (waitMs: number): Promise<{ connection: string; members: readonly Member[] } | undefined> =>
     caller.call(Cluster.memberList, { linearizable: true }, { signal: AbortSignal.timeout(waitMs) })
-      .then(({ members }) => ({ connection: connectionOf(), peerUrls: members.flatMap(({ peerURLs }) => peerURLs) }))
+      .then(({ members }) => ({ connection: connectionOf(), members }))
       .catch(() => undefined);
   return {
     async status(waitMs) {
@@ -38,7 +38,10 @@ export function memberSource(session: Session): BackupSource {
         term: Number(response.raftTerm),
         appliedIndex: Number(response.raftAppliedIndex),
         revision: Number(revision),
-        peerUrls: confirmed?.peerUrls,
+        members: confirmed && {
+          peerUrls: confirmed.members.flatMap(({ peerURLs }) => peerURLs),
+          memberIds: confirmed.members.map(({ ID }) => ID.toString(16)),
+        },
         databaseSize: Number(response.dbSize),
       };
     },

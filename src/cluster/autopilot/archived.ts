@@ -51,7 +51,7 @@ export function chooseTimeline(
     !others.some((other) => replaces(other, one, archived));
   const local = newest.filter(isOwn).filter(isCurrentAmong(newest.filter(isOwn))).sort((a, b) => b.endMs - a.endMs);
   // Of related clusters at these addresses, such as two restores of one backup, the one that ran last was wanted.
-  const own = local.filter((one, i) => i === 0 || !areRelated(one, local[0]));
+  const own = local.filter((one, i) => i === 0 || !(areRelated(one, local[0]) || mayBeSourceOf(one, local[0])));
   // A successor at other addresses may be a copy for staging, or production after a failover.
   const elsewhere = newest.filter((one) => !isOwn(one)).filter(isCurrentAmong(newest))
     .filter((one) => own.length === 0 || own.some((source) => replaces(one, source, archived)));
@@ -64,6 +64,15 @@ export function chooseTimeline(
 /** A timeline of release 0.2.0 records no addresses, and may be anywhere. */
 export function isAt({ peerUrls }: ArchivedTimeline, addresses: readonly string[]): boolean {
   return peerUrls === undefined || overlap(peerUrls, addresses);
+}
+
+/**
+ * A snapshot is tied to its source by member IDs. Where a timeline lacks them, or etcdutl has dropped them (index 0), a restore is
+ * taken to be of the cluster that had ended before it.
+ */
+function mayBeSourceOf(source: ArchivedTimeline, { history: { ancestors }, beganMs }: ArchivedTimeline): boolean {
+  return source.endMs <= beganMs &&
+    ancestors.some(({ clusterId, index }) => clusterId === "" && (index === 0 || source.memberIds.length === 0));
 }
 
 /** Whether `timeline` was made from `source`, which has not run beside it. `endMs` is 0 if the backup has no timeline of it. */

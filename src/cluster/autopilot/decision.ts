@@ -42,6 +42,8 @@ export interface ArchivedTimeline extends KnownIncarnation {
   readonly revision: number;
   /** Of its members when it was last written. Release 0.2.0 recorded none. */
   readonly peerUrls?: readonly string[] | undefined;
+  /** Releases up to 0.3.0 recorded none; `members` then has only those with a mark. */
+  readonly memberIds: readonly string[];
   /** By the clocks of its archivers, in milliseconds since 1970; 0 if it cannot be read. */
   readonly beganMs: number;
   readonly endMs: number;

@@ -87,6 +87,7 @@ const TimelinesSchema = v.object({
     log: v.custom<FailoverLog>(isFailoverLog),
     revision: Count,
     peerUrls: v.optional(v.array(v.string())),
+    memberIds: v.optional(v.array(v.string()), []),
     beganMs: Count,
     endMs: Count,
   })),
@@ -105,7 +106,7 @@ export function parseReport(text: string): Report | undefined {
 export function parseTimelines(text: string): ArchivedTimeline[] | undefined {
   // The members that have marks are the initial ones.
   return parse(TimelinesSchema, text)?.timelines.map((timeline) => (
-    { ...timeline, members: Object.keys(timeline.history.marks).map((id) => ({ id })) }
+    { ...timeline, members: [...timeline.memberIds, ...Object.keys(timeline.history.marks)].map((id) => ({ id })) }
   ));
 }
 

@@ -154,7 +154,10 @@ export class BackupSupervisor {
       term,
       appliedIndex,
       revision: member.facade.usage.revision,
-      peerUrls: member.members.flatMap(({ peerUrls }) => peerUrls),
+      members: {
+        peerUrls: member.members.flatMap(({ peerUrls }) => peerUrls),
+        memberIds: member.members.map(({ id }) => id.toString(16)),
+      },
       databaseSize: member.databaseSizes.total,
     };
   }

@@ -201,9 +201,9 @@ function timeline(
   beganMs: number,
   endMs: number,
 ): ArchivedTimeline {
-  const members = Object.keys(history.marks).map((id) => ({ id }));
+  const memberIds = Object.keys(history.marks), members = memberIds.map((id) => ({ id }));
   const peerUrls = at === undefined ? undefined : listed(at).flatMap(({ peerUrls }) => peerUrls);
-  return { id: `${history.clusterId}@${endMs}`, history, members, log, revision, peerUrls, beganMs, endMs };
+  return { id: `${history.clusterId}@${endMs}`, history, members, memberIds, log, revision, peerUrls, beganMs, endMs };
 }
 
 const SOURCE = timeline({ history: OLD }, BASE, "abc", 1, 900);
@@ -211,6 +211,12 @@ const RESTORE = timeline(RESTORED, BASE, "a", 1000, 2000);
 const STAGING = timeline(RESTORED, BASE, "s", 1000, 2000);
 const SKEWED = timeline(madeFrom({ history: OLD, ranges: [], backupEndMs: 5000 }, "a", "c5"), BASE, "s", 1000, 2000);
 const UNRELATED = timeline(FOUNDED, BASE, "abc", 1000, 2000);
+const TAKEN_OVER = { ...SOURCE, history: { ...OLD, marks: {} } };
+const TAKEN_OVER_0_3 = { ...TAKEN_OVER, members: [], memberIds: [] };
+const BY_ETCDUTL = {
+  ...RESTORE,
+  history: { ...RESTORE.history, ancestors: ancestorsAfter(SNAPSHOT, { ...FORK, memberIds: ["c3"], index: 0 }) },
+};
 const RESTORE_0_2 = { ...RESTORE, peerUrls: undefined };
 
 test.each<[string, Report, ArchivedTimeline[], string]>([
@@ -263,6 +269,16 @@ test.each<[string, ArchivedTimeline[], string, string]>([
   ["the same of release 0.2.0", [{ ...SOURCE, peerUrls: undefined }, RESTORE_0_2], "abc", RESTORE.id],
   ["a source that has outlived its restore", [{ ...SOURCE, endMs: 9000 }, RESTORE], "abc", SOURCE.id],
   ["one that cannot be read, rather than an older state", [SOURCE, { ...RESTORE_0_2, endMs: 0 }], "abc", RESTORE.id],
+  ["the restore of a cluster that came from etcd", [TAKEN_OVER, RESTORE], "xyz", RESTORE.id],
+  ["the same, if release 0.3.0 recorded no member IDs", [TAKEN_OVER_0_3, RESTORE], "abc", RESTORE.id],
+  ["neither, if those ran side by side", [{ ...TAKEN_OVER_0_3, endMs: 1500 }, RESTORE], "abc", "the backup holds"],
+  ["a restore by etcdutl", [SOURCE, BY_ETCDUTL], "abc", RESTORE.id],
+  [
+    "none if the snapshot was of another cluster",
+    [{ ...TAKEN_OVER, members: [{ id: "x" }], memberIds: ["x"] }, RESTORE],
+    "abc",
+    "the backup holds several",
+  ],
   ["the successor, if every start has other addresses", [SOURCE, STAGING], "xyz", STAGING.id],
   [
     "none of two that ran side by side elsewhere",

@@ -312,6 +312,50 @@ export const historiesEtcdutl: Case = {
   },
 };
 
+export const historiesTakenOver: Case = {
+  name: "histories_taken_over",
+  about: "--restore-if-empty restores the cluster that was made from a snapshot of one that etcd had founded",
+  nightly: NIGHTLY,
+  async run(context) {
+    const trio = new Trio(context),
+      [backup, file] = ["backup", "snapshot.db"].map((name) => join(context.directory, name));
+    const peer = `http://${trio.address(0)}`, client = `http://${trio.endpoint(0)}`;
+    const identity = ["--initial-cluster", `m0=${peer}`, "--initial-advertise-peer-urls", peer];
+    const serves = async (value: string) => {
+      trio.start(0, [
+        ...["--cluster-peers", trio.address(0), ...SINGLE, "--restore-if-empty"],
+        ...["--backup-to", `file://${backup}`, "--backup-interval", "1s"],
+      ]);
+      await trio.hasKey(0, value);
+      await until(async () =>
+        /^keelson_backup_restorable_timestamp_seconds [1-9]/m.test(await trio.page(0, "/metrics"))
+      );
+    };
+    const wipe = async () => {
+      await trio.stop(0, "SIGTERM");
+      rmSync(trio.directory(0), { recursive: true });
+    };
+    mkdirSync(backup);
+    const urls = ["--listen-peer-urls", peer, "--listen-client-urls", client, "--advertise-client-urls", client];
+    trio.start(0, [...identity, ...urls], [programPath("server")]);
+    await trio.put("old");
+    await trio.stop(0, "SIGTERM");
+    await serves("old");
+    await succeeds(trio, "snapshot", "save", file, "--endpoints", trio.endpoint(0));
+    await wipe();
+    const target = ["--name", "m0", "--data-dir", trio.directory(0), "--initial-cluster-token", "second"];
+    await succeeds(trio, "snapshot", "restore", file, ...identity, ...target);
+    await serves("old");
+    await trio.put("new");
+    await wipe();
+    const { timelines } = JSON.parse(
+      await succeeds(trio, "backup", "list", "--for-parent", "--from", `file://${backup}`),
+    );
+    assert.deepEqual(timelines.map(({ memberIds }: { memberIds: string[] }) => memberIds.length), [1, 1]);
+    await serves("new");
+  },
+};
+
 export const historiesReverted: Case = {
   name: "histories_reverted",
   about:
