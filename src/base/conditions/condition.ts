@@ -74,7 +74,7 @@ export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_
 
 /** It waits only because its cluster is complete. */
 export function isSpare(conditions: readonly Condition[]): boolean {
-  return find(conditions, "SPARE") !== undefined && find(conditions, "AUTOPILOT_WAITING") === undefined;
+  return conditions.filter(isAutopilots).map(({ code }) => code).join() === "SPARE";
 }
 
 /** The conditions that explain best why a member serves no clients; none if it does. */

@@ -23,7 +23,7 @@ export function fromRefusal(reason: string): Condition[] {
   }
   if (reason.endsWith("this member is a spare")) return [worded("SPARE", reason)];
   if (reason.includes("the WAL is missing")) return [conditionOf("WAL_MISSING")];
-  return reason === "" ? [] : [condition("AUTOPILOT_WAITING", { reason })];
+  return reason === "" ? [] : [condition("EARLIER_WAIT", { reason })];
 }
 
 /** The `supersededBy` of a held disk. That of release 0.2.0 does not name the disk. */

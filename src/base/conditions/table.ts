@@ -127,10 +127,80 @@ function held<Why extends string, More extends string = "">(why: Why, more = "" 
   ] as const;
 }
 
+function waits<Text extends string>(text: Text) {
+  return ["warning", text, "remove the cause; the autopilot then continues by itself"] as const;
+}
+
+const JOINING = "waiting to join cluster {clusterId}";
+const RESIZING = "[not shrinking to {size}: ][not adding {applicant}: ]";
+const OVERSIZED = "the cluster has {voterCount} voters, and its size is {size}";
+const NO_QUORUM = "no quorum, so nothing is changed: {neededCount} of {voterCount} voters are needed";
+const RESTORE =
+  "stop {restorer} and run there: {restoreCommand} --data-dir DIR --name {restorer} --initial-cluster {restorer}={peerUrl} --initial-advertise-peer-urls {peerUrl}";
+/** `recover` refuses to run while other members are reachable, and an empty one counts. */
+const RECOVERY = "stop all members, run on the survivor with the newest data: {recoverCommand}, and start them again";
+
 /** Only with `--cluster-peers`. */
 export const AUTOPILOT_ROWS = {
-  AUTOPILOT_WAITING: ["warning", "{reason}", "remove the cause; the autopilot then continues by itself"],
-  SPARE: ["fine", "waiting to join cluster {clusterId}, which is complete at size {size}: this member is a spare"],
+  UNPLACED: waits("{error}"),
+  SIZE_FILE_FAILING: waits("keeping the cluster size {size}: {error}"),
+  ACTION_FAILING: waits("{action}; not done yet ({error})"),
+  PEERS_SILENT: waits("a new cluster needs a response from every peer; waiting for {peers}"),
+  PEERS_STARTING: waits("waiting for {members} to start"),
+  PEERS_TOO_FEW: waits("a new cluster needs all {size} members; found only {members}"),
+  PEERS_TOO_MANY: waits(
+    "--cluster-peers resolves to {peerCount} empty members ({members}), but the size is {size}: correct the size, or give each cluster a DNS name of its own",
+  ),
+  PEERS_FOREIGN: waits("ignoring {members} at --cluster-peers: it belongs to another cluster"),
+  NAME_BEYOND_SIZE: waits(
+    "{member} is numbered beyond the cluster size of {size}, so a member with a lower number may hold the data; waiting for DNS to show it. If there is none, choose a --name without a number",
+  ),
+  NAME_DUPLICATED: waits("two members are named {member}: give each its own --name"),
+  NAME_OUTDATED: waits("{member} is listed as {listedName}: restart {member}"),
+  EMPTY_DISK_COPIED: waits("the data directory of {member} is a copy of another member's: empty it"),
+  DATA_SET_ASIDE: waits(
+    "no member has a cluster, but the data directory of {members} holds data that was set aside (removed-*): restore the cluster, or move that data away to found a new one",
+  ),
+  FOUNDER_AWAITED: waits("waiting for {member} to found the cluster"),
+  PROMISES_AWAITED: waits("waiting for {members} to agree to found the cluster"),
+  BACKUP_AWAITED: waits("waiting for {members} to read the backup, which may hold an earlier cluster"),
+  BACKUP_UNREADABLE: waits("cannot read the backup: {error}"),
+  BACKUP_MISSING: waits("--restore-from: {backupUrl} holds no backup"),
+  BACKUP_AMBIGUOUS: waits(
+    `all members are empty, but the backup holds several clusters ({clusterIds}), and their peer addresses do not tell which is this one. To choose, ${RESTORE} --cluster ID`,
+  ),
+  BACKUP_FOUND: waits(
+    `all members are empty, but {restorer} has found a backup. To restore it, start all members with --restore-if-empty, or ${RESTORE}. For a new cluster, choose another --backup-to`,
+  ),
+  JOINING: waits(JOINING),
+  JOINING_AMBIGUOUS: waits("--cluster-peers leads to several clusters ({clusterIds}): give each cluster its own peers"),
+  JOINING_LEADERLESS: waits(
+    `${JOINING}, which has no leader. Check that this member's volume is mounted. If most members have lost their data, ${RECOVERY}`,
+  ),
+  JOINING_NAME_TAKEN: waits(`${JOINING}, whose member at {otherUrl} is also named {name}: choose another --name`),
+  LEADER_AWAITED: waits("waiting for a leader"),
+  NOT_READY: waits("not ready: catching up, in quarantine, or its disk stalls"),
+  QUORUM_UNREADY: waits("changing nothing: too few voters report that they are ready; waiting for {members}"),
+  QUORUM_AWAY: waits(
+    `${NO_QUORUM}; waiting for {members}[. Shrink to {size} in stages: start them again, wait until the cluster has removed them, and only then stop them][. If their data is lost, ${RECOVERY}]`,
+  ),
+  QUORUM_WIPED: waits(
+    `${NO_QUORUM}, and {members} came back empty. Check that their volumes are mounted. If their data is lost, ${RECOVERY}`,
+  ),
+  VOTER_AWAY: waits("{member} is away, and keeps its place"),
+  VOTERS_UNREADY: waits("waiting for {members} to serve"),
+  VOTERS_TOO_FEW: waits(
+    "the cluster has {voterCount} of {size} voters; waiting for an empty member at --cluster-peers",
+  ),
+  LEARNERS_BEHIND: waits("waiting for {members} to catch up"),
+  LEARNERS_AT_LIMIT: waits("not adding {applicant}: {members} is still a learner (--max-learners)"),
+  SIZES_DIFFER: waits(`${RESIZING}members disagree on the cluster size: {sizes}`),
+  SIZE_UNREPORTED: waits(`${RESIZING}{members} reports no size; it may run without --cluster-peers`),
+  SHRINK_AMBIGUOUS: waits("not shrinking to {size}: {peers} has not responded, and may be any of {members}"),
+  SHRINK_BY_LEAVER: waits(`${OVERSIZED}; {name} has --leader-priority 0, and removes no member while one is away`),
+  SHRINK_POSTPONED: waits(`${OVERSIZED}; waiting to see whether {members} comes back`),
+  REMOVAL_UNSAFE: waits("not removing {member}, although {cause}: no quorum would be left"),
+  SPARE: ["fine", `${JOINING}, which is complete at size {size}: this member is a spare`],
   WAL_MISSING: [
     "problem",
     "the data directory has a database, but the WAL is missing",
@@ -171,7 +241,8 @@ export const AUTOPILOT_ROWS = {
     "stop all members of the side to give up, and start them again",
   ],
   OTHER_DATA_KEPT: ["conflict", "other data is kept, but not served, by {members}"],
-  /** A hold or another conflict that Keelson 0.3.0 or earlier has put into words. */
+  /** What Keelson 0.3.0 or earlier has put into words. */
+  EARLIER_WAIT: waits("{reason}"),
   EARLIER_CONFLICT: ["conflict", "{reason}"],
 } as const satisfies Rows;
 

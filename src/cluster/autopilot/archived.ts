@@ -34,11 +34,11 @@ export function successorOfDisk(own: DataDisk, archived: readonly ArchivedTimeli
   return archived.findLast((timeline) => replaces(timeline, source, archived));
 }
 
-/** The timeline that empty members at these peer URLs restore, or why there is none. `archived` is not empty. */
+/** The timeline that empty members at these peer URLs restore, or the IDs of the clusters that it may be of. `archived` is not empty. */
 export function chooseTimeline(
   archived: readonly ArchivedTimeline[],
   peerUrls: readonly string[],
-): ArchivedTimeline | string {
+): ArchivedTimeline | string[] {
   const clusters = Map.groupBy(archived, ({ history }) => history.clusterId);
   const isOwn = (timeline: ArchivedTimeline): boolean => overlap(timeline.peerUrls ?? [], peerUrls);
   const newest = Array.from(
@@ -57,8 +57,7 @@ export function chooseTimeline(
     .filter((one) => own.length === 0 || own.some((source) => replaces(one, source, archived)));
   const candidates = [...own, ...elsewhere];
   if (unreadable !== undefined || candidates.length === 1) return unreadable ?? candidates[0];
-  const ids = candidates.map(({ history }) => history.clusterId).join(", ");
-  return `the backup holds several clusters (${ids}), and their peer addresses do not tell which is this one`;
+  return candidates.map(({ history }) => history.clusterId);
 }
 
 /** A timeline of release 0.2.0 records no addresses, and may be anywhere. */

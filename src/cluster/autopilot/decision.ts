@@ -1,6 +1,13 @@
 /** The input and the output of every decision. */
 
-import { type Condition, condition, sentenceOf } from "../../base/conditions/condition.ts";
+import {
+  type Condition,
+  type ConditionCode,
+  conditionOf,
+  type Facts,
+  type FactsOf,
+  sentenceOf,
+} from "../../base/conditions/condition.ts";
 import type { FailoverLog, KnownIncarnation, ListedMember, Witness } from "../membership/mod.ts";
 import type { Founder, Plan, Report } from "./report.ts";
 
@@ -94,19 +101,14 @@ export type Action =
 /** `reason` is for operators. It holds no times or counters, so it stays the same while the situation does. */
 export type Decision = Action & {
   readonly reason: string;
-  /** What `reason` is derived from, where a wait or a hold has codes of its own. */
+  /** What the `reason` of a wait or a hold is derived from. */
   readonly conditions?: readonly Condition[];
 };
 
 export const NOTHING: Decision = { kind: "none", reason: "" };
 
-/** `recover` refuses to run while other members are reachable, and an empty one counts. */
-export function recoveryAdvice({ commands }: View): string {
-  return `stop all members, run on the survivor with the newest data: ${commands.recover}, and start them again`;
-}
-
-export function wait(reason: string): Decision {
-  return { kind: "wait", reason };
+export function wait<C extends ConditionCode>(code: C, facts: FactsOf<C> & Facts): Decision {
+  return waitOn(conditionOf(code, facts));
 }
 
 export function waitOn(why: Condition): Decision {
@@ -117,17 +119,11 @@ export function isWaiting({ kind }: Decision): boolean {
   return kind === "wait" || kind === "apply" || kind === "hold";
 }
 
-/** None for an action. */
-export function conditionsOf(decision: Decision): readonly Condition[] {
-  return decision.conditions ??
-    (isWaiting(decision) ? [condition("AUTOPILOT_WAITING", { reason: decision.reason })] : []);
-}
-
 /** The first action; if there is none, every reason to wait. */
 export function combine(decisions: readonly Decision[]): Decision {
   const action = decisions.length === 0 ? NOTHING : decisions.find((decision) => !isWaiting(decision));
   const reason = decisions.map(({ reason }) => reason).join("; ");
-  return action ?? { kind: "wait", reason, conditions: decisions.flatMap(conditionsOf) };
+  return action ?? { kind: "wait", reason, conditions: decisions.flatMap(({ conditions = [] }) => conditions) };
 }
 
 /** Orders names as people do: db2 before db10. The same on every machine, whatever its locale. */
@@ -136,13 +132,15 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-export function namesOf(named: readonly { readonly name: string }[]): string {
-  return named.toSorted(byName).map(({ name }) => name).join(", ");
+export function namesOf(named: readonly { readonly name: string }[]): string[] {
+  return named.toSorted(byName).map(({ name }) => name);
 }
 
-/** Undefined if all are configured for the same size. */
-export function sizeDisagreement(reports: readonly Report[]): string | undefined {
+/** Undefined if all are configured for the same size. `change` is what the disagreement delays. */
+export function sizeDisagreement(reports: readonly Report[], change?: Facts): Decision | undefined {
   if (reports.every(({ size }) => size === reports[0].size)) return undefined;
-  const sizes = reports.toSorted(byName).map(({ name, size }) => `${name} has ${size}`);
-  return `members disagree on the cluster size: ${sizes.join(", ")}`;
+  return wait("SIZES_DIFFER", {
+    ...change,
+    sizes: reports.toSorted(byName).map(({ name, size }) => `${name} has ${size}`),
+  });
 }

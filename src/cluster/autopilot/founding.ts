@@ -9,7 +9,7 @@
  */
 
 import { chooseTimeline } from "./archived.ts";
-import { byName, type Decision, namesOf, sizeDisagreement, type View, wait } from "./decision.ts";
+import { byName, combine, type Decision, namesOf, sizeDisagreement, type View, wait } from "./decision.ts";
 import { isBeyondOrdinals, ordinalOf } from "./ordinals.ts";
 import type { Founder, Plan, Report } from "./report.ts";
 
@@ -20,25 +20,25 @@ export function decideFounding(view: View): Decision {
   const { plan } = own;
   if (plan !== undefined && plan.founders[0].disk !== own.disk) return keepPromise(view, plan);
   const draft = draftOf(view);
-  if (typeof draft === "string") return wait(draft);
+  if ("kind" in draft) return draft;
   if (plan !== undefined) {
     if (!isSame(plan, draft)) return { kind: "withdraw", reason: "the founders have changed" };
     const missing = plan.founders.slice(1).filter(({ disk }) =>
       peers.find((peer) => peer.disk === disk)?.plan?.token !== plan.token
     );
-    if (missing.length > 0) return wait(`waiting for ${namesOf(missing)} to agree to found the cluster`);
+    if (missing.length > 0) return wait("PROMISES_AWAITED", { members: namesOf(missing) });
     const what = plan.restores ? `restoring the cluster from ${view.backupUrl}` : "founding the cluster";
-    return { kind: "found", plan, reason: `${what}: ${namesOf(plan.founders)} are empty and have agreed` };
+    return { kind: "found", plan, reason: `${what}: ${namesOf(plan.founders).join(", ")} are empty and have agreed` };
   }
   const [coordinator] = draft.founders;
-  const reason = `${namesOf(draft.founders)} are empty`;
+  const reason = `${namesOf(draft.founders).join(", ")} are empty`;
   if (coordinator.disk === own.disk) return { kind: "propose", ...draft, reason };
   const proposed = peers.find(({ disk }) => disk === coordinator.disk)?.plan;
   const isFounder = draft.founders.some(({ disk }) => disk === own.disk);
   if (isFounder && proposed !== undefined && isSame(proposed, draft)) {
     return { kind: "promise", plan: proposed, reason };
   }
-  return wait(`waiting for ${coordinator.name} to found the cluster`);
+  return wait("FOUNDER_AWAITED", { member: coordinator.name });
 }
 
 /** A promise holds until the coordinator can no longer act on it. */
@@ -54,32 +54,30 @@ function keepPromise({ peers, own }: View, plan: Plan): Decision {
   if (seen === undefined && plan.founders.every(isAccountedFor)) {
     return { kind: "withdraw", reason: `${coordinator.name} has lost its disk` };
   }
-  return wait(`waiting for ${coordinator.name} to found the cluster`);
+  return wait("FOUNDER_AWAITED", { member: coordinator.name });
 }
 
 /** The plan that this view allows, or why it allows none. */
-function draftOf(view: View): Draft | string {
-  const { own, peers, silent, listed } = view;
+function draftOf(view: View): Draft | Decision {
+  const { own, peers, silent, listed } = view, { size } = own;
   const all = [own, ...peers].sort(byName);
-  const missing = silent.map(({ address, reason }) => `${address} (${reason})`).sort().join(", ");
+  const missing = silent.map(({ address, reason }) => `${address} (${reason})`).sort();
   const started = all.filter(({ stage }) => stage !== "empty");
   const problems = [
-    silent.length > 0 && `a new cluster needs a response from every peer; waiting for ${missing}`,
-    started.length > 0 && `waiting for ${namesOf(started)} to start`,
+    silent.length > 0 && wait("PEERS_SILENT", { peers: missing }),
+    started.length > 0 && wait("PEERS_STARTING", { members: namesOf(started) }),
     sizeDisagreement(all),
     duplicateProblem(all),
-  ].filter(Boolean);
-  if (problems.length > 0) return problems.join("; ");
-  if (all.length < own.size) return `a new cluster needs all ${own.size} members; found only ${namesOf(all)}`;
-  if (all.length > own.size && listed === undefined) {
-    return `--cluster-peers resolves to ${all.length} empty members (${namesOf(all)}), but the size is ${own.size}: ` +
-      "correct the size, or give each cluster a DNS name of its own";
-  }
-  return (listed === undefined ? ordinalProblem(all, own.size) : undefined) ?? draftFor(view, all);
+  ].flatMap((problem) => problem || []);
+  if (problems.length > 0) return combine(problems);
+  const found = { size, members: namesOf(all), peerCount: all.length };
+  if (all.length < own.size) return wait("PEERS_TOO_FEW", found);
+  if (all.length > own.size && listed === undefined) return wait("PEERS_TOO_MANY", found);
+  return (listed === undefined ? ordinalProblem(all, size) : undefined) ?? draftFor(view, all);
 }
 
 /** Pods beyond a StatefulSet's size must not make up the number while DNS omits the pods that hold the data. */
-function ordinalProblem(all: readonly Report[], size: number): string | undefined {
+function ordinalProblem(all: readonly Report[], size: number): Decision | undefined {
   const names = all.map(({ name }) => name);
   const beyond = all.find(({ name, peerUrl }) =>
     size === 1
@@ -87,33 +85,23 @@ function ordinalProblem(all: readonly Report[], size: number): string | undefine
       ? (ordinalOf(name)?.ordinal ?? 0) > 0 && !peerUrl.includes(`//${name}:`)
       : isBeyondOrdinals(name, size, names)
   );
-  return beyond &&
-    `${beyond.name} is numbered beyond the cluster size of ${size}, so a member with a lower number may ` +
-      "hold the data; waiting for DNS to show it. If there is none, choose a --name without a number";
+  return beyond && wait("NAME_BEYOND_SIZE", { member: beyond.name, size });
 }
 
-function draftFor({ own, commands, archived }: View, all: readonly Report[]): Draft | string {
+function draftFor({ own, commands, archived }: View, all: readonly Report[]): Draft | Decision {
   const unknown = all.filter(({ backup }) => backup === "unknown");
-  if (unknown.length > 0) {
-    return `waiting for ${namesOf(unknown)} to read the backup, which may hold an earlier cluster`;
-  }
+  if (unknown.length > 0) return wait("BACKUP_AWAITED", { members: namesOf(unknown) });
   const restorer = all.find(({ backup }) => backup === "present");
   if (restorer !== undefined) {
     const founders = foundersOf([restorer, ...all.filter((other) => other !== restorer)], own.size);
     const choice = archived.length > 0 && chooseTimeline(archived, founders.map(({ peerUrl }) => peerUrl));
-    const restore = `stop ${restorer.name} and run there: ${commands.restore} ` +
-      `--data-dir DIR --name ${restorer.name} --initial-cluster ${restorer.name}=${restorer.peerUrl} ` +
-      `--initial-advertise-peer-urls ${restorer.peerUrl}`;
-    if (typeof choice === "string") return `all members are empty, but ${choice}. To choose, ${restore} --cluster ID`;
+    const restore = { restorer: restorer.name, peerUrl: restorer.peerUrl, restoreCommand: commands.restore };
+    if (Array.isArray(choice)) return wait("BACKUP_AMBIGUOUS", { ...restore, clusterIds: choice });
     if (all.every(({ restoresIfEmpty }) => restoresIfEmpty)) return { founders, restores: true };
-    return `all members are empty, but ${restorer.name} has found a backup. To restore it, start all members with ` +
-      `--restore-if-empty, or ${restore}. For a new cluster, choose another --backup-to`;
+    return wait("BACKUP_FOUND", restore);
   }
   const former = all.filter(({ wasMember }) => wasMember);
-  if (former.length > 0) {
-    return `no member has a cluster, but the data directory of ${namesOf(former)} holds data that was set aside ` +
-      "(removed-*): restore the cluster, or move that data away to found a new one";
-  }
+  if (former.length > 0) return wait("DATA_SET_ASIDE", { members: namesOf(former) });
   return { founders: foundersOf(all, own.size), restores: false };
 }
 
@@ -121,11 +109,11 @@ function foundersOf(reports: readonly Report[], size: number): Founder[] {
   return reports.slice(0, size).map(({ disk, name, peerUrl }) => ({ disk, name, peerUrl }));
 }
 
-function duplicateProblem(all: readonly Report[]): string | undefined {
+function duplicateProblem(all: readonly Report[]): Decision | undefined {
   const copy = all.find((report, i) => all.findIndex(({ disk }) => disk === report.disk) !== i);
-  if (copy !== undefined) return `the data directory of ${copy.name} is a copy of another member's: empty it`;
+  if (copy !== undefined) return wait("EMPTY_DISK_COPIED", { member: copy.name });
   const duplicate = all.find((report, i) => all.findIndex(({ name }) => name === report.name) !== i);
-  return duplicate && `two members are named ${duplicate.name}: give each its own --name`;
+  return duplicate && wait("NAME_DUPLICATED", { member: duplicate.name });
 }
 
 function isSame(a: Draft, b: Draft): boolean {

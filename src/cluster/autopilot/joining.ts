@@ -1,7 +1,6 @@
 /** The decision of a member whose disk is empty, or has a database without its WAL. */
 
-import { condition, conditionOf } from "../../base/conditions/condition.ts";
-import { type Decision, namesOf, recoveryAdvice, type View, wait, waitOn } from "./decision.ts";
+import { type Decision, namesOf, type View, wait } from "./decision.ts";
 import { decideFounding } from "./founding.ts";
 import type { ClusterReport } from "./report.ts";
 
@@ -11,8 +10,8 @@ export function decideEmpty(view: View): Decision {
     stage !== "empty" && plan?.restores === false && plan.founders.some(({ disk }) => disk === own.disk)
   );
   if (founder !== undefined) {
-    const plan = founder.plan!;
-    return { kind: "found", plan, reason: `founding the cluster: ${namesOf(plan.founders)} are empty and have agreed` };
+    const plan = founder.plan!, names = namesOf(plan.founders).join(", ");
+    return { kind: "found", plan, reason: `founding the cluster: ${names} are empty and have agreed` };
   }
   const reports = peers.flatMap(({ cluster }) => cluster ?? []).sort((a, b) => b.appliedIndex - a.appliedIndex);
   if (reports.length === 0) return decideFounding(view);
@@ -29,9 +28,7 @@ export function decideEmpty(view: View): Decision {
   const homes = clusterIds(reports.filter(({ members }) => members.some(({ name }) => name === own.name)));
   // Between the removal of its old identity and its addition as a learner, no cluster knows this member's name.
   if (homes.length === 0) homes.push(...ids.filter((id) => id === own.joins));
-  if (ids.length > 1 && homes.length !== 1) {
-    return wait(`--cluster-peers leads to several clusters (${ids.join(", ")}): give each cluster its own peers`);
-  }
+  if (ids.length > 1 && homes.length !== 1) return wait("JOINING_AMBIGUOUS", { clusterIds: ids });
   const clusterId = homes[0] ?? ids[0];
   const home = reports.filter((report) => report.clusterId === clusterId);
   return { ...waitToJoin(view, home), kind: "apply", clusterId };
@@ -49,7 +46,7 @@ export function decideWithoutWal({ own, peers }: View): Decision {
   if (leader !== undefined) {
     return { kind: "set_aside", reason: `the WAL of this member is missing, and ${leader.name} leads its cluster` };
   }
-  return waitOn(conditionOf("WAL_MISSING"));
+  return wait("WAL_MISSING", {});
 }
 
 function clusterIds(reports: readonly ClusterReport[]): string[] {
@@ -59,17 +56,15 @@ function clusterIds(reports: readonly ClusterReport[]): string[] {
 /** Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report. */
 function waitToJoin(view: View, home: readonly ClusterReport[]): Decision {
   const { own, peers } = view, [{ clusterId, members }] = home;
-  const start = `waiting to join cluster ${clusterId}`;
   if (!home.some(({ hasLeader }) => hasLeader)) {
-    const check = "Check that this member's volume is mounted. If most members have lost their data";
-    return wait(`${start}, which has no leader. ${check}, ${recoveryAdvice(view)}`);
+    return wait("JOINING_LEADERLESS", { clusterId, recoverCommand: view.commands.recover });
   }
   const duplicate = peers.find(({ name, cluster }) => name === own.name && cluster?.clusterId === clusterId);
   if (duplicate !== undefined) {
-    return wait(`${start}, whose member at ${duplicate.peerUrl} is also named ${own.name}: choose another --name`);
+    return wait("JOINING_NAME_TAKEN", { clusterId, otherUrl: duplicate.peerUrl, name: own.name });
   }
   const voters = members.filter(({ isLearner }) => !isLearner);
   const size = peers.find(({ cluster }) => cluster === home[0])!.size;
   const isSpare = voters.length >= size && !voters.some(({ name }) => name === own.name);
-  return isSpare ? waitOn(condition("SPARE", { clusterId, size })) : wait(start);
+  return isSpare ? wait("SPARE", { clusterId, size }) : wait("JOINING", { clusterId });
 }

@@ -26,7 +26,6 @@ export {
   type Action,
   type ArchivedTimeline,
   combine,
-  conditionsOf,
   type Contact,
   type Decision,
   isWaiting,

@@ -1,5 +1,6 @@
 /** The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say. */
 
+import type { Facts } from "../../base/conditions/condition.ts";
 import { type Decision, type Listing, sizeDisagreement, wait } from "./decision.ts";
 import { isBeyondOrdinals } from "./ordinals.ts";
 import type { Report } from "./report.ts";
@@ -24,14 +25,14 @@ export function replaceWiped(roster: Roster): Decision | undefined {
 export function shrink(roster: Roster): Decision | undefined {
   const { voters, view: { own } } = roster, { size } = own;
   if (voters.length <= size) return undefined;
-  const doubt = sizeDoubt(roster) ?? listingDoubt(roster);
-  if (doubt !== undefined) return wait(`not shrinking to ${size}: ${doubt}`);
-  const reason = `the cluster has ${voters.length} voters, and its size is ${size}`;
+  const doubt = sizeDoubt(roster, { size }) ?? listingDoubt(roster);
+  if (doubt !== undefined) return doubt;
+  const voterCount = voters.length;
   const last = voters.toReversed();
   const departing = last.filter((seat) => isDeparting(roster, seat));
   // It leads because those that stay are away.
   if (departing.length === 0 && isToLeave(own) && voters.some(({ isUp }) => !isUp)) {
-    return wait(`${reason}; ${own.name} has --leader-priority 0, and removes no member while one is away`);
+    return wait("SHRINK_BY_LEAVER", { voterCount, size, name: own.name });
   }
   // Removing another member first would leave the data on machines that the operator is about to delete.
   const candidates = departing.length > 0 ? [...departing.filter(({ isAway }) => isAway), ...departing] : [
@@ -40,8 +41,10 @@ export function shrink(roster: Roster): Decision | undefined {
     ...(voters.every(({ isUp }) => isUp) ? [...last.filter(({ report }) => isToLeave(report!)), ...last] : []),
   ];
   const chosen = candidates.find((seat) => hasQuorum(voters.filter((other) => other !== seat)));
-  if (chosen !== undefined) return removal(roster, chosen, reason);
-  return wait(`${reason}; waiting to see whether ${labelsOf(voters.filter(({ isUp }) => !isUp))} comes back`);
+  if (chosen !== undefined) {
+    return removal(roster, chosen, `the cluster has ${voterCount} voters, and its size is ${size}`);
+  }
+  return wait("SHRINK_POSTPONED", { voterCount, size, members: labelsOf(voters.filter(({ isUp }) => !isUp)) });
 }
 
 /** The manual gives `--leader-priority 0` to the members that are to leave. */
@@ -68,7 +71,7 @@ export function settleLearners(roster: Roster): Decision | undefined {
     }
   }
   const behind = learners.filter(({ report, isUp }) => report !== undefined && !isUp);
-  return behind.length > 0 ? wait(`waiting for ${labelsOf(behind)} to catch up`) : undefined;
+  return behind.length > 0 ? wait("LEARNERS_BEHIND", { members: labelsOf(behind) }) : undefined;
 }
 
 export function grow(roster: Roster): Decision | undefined {
@@ -78,23 +81,23 @@ export function grow(roster: Roster): Decision | undefined {
   const applicant = strangers.find((report) => isWanted(roster, report));
   if (applicant === undefined) {
     if (voters.length >= size || learners.some(({ report }) => report !== undefined)) return undefined;
-    return wait(`the cluster has ${voters.length} of ${size} voters; waiting for an empty member at --cluster-peers`);
+    return wait("VOTERS_TOO_FEW", { voterCount: voters.length, size });
   }
   const { disk: id, name, peerUrl } = applicant;
   // An applicant's own size does not count, and a disagreement delays only what goes beyond the smallest size.
   const smallest = Math.min(...reportsOf(voters).map((report) => report.size));
-  if (voters.length >= smallest && voters.length < size) return wait(`not adding ${name}: ${sizeDoubt(roster)}`);
+  if (voters.length >= smallest && voters.length < size) return sizeDoubt(roster, { applicant: name });
   if (learners.some(({ report }) => report !== undefined)) return undefined;
   if (learners.length >= learnersMax) {
-    return wait(`not adding ${name}: ${labelsOf(learners)} is still a learner (--max-learners)`);
+    return wait("LEARNERS_AT_LIMIT", { applicant: name, members: labelsOf(learners) });
   }
   const occupant = seats.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   if (occupant !== undefined) return park(occupant, name);
   const why = voters.length < size
     ? `the cluster has ${voters.length} of ${size} voters`
     : hasSuccessor(roster)
-    ? `${labelsOf(voters.filter((seat) => isDeparting(roster, seat)))} is to go`
-    : `${labelsOf(voters.filter(({ isAway }) => isAway))} is away`;
+    ? `${labelsOf(voters.filter((seat) => isDeparting(roster, seat))).join(", ")} is to go`
+    : `${labelsOf(voters.filter(({ isAway }) => isAway)).join(", ")} is away`;
   return { kind: "add_learner", id, peerUrl, reason: `adding ${name} as a learner: ${why}` };
 }
 
@@ -119,7 +122,7 @@ function hasSuccessor(roster: Roster): boolean {
 
 function removal({ voters }: Roster, seat: Seat, why: string): Decision {
   const left = voters.filter((other) => other !== seat);
-  if (!hasQuorum(left)) return wait(`not removing ${seat.label}, although ${why}: no quorum would be left`);
+  if (!hasQuorum(left)) return wait("REMOVAL_UNSAFE", { member: seat.label, cause: why });
   if (!seat.isOwn) return { kind: "remove", id: seat.id, reason: `removing ${seat.label}: ${why}` };
   const successor = left.find(({ isUp }) => isUp)!;
   const reason = `transferring leadership to ${successor.label}: ${seat.label} is to be removed, since ${why}`;
@@ -127,17 +130,17 @@ function removal({ voters }: Roster, seat: Seat, why: string): Decision {
 }
 
 /** Why the size cannot be acted on; undefined if every voter that runs is configured for it. */
-function sizeDoubt({ voters }: Roster): string | undefined {
+function sizeDoubt({ voters }: Roster, change?: Facts): Decision | undefined {
   const mute = voters.filter(({ report, isAway }) => report === undefined && !isAway);
-  if (mute.length > 0) return `${labelsOf(mute)} reports no size; it may run without --cluster-peers`;
-  return sizeDisagreement(reportsOf(voters));
+  if (mute.length > 0) return wait("SIZE_UNREPORTED", { ...change, members: labelsOf(mute) });
+  return sizeDisagreement(reportsOf(voters), change);
 }
 
 /** Undefined unless some member is not listed, and it is not known which. */
-function listingDoubt(roster: Roster): string | undefined {
+function listingDoubt(roster: Roster): Decision | undefined {
   const { unlisted, unknown } = matchListings(roster);
   if (unknown.length === 0 || unlisted.length <= unknown.length) return undefined;
-  return `${unknown.join(", ")} has not responded, and may be any of ${labelsOf(unlisted)}`;
+  return wait("SHRINK_AMBIGUOUS", { size: roster.view.own.size, peers: unknown, members: labelsOf(unlisted) });
 }
 
 function reportsOf(seats: readonly Seat[]): Report[] {

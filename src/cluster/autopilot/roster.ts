@@ -73,8 +73,8 @@ export function hasQuorum(voters: readonly Seat[]): boolean {
   return voters.filter(({ isUp }) => isUp).length >= quorumOf(voters.length);
 }
 
-export function labelsOf(seats: readonly Seat[]): string {
-  return seats.map(({ label }) => label).join(", ");
+export function labelsOf(seats: readonly Seat[]): string[] {
+  return seats.map(({ label }) => label);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { quorumOf } from "../membership/mod.ts";
 import { noteConflicts } from "./conflicts.ts";
-import { combine, type Decision, namesOf, recoveryAdvice, sizeDisagreement, type View, wait } from "./decision.ts";
+import { combine, type Decision, namesOf, sizeDisagreement, type View, wait } from "./decision.ts";
 import { AWAY_REMOVAL_MS, grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
 import { hasQuorum, labelsOf, type Roster, rosterOf } from "./roster.ts";
 import { sidesOf } from "./sides.ts";
@@ -23,13 +23,10 @@ export function decideMember(view: View): Decision {
 function steer(view: View): Decision[] {
   const cluster = view.own.cluster!;
   const roster = rosterOf(view, cluster);
-  if (!cluster.hasLeader) return [noteLostQuorum(roster) ?? wait("waiting for a leader")];
-  if (!cluster.isLeader) {
-    return cluster.isReady ? [] : [wait("not ready: catching up, in quarantine, or its disk stalls")];
-  }
+  if (!cluster.hasLeader) return [noteLostQuorum(roster) ?? wait("LEADER_AWAITED", {})];
+  if (!cluster.isLeader) return cluster.isReady ? [] : [wait("NOT_READY", {})];
   if (!hasQuorum(roster.voters)) {
-    const down = labelsOf(roster.voters.filter(({ isUp }) => !isUp));
-    return [wait(`changing nothing: too few voters report that they are ready; waiting for ${down}`)];
+    return [wait("QUORUM_UNREADY", { members: labelsOf(roster.voters.filter(({ isUp }) => !isUp)) })];
   }
   return STEPS.flatMap((step) => step(roster) ?? []);
 }
@@ -69,39 +66,29 @@ function noteAnomalies({ view, cluster, voters }: Roster): Decision[] {
   const foreign = view.peers.filter((peer) =>
     peer.cluster !== undefined && peer.cluster.clusterId !== cluster.clusterId && !conflicting.includes(peer.peerUrl)
   );
-  const away = voters.filter(({ isAway }) => isAway);
   const unready = voters.filter(({ report }) => report?.cluster?.isReady === false);
   // A copy of its disk has published another name and other client URLs under its ID. A member publishes only when it starts.
   const misnamed = voters.find(({ name, report }) => report?.cluster?.isReady && name !== "" && name !== report.name);
   return [
-    misnamed && `${misnamed.report!.name} is listed as ${misnamed.name}: restart ${misnamed.report!.name}`,
-    foreign.length > 0 && `ignoring ${namesOf(foreign)} at --cluster-peers: it belongs to another cluster`,
+    misnamed && wait("NAME_OUTDATED", { member: misnamed.report!.name, listedName: misnamed.name }),
+    foreign.length > 0 && wait("PEERS_FOREIGN", { members: namesOf(foreign) }),
     sizeDisagreement(voters.flatMap(({ report }) => report ?? [])),
-    away.length > 0 &&
-    `${labelsOf(away)} ${away.length === 1 ? "is away, and keeps its place" : "are away, and keep their places"}`,
-    unready.length > 0 && `waiting for ${labelsOf(unready)} to serve`,
-  ].flatMap((reason) => reason ? wait(reason) : []);
+    ...voters.map(({ isAway, label }) => isAway && wait("VOTER_AWAY", { member: label })),
+    unready.length > 0 && wait("VOTERS_UNREADY", { members: labelsOf(unready) }),
+  ].flatMap((decision) => decision || []);
 }
 
 function noteLostQuorum({ voters, view }: Roster): Decision | undefined {
-  const { own: { size }, peers } = view;
+  const { own: { size }, peers, commands: { recover: recoverCommand } } = view;
   const away = voters.filter(({ isAway }) => isAway);
-  const needed = quorumOf(voters.length);
-  if (away.length === 0 || voters.length - away.length >= needed) return undefined;
+  const voterCount = voters.length, neededCount = quorumOf(voterCount);
+  if (away.length === 0 || voterCount - away.length >= neededCount) return undefined;
   const wiped = away.filter((seat) => peers.some(({ name, stage }) => name === seat.name && stage === "empty"));
-  const start = `no quorum, so nothing is changed: ${needed} of ${voters.length} voters are needed`;
-  if (voters.length - wiped.length < needed) {
-    return wait(
-      `${start}, and ${labelsOf(wiped)} came back empty. Check that their volumes are mounted. If their data is lost, ${
-        recoveryAdvice(view)
-      }`,
-    );
+  if (voterCount - wiped.length < neededCount) {
+    return wait("QUORUM_WIPED", { voterCount, neededCount, members: labelsOf(wiped), recoverCommand });
   }
-  const stages = size < needed
-    ? `. Shrink to ${size} in stages: start them again, wait until the cluster has removed them, and only then stop them`
-    : "";
   // Members that start together must not be told to recover.
   const isLasting = away.some(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS);
-  const advice = isLasting ? `. If their data is lost, ${recoveryAdvice(view)}` : "";
-  return wait(`${start}; waiting for ${labelsOf(away)}${stages}${advice}`);
+  const advice = { ...size < neededCount && { size }, ...isLasting && { recoverCommand } };
+  return wait("QUORUM_AWAY", { voterCount, neededCount, members: labelsOf(away), ...advice });
 }

@@ -6,8 +6,10 @@ import {
   type ArchivedTimeline,
   type BackupState,
   chooseTimeline,
+  type Decision,
   type Plan,
   type Report,
+  wait,
 } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import { ownCommand, systemClock as clock, systemDisk as disk } from "../../io/system/mod.ts";
@@ -42,10 +44,10 @@ export class Backups {
   }
 
   /** Why the source cannot be used. */
-  get problem(): string | undefined {
+  get problem(): Decision | undefined {
     const { state, problem, address } = this.source;
-    if (this.source !== this.own && state === "empty") return `--restore-from: ${address} holds no backup`;
-    return problem && `cannot read the backup: ${problem}`;
+    if (this.source !== this.own && state === "empty") return wait("BACKUP_MISSING", { backupUrl: address });
+    return problem === undefined ? undefined : wait("BACKUP_UNREADABLE", { error: problem });
   }
 
   async refreshSource(intervalMs: number): Promise<void> {
@@ -138,10 +140,10 @@ class BackupLookout {
  */
 export async function restoreBackup(config: Config, { token, founders }: Plan, source: BackupLookout): Promise<string> {
   const [own] = founders;
-  const timeline = source.state === "present"
-    ? chooseTimeline(source.archived, founders.map(({ peerUrl }) => peerUrl))
-    : source.problem ?? "it holds no backup";
-  if (typeof timeline === "string") throw new Error(`cannot restore ${source.address}: ${timeline}`);
+  const failure = (why: string): Error => new Error(`cannot restore ${source.address}: ${why}`);
+  if (source.state !== "present") throw failure(source.problem ?? "it holds no backup");
+  const timeline = chooseTimeline(source.archived, founders.map(({ peerUrl }) => peerUrl));
+  if (Array.isArray(timeline)) throw failure(`it holds several clusters (${timeline.join(", ")})`);
   const { dataDir, walDir, isWalDirDedicated } = config;
   // A restore that outlives a killed member must not write into the next one's directory.
   const staging = `${dataDir}/restoring/${randomUUID()}`;
@@ -155,7 +157,7 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
-  if (problem !== undefined) throw new Error(`cannot restore ${source.address}: ${problem}`);
+  if (problem !== undefined) throw failure(problem);
   for (const name of ["backup", "member"]) {
     if (await disk.stat(`${staging}/data/${name}`) === undefined) continue;
     const target = `${dataDir}/${name}`;

@@ -1,6 +1,7 @@
 /** The configured number of voters. `--cluster-size-file` is read again in every round, so a resize needs no restart. */
 
 import { readFile } from "node:fs/promises";
+import { type Decision, wait } from "../../cluster/autopilot/mod.ts";
 import { parseClusterSize } from "../../config/mod.ts";
 
 export class ClusterSize {
@@ -22,12 +23,12 @@ export class ClusterSize {
   }
 
   /** Returns the problem if the file cannot be used now; the last size then stays in force. */
-  async refresh(): Promise<string | undefined> {
+  async refresh(): Promise<Decision | undefined> {
     try {
       this.#value = await read(this.#source);
       return undefined;
     } catch (error) {
-      return `keeping the cluster size ${this.#value}: ${(error as Error).message}`;
+      return wait("SIZE_FILE_FAILING", { size: this.#value, error: (error as Error).message });
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Writes actions and refusals to the server log, and keeps the latest for `status`, without repeating itself. */
 
 import type { Condition } from "../../base/conditions/condition.ts";
-import { conditionsOf, type Decision, isWaiting, wait } from "../../cluster/autopilot/mod.ts";
+import { type Decision, isWaiting, wait } from "../../cluster/autopilot/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { AutopilotEvent } from "../../member/mod.ts";
@@ -44,7 +44,7 @@ export class Narrator {
 
   /** The outcome of a round whose action failed. It is tried again, so one failure is not worth a line. */
   tellFailure({ reason }: Decision, error: string): void {
-    this.#wait(wait(`${reason}; not done yet (${error})`));
+    this.#wait(wait("ACTION_FAILING", { action: reason, error }));
   }
 
   /** A refusal, or a problem beside the decisions. */
@@ -57,14 +57,14 @@ export class Narrator {
     if (this.events.at(-1)?.text !== reason) this.#add(reason, true);
   }
 
-  #wait(decision: Decision): void {
-    const { reason } = decision, nowMs = this.#clock.monotonicMs();
+  #wait({ reason, conditions = [] }: Decision): void {
+    const nowMs = this.#clock.monotonicMs();
     if (!this.#firstMs.has(reason)) {
       if (this.#firstMs.size === REASONS_MAX) this.#firstMs.clear();
       this.#firstMs.set(reason, nowMs);
     }
     const isDue = nowMs - this.#firstMs.get(reason)! >= WAIT_PATIENCE_MS;
-    if (isDue || this.conditions.length > 0) this.conditions = conditionsOf(decision);
+    if (isDue || this.conditions.length > 0) this.conditions = conditions;
     if (isDue) this.warn(reason);
   }
 

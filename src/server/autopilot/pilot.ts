@@ -5,7 +5,6 @@ import { type Condition, isSpare } from "../../base/conditions/condition.ts";
 import { assert } from "../../base/assert.ts";
 import {
   combine,
-  conditionsOf,
   decideEmpty,
   decideMember,
   decideWithoutWal,
@@ -14,7 +13,6 @@ import {
   judgeData,
   type Report,
   type View,
-  wait,
   witnessesOf,
 } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
@@ -76,7 +74,7 @@ export class Pilot {
   readonly #tasks = new TaskGroup(clock);
   #keeper: DataKeeper | undefined;
   #backupWait: BackupWait | undefined;
-  #sizeProblem: string | undefined;
+  #sizeProblem: Decision | undefined;
   #controls: MemberControls | undefined;
   /** See `Report.joins`. */
   #joins: string | undefined;
@@ -265,18 +263,18 @@ export class Pilot {
   }
 
   /** Returns the decision's conditions, with the problems beside it if it is to wait. */
-  #tell(decision: Decision, problem?: string): readonly Condition[] {
-    const problems = [this.#sizeProblem, problem].flatMap((text) => text ? wait(text) : []);
+  #tell(decision: Decision, problem?: Decision): readonly Condition[] {
+    const problems = [this.#sizeProblem, problem].flatMap((one) => one ?? []);
     const told = combine([...decision.kind === "none" ? [] : [decision], ...problems]);
     this.#narrator.tell(told);
-    return conditionsOf(told);
+    return told.conditions ?? [];
   }
 
   async #look(patienceMs?: number): Promise<View> {
     this.#sizeProblem = await this.#size.refresh();
     const own = this.#report("");
     const others = own.data?.members.filter(({ id }) => id !== own.data!.memberId) ?? [];
-    const isSearching = this.#last.decision.kind !== "none" && !isSpare(conditionsOf(this.#last.decision));
+    const isSearching = this.#last.decision.kind !== "none" && !isSpare(this.#last.decision.conditions ?? []);
     const recorded = others.flatMap(({ peerUrls }) => peerUrls);
     const findings = await this.#survey.run({ own, recorded, isSearching, patienceMs });
     this.#tasks.throwIfStopped();

@@ -24,7 +24,7 @@ export async function awaitPlacement(
       } catch (error) {
         if (!(error instanceof UnplacedError)) throw error;
         monitoring ??= await openMonitoring(settings);
-        const conditions = [conditionOf("OPENING"), condition("AUTOPILOT_WAITING", { reason: error.message })];
+        const conditions = [conditionOf("OPENING"), condition("UNPLACED", { error: error.message })];
         monitoring.reportWaiting(conditions, waitingPage(conditions));
         if (error.message !== said) onWait(said = error.message);
       }

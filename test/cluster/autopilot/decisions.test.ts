@@ -100,13 +100,15 @@ test.each<[number, string[], string]>([
 
 test("empty members do not found a cluster beside a silent peer, a backup, or data that was set aside", () => {
   const reasonOf = (report: Partial<Report>, view: Partial<View> = {}) => {
-    const { kind, reason } = decideEmpty(viewOf([empty("db", 1, report)], view));
-    return `${kind}: ${reason}`;
+    const { kind, conditions, reason } = decideEmpty(viewOf([empty("db", 1, report)], view));
+    return `${kind} ${conditions!.map(({ code }) => code)}: ${reason}`;
   };
-  expect(reasonOf({}, { silent: [{ address: "db2", reason: "refused" }] })).toMatch(/^wait: .*db2 \(refused\)/);
-  expect(reasonOf({ backup: "unknown" })).toMatch(/^wait: .*to read the backup/);
-  expect(reasonOf({ backup: "present" })).toMatch(/^wait: .*keelson backup restore --from s3:\/\/b/);
-  expect(reasonOf({ wasMember: true })).toMatch(/^wait: .*set aside/);
+  expect(reasonOf({}, { silent: [{ address: "db2", reason: "refused" }] })).toMatch(
+    /^wait PEERS_SILENT: .*db2 \(refused\)/,
+  );
+  expect(reasonOf({ backup: "unknown" })).toMatch(/^wait BACKUP_AWAITED: .*to read the backup/);
+  expect(reasonOf({ backup: "present" })).toMatch(/^wait BACKUP_FOUND: .*keelson backup restore --from s3:\/\/b/);
+  expect(reasonOf({ wasMember: true })).toMatch(/^wait DATA_SET_ASIDE: .*set aside/);
 });
 
 test("between two clusters, a wiped member keeps to its own after that has removed its old identity", () => {

@@ -294,7 +294,9 @@ test.each<[string, ArchivedTimeline[], string, string]>([
   ],
 ])("empty members restore %s", (_, archived, names, expected) => {
   const choice = chooseTimeline(archived, listed(names).flatMap(({ peerUrls }) => peerUrls));
-  expect(typeof choice === "string" ? choice : choice.id).toStartWith(expected);
+  expect(Array.isArray(choice) ? `the backup holds several clusters (${choice.join(", ")})` : choice.id).toStartWith(
+    expected,
+  );
 });
 
 test("a hold names the disk, both revisions and the commands, and the members that serve repeat it", () => {
