@@ -73,8 +73,14 @@ type EtcdReason<Text> = Text extends `${infer Start},${string}` ? EtcdReason<Sta
   : Uppercase<Words<Text> & string>;
 
 /** Why a request has failed; docs/reference/errors.md lists them. A newer server may send others. */
-// deno-lint-ignore ban-types
-export type ErrorReason = OwnReason | EtcdReason<EtcdText> | "MESSAGE_TOO_LARGE" | StatusName | (string & {});
+export type ErrorReason =
+  | OwnReason
+  | EtcdReason<EtcdText>
+  | "MESSAGE_TOO_LARGE"
+  | "FORBIDDEN"
+  | StatusName
+  // deno-lint-ignore ban-types
+  | (string & {});
 
 export interface EtcdErrorOptions extends ErrorOptions {
   /** No server can have seen the call, so it may be made again whatever it does. */

@@ -248,3 +248,11 @@ test("a closed client refuses calls at once", async () => {
   await expect(caller.call(KV.range, {})).rejects.toMatchObject({ code: "CANCELED", message: "the client was closed" });
   expect(endpoint.calls.length).toBe(0);
 });
+
+test("only etcd's own refusal has the reason PERMISSION_DENIED, not a proxy's", () => {
+  const reasonOf = (message: string) => new EtcdError("PERMISSION_DENIED", message).reason;
+  expect(["etcdserver: permission denied", "RBAC: access denied"].map(reasonOf)).toEqual([
+    "PERMISSION_DENIED",
+    "FORBIDDEN",
+  ]);
+});

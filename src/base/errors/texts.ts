@@ -55,7 +55,8 @@ export function factsOfText(status: string, text: string): ErrorFacts {
   const isTooLarge = status === "RESOURCE_EXHAUSTED" && /larger than (?:configured read)?max/i.test(text);
   // The message may be the response.
   if (isTooLarge) return { reason: "MESSAGE_TOO_LARGE", applied: "maybe", metadata: {} };
-  return { reason: status, applied, metadata: {} };
+  // That name is taken by etcd's error, which proves that a member has checked the user. This may be a proxy's.
+  return { reason: status === "PERMISSION_DENIED" ? "FORBIDDEN" : status, applied, metadata: {} };
 }
 
 export function isEtcdText(text: string): boolean {

@@ -38,7 +38,8 @@ ${table(columns, Object.entries(REASONS).map(([reason, entry]) => row(reason, en
 ## etcd's
 
 These are exactly etcd's on the wire, so they carry no \`ErrorInfo\`. The TypeScript client derives the reason from the text.
-It reports a message that exceeds a size limit of gRPC as MESSAGE_TOO_LARGE, and any other error by its status.
+It reports a message that exceeds a size limit of gRPC as MESSAGE_TOO_LARGE, a PERMISSION_DENIED that is not
+etcd's as FORBIDDEN, and any other error by its status.
 
 ${table(columns, etcdRows)}`;
 }
