@@ -10,6 +10,8 @@ export interface Problem {
   readonly remedy?: string;
   /** A cleartext connection was closed. A TLS server does that, but so does a member in quarantine. */
   readonly isGuess?: boolean;
+  /** Nothing listens on the port. */
+  readonly isRefused?: boolean;
 }
 
 const START_ONE = "Start one with `keelson`, or choose another with --endpoints.";
@@ -31,7 +33,11 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
     return { text: `There is no socket at ${endpoint}: no member is listening there.`, remedy: START_ONE };
   }
   if (/ECONNREFUSED|Failed to connect/.test(text)) {
-    return { text: `${endpoint} refuses connections: no member is listening there.`, remedy: START_ONE };
+    return {
+      text: `${endpoint} refuses connections: no member is listening there.`,
+      remedy: START_ONE,
+      isRefused: true,
+    };
   }
   if (error.code === "UNAVAILABLE" && /ECONNRESET|connection was lost/.test(text)) {
     return { text: `The connection to ${endpoint} broke during the request: the member may have stopped or crashed.` };

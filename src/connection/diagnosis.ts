@@ -6,15 +6,17 @@ import { Maintenance } from "../client/messages/mod.ts";
 import {
   asConditions,
   type Condition,
+  conditionOf,
   find,
   isConflict,
   jsonOf,
   obstaclesIn,
   obstacleText,
+  sentenceOf,
 } from "../base/conditions/condition.ts";
 import { fromReadiness } from "../base/conditions/older_texts.ts";
 import { RECOVER } from "../base/conditions/table.ts";
-import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
+import { connectionProblem, type Problem } from "./connection_problem.ts";
 import { readPage } from "./member_page.ts";
 import { openCaller } from "./open_caller.ts";
 import type { ClientSettings } from "./settings.ts";
@@ -24,29 +26,19 @@ const DIAGNOSIS_MS_MAX = 1500;
 /** The report of /readyz without the check that would wait for a quorum. etcd and earlier releases ignore the format. */
 const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
-export interface Diagnosis {
-  /** One line for each endpoint, then what to do. */
-  readonly text: string;
-  /** Some endpoints respond, and none of them has a leader. */
-  readonly isLeaderless: boolean;
-}
-
 interface EndpointState extends Problem {
   readonly state: "unreachable" | "leaderless" | "serving";
+  /** Only if they explain why it does not serve. */
+  readonly conditions?: readonly Condition[];
 }
 
 const RECOVERY_ADVICE = `If they are lost for good, ${RECOVER}.`;
 
-export async function diagnose(settings: ClientSettings): Promise<Diagnosis> {
+/** In the order of the endpoints. Only the best of them keep their remedies, since those are what matters. */
+export async function diagnose(settings: ClientSettings): Promise<EndpointState[]> {
   const states = await Promise.all(settings.endpoints.map((endpoint) => stateOf(endpoint, settings)));
-  const withState = (wanted: EndpointState["state"]) => states.filter(({ state }) => state === wanted);
-  const [leaderless, serving] = [withState("leaderless"), withState("serving")];
-  // What to do about the best endpoint is what matters.
-  const [{ state: best }] = [...serving, ...leaderless, ...states];
-  return {
-    text: adviceText(states.map(({ state, text, remedy }) => state === best ? { text, remedy } : { text })),
-    isLeaderless: best === "leaderless",
-  };
+  const best = ["serving", "leaderless", "unreachable"].find((wanted) => states.some(({ state }) => state === wanted));
+  return states.map((one) => one.state === best ? one : { ...one, remedy: undefined });
 }
 
 async function stateOf(endpoint: string, settings: ClientSettings): Promise<EndpointState> {
@@ -92,11 +84,13 @@ const STATUS_ONCE = { ...Maintenance.status, isRepeatable: false };
 
 /** Keelson names the missing members in its readiness report, which needs no login. A login would need a quorum. */
 function leaderlessState(endpoint: string, conditions: readonly Condition[]): EndpointState {
-  const lost = find(conditions, "QUORUM_LOST")?.text;
+  const conflict = conditions.find(isConflict), lost = find(conditions, "QUORUM_LOST")?.text;
+  const cause = conflict ? sentenceOf(conflict) : lost ?? "the quorum is lost, or an election is in progress";
   return {
     state: "leaderless",
-    text: `${endpoint} has no leader; ${lost ?? "the quorum is lost, or an election is in progress"}.`,
-    remedy: `Restart or reconnect the missing members. ${RECOVERY_ADVICE}`,
+    text: `${endpoint} has no leader; ${cause}.`,
+    remedy: conflict ? undefined : `Restart or reconnect the missing members. ${RECOVERY_ADVICE}`,
+    conditions: find(conditions, "NO_LEADER") ? conditions : [conditionOf("NO_LEADER"), ...conditions],
   };
 }
 
@@ -117,17 +111,20 @@ function waitingState(endpoint: string, conditions: readonly Condition[]): Endpo
   if (first.code === "FALLING_BEHIND" || first.code === "QUARANTINED") {
     const state = first.code === "QUARANTINED" ? "in quarantine" : "falling behind for lack of space";
     const text = `${endpoint} is ${state}, and serves no clients.`;
-    return { state: "unreachable", text, remedy: `Use another member, and ${first.remedy}.` };
+    return { state: "unreachable", text, remedy: `Use another member, and ${first.remedy}.`, conditions };
   }
   // Any other reason says itself what to do.
   if (first.code !== "STARTING" && first.code !== "QUORUM_LOST") {
-    const state = isConflict(first) || find(obstacles, "WAL_MISSING") ? "does not serve" : "is in no cluster yet";
-    return { state: "leaderless", text: `${endpoint} has started, and ${state}: ${reason}.` };
+    const state = isConflict(first) || find(obstacles, "WAL_MISSING", "OPENING")
+      ? "does not serve"
+      : "is in no cluster yet";
+    return { state: "leaderless", text: `${endpoint} has started, and ${state}: ${reason}.`, conditions };
   }
   return {
     state: "leaderless",
     text: `${endpoint} has started and is ${reason}.`,
     remedy: "A member serves clients once it has a quorum: start the other members, or check their peer URLs and " +
       `TLS. ${RECOVERY_ADVICE}`,
+    conditions,
   };
 }

@@ -5,14 +5,13 @@
 
 import { isEtcdText } from "../base/errors/texts.ts";
 import type { EtcdError, StatusName } from "../client/mod.ts";
-import { adviceText, connectionProblem } from "./connection_problem.ts";
+import { adviceText, connectionProblem, type Problem } from "./connection_problem.ts";
 import { diagnose } from "./diagnosis.ts";
 import { explanationOf } from "./remedies/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
 export async function errorText(error: EtcdError, settings: ClientSettings): Promise<string> {
-  const advice = await adviceOn(error, settings);
-  return advice === undefined ? firstLine(error) : `${firstLine(error)}\n${advice}`;
+  return adviceText(await problemsOf(error, settings));
 }
 
 export function firstLine(error: EtcdError): string {
@@ -21,25 +20,19 @@ export function firstLine(error: EtcdError): string {
   return `rpc error: code = ${goName(error.status)} desc = ${error.message}`;
 }
 
-async function adviceOn(error: EtcdError, settings: ClientSettings): Promise<string | undefined> {
-  const { endpoints } = settings;
+/** The error itself, and then what is wrong with each endpoint, if that says more. */
+export async function problemsOf(error: EtcdError, settings: ClientSettings): Promise<Problem[]> {
+  const { endpoints } = settings, text = firstLine(error), isTimeout = error.status === "DEADLINE_EXCEEDED";
+  const diagnosed = async () => [{ text }, ...await diagnose(settings)];
   // The client has tried the other endpoints too, and why they failed is what matters.
-  if (error.reason === "RPC_NOT_SUPPORTED_FOR_LEARNER" && endpoints.length > 1) {
-    return (await diagnose(settings)).text;
-  }
+  if (error.reason === "RPC_NOT_SUPPORTED_FOR_LEARNER" && endpoints.length > 1) return await diagnosed();
   // A timeout has a diagnosis below, which says more than its general remedy.
-  const remedy = error.status === "DEADLINE_EXCEEDED" && !isEtcdText(error.message)
-    ? undefined
-    : explanationOf(error)?.remedy;
-  if (remedy !== undefined) return remedy;
+  const remedy = isTimeout && !isEtcdText(error.message) ? undefined : explanationOf(error)?.remedy;
+  if (remedy !== undefined) return [{ text, remedy }];
   // One error does not tell how each of several endpoints is doing.
-  if (error.status === "DEADLINE_EXCEEDED" || (error.isUnsent && endpoints.length > 1)) {
-    return (await diagnose(settings)).text;
-  }
-  if (endpoints.length > 1) return undefined;
-  const problem = connectionProblem(error, endpoints[0], settings);
-  if (problem?.isGuess) return (await diagnose(settings)).text;
-  return problem && adviceText([problem]);
+  if (isTimeout || (error.isUnsent && endpoints.length > 1)) return await diagnosed();
+  const problem = endpoints.length > 1 ? undefined : connectionProblem(error, endpoints[0], settings);
+  return problem?.isGuess ? await diagnosed() : [{ text }, ...problem ? [problem] : []];
 }
 
 /** UNAVAILABLE is Unavailable in Go. */

@@ -1,6 +1,7 @@
 /** The text of a failed request. What makes it is loaded only when one fails. */
 
 import type { EtcdError } from "../client/mod.ts";
+import type { Problem } from "./connection_problem.ts";
 import type { ClientSettings } from "./settings.ts";
 
 /** etcdctl's line; below it which layer failed at which endpoint, and what to do. It may probe the endpoints for that. */
@@ -13,11 +14,9 @@ export async function headline(error: EtcdError): Promise<string> {
   return (await import("./error_text.ts")).firstLine(error);
 }
 
-/** If the error is due to a cluster without a leader: what is known of it, and what to do. */
-export async function explainLostLeader(error: EtcdError, settings: ClientSettings): Promise<string | undefined> {
-  if (error.status !== "DEADLINE_EXCEEDED" && (error.status !== "UNAVAILABLE" || error.isUnsent)) return undefined;
-  const { text, isLeaderless } = await (await import("./diagnosis.ts")).diagnose(settings);
-  return isLeaderless ? text : undefined;
+/** The parts of that explanation. */
+export async function problemsOf(error: EtcdError, settings: ClientSettings): Promise<Problem[]> {
+  return (await import("./error_text.ts")).problemsOf(error, settings);
 }
 
 /** The text with another first line; what explains it stays below. */

@@ -12,8 +12,8 @@
  */
 
 export { speaksTls } from "./endpoint.ts";
-export { readConditions } from "./diagnosis.ts";
-export { explain, explainLostLeader, headline, withFirstLine } from "./explain.ts";
+export { diagnose, readConditions } from "./diagnosis.ts";
+export { explain, headline, problemsOf, withFirstLine } from "./explain.ts";
 export { openCaller } from "./open_caller.ts";
 export { readMetric, readPage } from "./member_page.ts";
 export { secretTls, tlsOf } from "./tls_settings.ts";

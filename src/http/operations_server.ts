@@ -69,8 +69,8 @@ export class OperationsServer {
     return this.#listeners.map(({ address }) => address);
   }
 
-  /** Until `start`, tells probes that the member is alive and not ready, and serves `metrics`. */
-  reportWaiting(conditions: readonly Condition[], metrics: string): void {
+  /** See `Listener.reportWaiting`. */
+  reportWaiting(conditions: readonly Condition[], metrics?: string): void {
     for (const listener of this.#listeners) listener.reportWaiting(conditions, metrics);
   }
 

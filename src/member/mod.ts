@@ -67,7 +67,6 @@ export {
   Bucket,
   type DatabaseSnapshot,
   encodeV2Store,
-  LOST_VALUE_ADVICE,
   type MemberDatabase,
   MetaKey,
   OfflineState,

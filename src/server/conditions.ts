@@ -1,6 +1,15 @@
 /** The conditions that only the process around a member knows, and its wait for a quorum. */
 
-import { certificateCondition, type Condition, condition, conditionOf, fill } from "../base/conditions/condition.ts";
+import {
+  certificateCondition,
+  type Condition,
+  condition,
+  conditionOf,
+  fill,
+  find,
+  isAutopilots,
+  isConflict,
+} from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
 import type { Config } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
@@ -29,12 +38,11 @@ export interface ProcessState extends QuorumWatchParts {
   readonly isReady: boolean;
   readonly expiries: readonly Expiry[];
   readonly isUsersFileFailing: boolean;
-  readonly backup?: { readonly location: string; readonly sharedWith: readonly string[] };
+  readonly backup?: { readonly sharedWith: readonly string[] };
 }
 
 export function processConditions(state: ProcessState): Condition[] {
   const { clock, member: { capacity, raftStatus }, isReady, backup } = state;
-  const [first] = state.expiries.toSorted((a, b) => a.notAfterMs - b.notAfterMs);
   // A member that needs a snapshot is sent no appends that it could drop, but a full disk cannot take the snapshot either.
   const lacksSpace = !isReady && !capacity.isFallingBehind && capacity.disk >= Level.FULL && raftStatus.leader !== 0n;
   return [
@@ -42,10 +50,36 @@ export function processConditions(state: ProcessState): Condition[] {
     lacksSpace && conditionOf("FALLING_BEHIND"),
     lostQuorum(state),
     !!backup?.sharedWith.length &&
-    condition("BACKUP_SHARED", { backupUrl: backup.location, clusterIds: backup.sharedWith }),
-    first && certificateCondition(first.notAfterMs - clock.wallMs(), first.file),
+    condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
+    ...certificateConditions(state.expiries, clock.wallMs()),
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
   ].flatMap((one) => one || []);
+}
+
+/** Of the file that expires first, and of any other that needs attention. */
+function certificateConditions(expiries: readonly Expiry[], nowMs: number): Condition[] {
+  const files = [...new Map(expiries.map((one) => [one.file, one])).values()].sort((a, b) =>
+    a.notAfterMs - b.notAfterMs
+  );
+  return files.map(({ file, notAfterMs, lastNotAfterMs = notAfterMs }) =>
+    notAfterMs < nowMs && lastNotAfterMs >= nowMs
+      ? condition("CA_EXPIRED", { file })
+      : certificateCondition(notAfterMs - nowMs, file)
+  ).filter(({ severity }, index) => index === 0 || severity !== "fine");
+}
+
+/**
+ * For the pages that need no login: with authentication, they name no directory and no backup. The exception is a conflict
+ * that the autopilot sees before the member serves, since no login could get that.
+ */
+export function publicConditions({ conditions, facade }: Member): Condition[] {
+  if (!facade.access.isEnabled) return conditions;
+  const isExempt = (one: Condition): boolean => isConflict(one) && find(conditions, "STARTING") !== undefined;
+  return conditions.map((one) => {
+    if (isAutopilots(one) && !isExempt(one)) return { ...one, facts: {}, text: "see its log", remedy: undefined };
+    if (one.code !== "BELOW_FLOOR") return one;
+    return conditionOf(one.code, { ...one.facts, recoverCommand: "the `keelson recover` command in its log" });
+  });
 }
 
 /** With this member's directories and backup. */

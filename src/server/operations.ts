@@ -1,6 +1,5 @@
 /** What the pages for operators show of a running member: metrics and health. */
 
-import { type Condition, isAutopilots } from "../base/conditions/condition.ts";
 import type { ApiMetrics } from "../api/mod.ts";
 import { type Config, gateStage } from "../config/mod.ts";
 import type { Budget } from "../transport/admission/mod.ts";
@@ -25,6 +24,7 @@ import {
 import { type AuthenticationSetup, usersFileMetrics } from "./authentication/mod.ts";
 import { autopilotMetrics, type Pilot } from "./autopilot/mod.ts";
 import type { BackupSupervisor } from "./backup/mod.ts";
+import { publicConditions } from "./conditions.ts";
 import type { Fronts } from "./fronts/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { processVars } from "./process_vars.ts";
@@ -93,15 +93,10 @@ export function debugOptions({ config, log, member }: OperationsParts): DebugOpt
   };
 }
 
-/** These name directories and the backup, and the pages need no login. `status` gets them from the overview. */
-function withoutLocations(one: Condition): Condition {
-  return isAutopilots(one) ? { ...one, facts: {}, text: "see its log", remedy: undefined } : one;
-}
-
 function serverStatus(member: Member): ServerStatus {
   return {
     memberId: idText(member.id),
-    conditions: () => member.facade.access.isEnabled ? member.conditions.map(withoutLocations) : member.conditions,
+    conditions: () => publicConditions(member),
     serializableRead: () => Promise.resolve(),
     linearizableRead: () =>
       new Promise((resolve, reject) =>

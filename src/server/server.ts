@@ -52,7 +52,7 @@ import type { ProcessLogger } from "../observability/log/mod.ts";
 import { debugOptions, operationsOptions, type OperationsParts } from "./operations.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
-import { awaitQuorum, processConditions, recoverCommand } from "./conditions.ts";
+import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
 import { openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
 import type { RefusedHandshake, Security } from "../transport/tls/mod.ts";
@@ -125,10 +125,12 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         tls: security.peer.client(),
         transport: peers.transport,
       });
-    const piloted = await pilot?.prepare((reasons) => {
+    const onWait = (reasons: readonly Condition[]): void => {
       const conditions = [conditionOf("OPENING"), ...reasons];
-      for (const port of [front!, monitoring!]) port.reportWaiting(conditions, waitingPage(conditions));
-    });
+      for (const port of [front!, monitoring!]) port.reportWaiting(conditions, pilot && waitingPage(conditions));
+    };
+    onWait([]);
+    const piloted = await pilot?.prepare(onWait);
     let isReady = false;
     const watched = () => ({ clock: systemClock, log, member: member!, peers: peers.transport.statistics });
     const { budget } = front;
@@ -173,7 +175,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       failure.then((reason) => Promise.reject(reason)),
     ]);
     await awaitQuorum(watched(), ready, () => {
-      const { conditions } = member!;
+      const conditions = publicConditions(member!);
       front!.reportWaiting(conditions, pilot && waitingPage(conditions));
     });
     isReady = true;

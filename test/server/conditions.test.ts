@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { obstacleText } from "../../src/base/conditions/condition.ts";
+import { condition, conditionOf, obstacleText } from "../../src/base/conditions/condition.ts";
 import { type ClusterMember, parseUrls } from "../../src/cluster/membership/mod.ts";
 import { PeerStatistics } from "../../src/cluster/peer/mod.ts";
-import { Level } from "../../src/member/mod.ts";
+import { Level, type Member } from "../../src/member/mod.ts";
 import { warnIfMoved } from "../../src/server/moved_member.ts";
-import { awaitQuorum, processConditions } from "../../src/server/conditions.ts";
+import { awaitQuorum, processConditions, publicConditions } from "../../src/server/conditions.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
@@ -54,6 +54,45 @@ test("a member says whom it waits for and why, now and then, and again when it l
   peers.of(3n).isActive = false;
   loseLeader();
   expect(log.lines[2].fields["reason"]).toStartWith("1 of 3 members up");
+});
+
+test("an expired CA is a problem only if its bundle has no valid one, and it hides no other file", () => {
+  const clock = new SimulatedClock(), days = (count: number) => clock.wallMs() + count * 86_400_000;
+  const member = {
+    id: 1n,
+    members: [],
+    capacity: { isFallingBehind: false, disk: Level.OK },
+    raftStatus: { leader: 1n },
+    onLeaderLost() {},
+  };
+  const state = {
+    clock,
+    log: new RecordingLog(),
+    member,
+    peers: new PeerStatistics(),
+    isReady: true,
+    isUsersFileFailing: false,
+  };
+  const codesWith = (lastNotAfterMs: number) => {
+    const bundle = { file: "ca", notAfterMs: days(-2), lastNotAfterMs };
+    const expiries = [{ file: "peer", notAfterMs: days(90) }, { file: "server", notAfterMs: days(5) }, bundle, bundle];
+    return processConditions({ ...state, expiries }).map(({ severity, code }) => `${severity} ${code}`);
+  };
+  expect(codesWith(days(900))).toEqual(["warning CA_EXPIRED", "warning CERTIFICATE_EXPIRING"]);
+  expect(codesWith(days(-1))).toEqual(["problem CERTIFICATE_EXPIRED", "warning CERTIFICATE_EXPIRING"]);
+});
+
+test("with authentication, the pages without a login name no directory or backup", () => {
+  const recoverCommand = "keelson recover --data-dir /private --archive s3://private";
+  const conditions = [
+    conditionOf("STARTING"),
+    condition("BELOW_FLOOR", { members: ["a"], ownRevision: 1, witness: "c", witnessRevision: 2, recoverCommand }),
+    condition("QUORUM_AWAY", { members: ["b", "c"], neededCount: 2, voterCount: 3, recoverCommand }),
+  ];
+  const shown = (isEnabled: boolean) => publicConditions({ conditions, facade: { access: { isEnabled } } } as Member);
+  expect(shown(false)).toEqual(conditions);
+  expect(shown(true)).toMatchObject([{}, { code: "BELOW_FLOOR", facts: { witness: "c" } }, { code: "QUORUM_AWAY" }]);
+  expect(JSON.stringify(shown(true))).not.toContain("private");
 });
 
 test("a member whose peer URL has changed is told how to update it; another name for the same address is no change", async () => {

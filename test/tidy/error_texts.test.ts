@@ -6,10 +6,11 @@ import { readSource } from "./source_text.ts";
 const ADAPTERS = ["base/errors/texts.ts", "base/conditions/older_texts.ts"];
 
 /** How errors begin, and the words of health and of the autopilot. */
-const WORDS = "(?:etcdserver: |keelson: |Healthy|Degraded|conflict: |is held|is a spare|waiting for a|in quarantine)";
+const WORDS =
+  "(?:etcdserver: |keelson: |Healthy|Degraded|conflict: |is held|is a spare|waiting for a|in quarantine|refuses conn)";
 const MATCHES = [
   `(?:[!=]== |case )["\`]${WORDS}`,
-  `\\.(?:startsWith|endsWith|includes)\\(["\`][^"\`\\n]*${WORDS}`,
+  `\\.(?:startsWith|endsWith|includes|split)\\(["\`][^"\`\\n]*${WORDS}`,
   `/[^/\\n]*${WORDS}[^/\\n]*/\\w*\\.(?:test|exec)\\(`,
   "\\b(?:reason|refusal|summary|supersededBy)[!?]?\\.(?:startsWith|endsWith|includes)\\([A-Z]",
 ];

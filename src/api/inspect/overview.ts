@@ -21,8 +21,8 @@ import {
   type ClusterHealth,
   type ClusterMember,
   findingsOf,
-  idText,
   type Measurements,
+  nameOf,
   summaryOf,
 } from "../../cluster/membership/mod.ts";
 import { fromApply } from "../errors.ts";
@@ -179,10 +179,6 @@ function autopilotEventsOf(seen: readonly Seen[]): ClusterEvent[] {
 function backupOf(seen: readonly Seen[]): MemberState["backup"] {
   const backups = seen.flatMap(({ state }) => state?.backup ?? []);
   return backups.find(({ isOnDuty }) => isOnDuty) ?? backups[0];
-}
-
-function nameOf({ id, name }: ClusterMember): string {
-  return name || idText(id);
 }
 
 function problemOf({ name }: ClusterMember): string {

@@ -51,7 +51,7 @@ export function fill(template: string, facts: Facts): string {
     .replace(FACT, (_, name: string) => {
       const fact = facts[name];
       if (typeof fact !== "number") return [fact].flat().join(", ");
-      if (name.endsWith("Ms")) return formatDuration(Math.round(fact * 10) / 10);
+      if (name.endsWith("Ms")) return formatDuration(Number(fact.toFixed(fact < 1 ? 2 : 1)));
       return name.endsWith("Bytes") ? formatSize(Math.ceil(fact)) : String(fact);
     });
 }

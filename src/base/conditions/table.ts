@@ -96,7 +96,7 @@ export const MEMBER_ROWS = {
     "alarm NOSPACE is raised",
   ],
   ALARM_CORRUPT: [
-    "problem",
+    "refusal",
     "has raised the alarm CORRUPT",
     "compare `endpoint hashkv --cluster`, keep a copy of the data that differs, replace its member, then `alarm disarm`",
     "alarm CORRUPT is raised",
@@ -108,12 +108,13 @@ export const MEMBER_ROWS = {
   ],
   BACKUP_SHARED: [
     "warning",
-    "shares the backup at {backupUrl} with another live cluster: {clusterIds}",
+    "shares its backup with another live cluster: {clusterIds}",
     "give each cluster its own --backup-to, and make copies with --restore-from",
   ],
   CERTIFICATE_VALID: ["fine", CERTIFICATE],
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],
   CERTIFICATE_EXPIRED: ["problem", "has an expired certificate[ in {file}]", CERTIFICATE_REMEDY],
+  CA_EXPIRED: ["warning", "has an expired CA beside valid ones in {file}", "renew it, or remove it if it was replaced"],
   USERS_FILE_FAILING: ["warning", "cannot apply its --auth-users-file", "correct the file; its log names the fault"],
 } as const satisfies Rows;
 
@@ -247,7 +248,7 @@ export const AUTOPILOT_ROWS = {
 } as const satisfies Rows;
 
 const FSYNC = "has a p99 WAL fsync latency of {p99Ms}";
-export const SLOW_DISK_REMEDY = "use a dedicated SSD, and check for other processes that load this disk";
+const SLOW_DISK_REMEDY = "use a dedicated SSD, and check for other processes that load this disk";
 const BACKUP_REMEDY = "check that the --backup-to location is reachable and writable; the server log gives the error";
 
 /** What `status`, `doctor` and the console find by measuring members, or by comparing them. */
@@ -322,4 +323,69 @@ export const OBSERVED_ROWS = {
   ],
 } as const satisfies Rows;
 
-export const ROWS = { ...STATUS_ROWS, ...MEMBER_ROWS, ...AUTOPILOT_ROWS, ...OBSERVED_ROWS };
+export const LOST_VALUE_ADVICE =
+  'Check the disk. In a cluster, remove this member and add it again with an empty data directory. Otherwise restore a backup, or keep all other keys with "keelson snapshot restore DATA_DIR/member/snap/db --skip-hash-check --drop-damaged --data-dir NEW_DIR"';
+const PROBE = "p99 fsync latency is {p99Ms} ({sampleCount} samples)";
+const MEMORY_NEED =
+  "needs up to {neededBytes} of memory for {dataBytes} of data[, and {neededAtQuotaBytes} at its quota of {quotaBytes}]; its limit is {limitBytes}";
+const REWRITE_NEED = "has {freeBytes} free; a rewrite of the database or a received snapshot needs up to {neededBytes}";
+const TAKEOVER_NEED = "needs {neededBytes} of {resource} under Keelson; there are {availableBytes}";
+const DESCRIPTORS = "the limit is {limitCount} per process";
+
+export const DOCTOR_ROWS = {
+  CLUSTER_HEALTHY: ["fine", "{summary}"],
+  CLUSTER_IMPAIRED: ["warning", "{summary}"],
+  CLUSTER_UNREACHED: ["problem", "{problem}"],
+  CERTIFICATE_INVALID: ["problem", "is not a certificate", "pass a PEM file"],
+  MEMORY_SUFFICES: ["fine", MEMORY_NEED],
+  MEMORY_TOO_SMALL: [
+    "warning",
+    MEMORY_NEED,
+    "raise the memory limit, lower --value-cache-bytes or --quota-backend-bytes, or compact more often",
+  ],
+  CACHE_TOO_LARGE: [
+    "warning",
+    "has a value cache of {cacheBytes}, more than half of its memory limit",
+    "lower --value-cache-bytes, or raise the memory limit",
+  ],
+  QUOTA_TOO_SMALL_FOR_ETCD: [
+    "warning",
+    "has a database file of {fileBytes}, which may exceed its quota of {quotaBytes}; etcd would raise NOSPACE on it",
+    "before etcd joins or takes over, give it --quota-backend-bytes={neededQuota} or more",
+  ],
+  VALUES_LOST: ["problem", "has damaged values, at revisions {revisions}", LOST_VALUE_ADVICE],
+  DAMAGE_UNCHECKED: [
+    "warning",
+    "was not checked for recorded damage: {error}",
+    "run this command as the user that owns the data directory",
+  ],
+  VOLUME_UNWRITABLE: ["problem", "is not writable: {error}", "the user that runs the member must own the directory"],
+  VOLUME_FAST: ["fine", PROBE],
+  VOLUME_SLOW: ["warning", PROBE, SLOW_DISK_REMEDY],
+  VOLUME_TOO_SLOW: ["problem", PROBE, SLOW_DISK_REMEDY],
+  VOLUME_UNCHECKED: ["warning", "was not checked for free space: {error}", "monitor its free space by other means"],
+  VOLUME_VOLATILE: ["warning", "is on tmpfs: its data is lost on reboot", "choose another with --data-dir"],
+  VOLUME_REMOTE: ["warning", "is on {fileSystem}: members need a local disk", "choose another with --data-dir"],
+  VOLUME_LOW: ["warning", "has only {freeBytes} free", "free up space: a member exits when its disk is full"],
+  REWRITE_FITS: ["fine", REWRITE_NEED],
+  REWRITE_TOO_LARGE: ["warning", REWRITE_NEED, "free up space, or enlarge the volume"],
+  TAKEOVER_FITS: ["fine", TAKEOVER_NEED],
+  TAKEOVER_LACKS_MEMORY: ["warning", TAKEOVER_NEED, "compact it first, or raise the memory limit"],
+  TAKEOVER_LACKS_SPACE: ["warning", TAKEOVER_NEED, "compact it first, or enlarge the volume"],
+  TAKEOVER_UNCHECKED: [
+    "warning",
+    "was not measured: {error}",
+    "a running etcd changes the file while it is read: stop it, or run this again",
+  ],
+  OPEN_FILES_UNLIMITED: ["fine", "no known limit"],
+  OPEN_FILES_SUFFICE: ["fine", DESCRIPTORS],
+  OPEN_FILES_LOW: [
+    "warning",
+    DESCRIPTORS,
+    "`ulimit -n 65536`, or LimitNOFILE=65536 for systemd: each connection needs one",
+  ],
+  PORT_FREE: ["fine", "is free"],
+  PORT_IN_USE: ["problem", "is in use by another process ({error})", "`ss -ltnp | grep :{port}` shows the process"],
+} as const satisfies Rows;
+
+export const ROWS = { ...STATUS_ROWS, ...MEMBER_ROWS, ...AUTOPILOT_ROWS, ...OBSERVED_ROWS, ...DOCTOR_ROWS };

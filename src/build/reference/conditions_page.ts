@@ -1,4 +1,11 @@
-import { AUTOPILOT_ROWS, MEMBER_ROWS, OBSERVED_ROWS, type Row, STATUS_ROWS } from "../../base/conditions/table.ts";
+import {
+  AUTOPILOT_ROWS,
+  DOCTOR_ROWS,
+  MEMBER_ROWS,
+  OBSERVED_ROWS,
+  type Row,
+  STATUS_ROWS,
+} from "../../base/conditions/table.ts";
 import { cell, code, table } from "./markdown.ts";
 
 export function conditionsPage(): string {
@@ -23,5 +30,8 @@ ${tableOf({ ...STATUS_ROWS, ...MEMBER_ROWS })}
 ${tableOf(AUTOPILOT_ROWS)}
 ## Found by \`status\`, \`doctor\` and the console
 
-${tableOf(OBSERVED_ROWS)}`;
+${tableOf(OBSERVED_ROWS)}
+## Found only by \`doctor\`
+
+${tableOf(DOCTOR_ROWS)}`;
 }

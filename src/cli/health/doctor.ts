@@ -3,24 +3,15 @@
 import { X509Certificate } from "node:crypto";
 import { EtcdError } from "../../client/mod.ts";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
-import { certificateCondition } from "../../base/conditions/condition.ts";
-import { type ClientSettings, explain, openSession } from "../../connection/mod.ts";
+import { certificateCondition, type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
+import { about, type Finding, findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, openSession, problemsOf } from "../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import {
-  type Finding,
-  findingLines,
-  findingsOf,
-  isJson,
-  styleOf,
-  summaryOf,
-  type Survey,
-  survey,
-  unsurveyedFinding,
-} from "../overview/mod.ts";
+import { findingLines, isJson, styleOf, type Survey, survey } from "../overview/mod.ts";
 import { complete } from "./overview.ts";
-import { damageFindings, dataDirectory, descriptorFinding, diskFindings, portFindings } from "./machine.ts";
+import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withOlderConditions } from "./measure.ts";
-import { etcdQuotaFindings, memoryFindings, rewriteFindings, takeoverFindings } from "./sizing.ts";
+import { etcdQuotaConditions, memoryConditions, rewriteConditions, takeoverConditions } from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
 
@@ -36,14 +27,13 @@ export async function examine(invocation: Invocation): Promise<number> {
     if (isForPrograms) return;
     for (const finding of findings) console.out(`${findingLines(finding, style).join("\n")}\n`);
   };
-  tell([...await clusterFindings(settings), ...ownCertificateFindings(settings)]);
+  tell([...await clusterFindings(settings), ...about("--cert", [ownCertificate(settings)])]);
   const directory = dataDirectory(flags.string("data-dir"));
   tell([
-    ...await damageFindings(directory),
-    ...diskFindings(directory),
-    ...rewriteFindings(directory),
-    ...await takeoverFindings(directory),
-    descriptorFinding(),
+    ...about(`database in ${directory}`, await damageConditions(directory)),
+    ...about(`disk of ${directory}`, [...diskConditions(directory), ...rewriteConditions(directory)]),
+    ...about(`etcd's database in ${directory}`, await takeoverConditions(directory)),
+    ...about("open files", [descriptorCondition()]),
   ]);
   const has = (severity: Finding["severity"]) => found.some((finding) => finding.severity === severity);
   const outcome = has("problem")
@@ -61,7 +51,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     seen = await survey(settings);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    return await unreachedFindings(await explain(error, settings), settings);
+    return await unreachedFindings(error, settings);
   }
   const pages = seen.members.map(() => "");
   const members = await Promise.all(seen.members.map(async (one, index) => {
@@ -69,33 +59,34 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     return { ...withOlderConditions(one, pages[index]), measured };
   }));
   const whole = await complete({ ...seen, members }, settings);
-  const { state, text, isServing, hasConflict } = summaryOf(whole);
-  const severity = state === "healthy" ? "fine" : "warning";
-  const summary: Finding[] = isServing && !hasConflict ? [{ severity, about: "cluster", text }] : [];
+  const { state, text: summary, isServing, hasConflict } = summaryOf(whole);
+  const verdict = condition(state === "healthy" ? "CLUSTER_HEALTHY" : "CLUSTER_IMPAIRED", { summary, state });
   return [
-    ...summary,
+    ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findingsOf(whole),
-    ...members.flatMap(({ member }, index) => memoryFindings(member.name, pages[index])),
-    ...members.flatMap(({ member }, index) => etcdQuotaFindings(member.name, pages[index])),
+    ...members.flatMap(({ name }, i) => about(name, [...memoryConditions(pages[i]), ...etcdQuotaConditions(pages[i])])),
   ];
 }
 
 /** The reason, and where this very machine is asked also whether a member could be started. */
-async function unreachedFindings(reason: string, settings: ClientSettings): Promise<Finding[]> {
-  const finding = unsurveyedFinding(reason.replace(/^context deadline exceeded\n/, ""));
-  const isHere = settings.endpoints.every(isLoopbackEndpoint);
-  const isDown = finding.text.split("refuses connections").length > settings.endpoints.length;
-  return [finding, ...isHere && isDown ? await portFindings(DEFAULT_PORTS) : []];
+async function unreachedFindings(error: EtcdError, settings: ClientSettings): Promise<Finding[]> {
+  const [general, ...ofEndpoints] = await problemsOf(error, settings);
+  const problems = ofEndpoints.length > 0 ? ofEndpoints : [general];
+  const problem = problems.map(({ text }) => text).join(" "), remedy = problems.find((one) => one.remedy)?.remedy;
+  const isVacant = settings.endpoints.every(isLoopbackEndpoint) && problems.every(({ isRefused }) => isRefused);
+  const ports = (isVacant ? DEFAULT_PORTS : []).map(async (port) => ({
+    about: `port ${port}`,
+    ...await portCondition(port),
+  }));
+  const unreached = condition("CLUSTER_UNREACHED", { problem, reason: error.reason });
+  return [{ about: "cluster", ...unreached, remedy }, ...await Promise.all(ports)];
 }
 
-function ownCertificateFindings({ tls }: ClientSettings): Finding[] {
-  if (tls?.cert === undefined || tls.secret?.isRoot) return [];
+function ownCertificate({ tls }: ClientSettings): Condition | undefined {
+  if (tls?.cert === undefined || tls.secret?.isRoot) return undefined;
   try {
-    return [{
-      about: "--cert",
-      ...certificateCondition(Date.parse(new X509Certificate(tls.cert).validTo) - Date.now()),
-    }];
+    return certificateCondition(Date.parse(new X509Certificate(tls.cert).validTo) - Date.now());
   } catch {
-    return [{ severity: "problem", about: "--cert", text: "is not a certificate", remedy: "pass a PEM file" }];
+    return conditionOf("CERTIFICATE_INVALID");
   }
 }

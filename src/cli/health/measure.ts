@@ -52,7 +52,7 @@ export async function withBackups(seen: Survey, settings: ClientSettings): Promi
 
 /** A member without a list of conditions shows some only in its metrics. */
 export function withOlderConditions(one: SurveyedMember, page: string): SurveyedMember {
-  return one.response?.conditions ? one : { ...one, conditions: [...one.conditions, ...fromMetrics(page)] };
+  return one.response?.hasList ? one : { ...one, conditions: [...one.conditions, ...fromMetrics(page)] };
 }
 
 function featuresOf(page: string): Measurements {

@@ -6,7 +6,7 @@ import { Inspect, Namespaces, type OverviewResponse } from "../../client/message
 import { EtcdError } from "../../client/mod.ts";
 import { readTenants } from "../../client/rollback/mod.ts";
 import { type ClientSettings, openCaller } from "../../connection/mod.ts";
-import { type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
+import { shareConditions, type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
 
 /** `seen` has been measured, which shows the members that have no namespaces. */
 export async function complete(seen: Survey, settings: ClientSettings): Promise<Survey> {
@@ -26,7 +26,7 @@ export async function complete(seen: Survey, settings: ClientSettings): Promise<
         readTenants((request) => caller.call(Namespaces.usage, request, { signal }), new Uint8Array()),
     ),
   ]);
-  return { ...withOverview(seen, overview), tenants };
+  return { ...withOverview(seen, overview), tenantConditions: tenants && shareConditions(tenants) };
 }
 
 /** Undefined if none of the members responds. */
@@ -53,7 +53,7 @@ async function askAny<Result>(
 /** The overview needs a login, and so has the whole of what an autopilot says. It also has the members behind a proxy. */
 export function withOverview(seen: Survey, overview: OverviewResponse | undefined): Survey {
   const members = seen.members.map((one) => {
-    const state = overview?.members.find(({ member_id: id }) => id === one.member.ID);
+    const state = overview?.members.find(({ member_id: id }) => id === one.id);
     if (!state?.is_keelson) return one;
     const refusal = fromRefusal(state.autopilot?.refusal ?? "");
     const older = refusal.length === 0

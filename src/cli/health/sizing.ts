@@ -2,13 +2,12 @@
 
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { formatSize } from "../../base/text/size.ts";
+import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { DISK_SIZE_FACTOR, QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
 import { memoryLimit, systemDisk } from "../../io/system/mod.ts";
 import { neededMemory, needsOf } from "../../member/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
-import type { Finding } from "../overview/mod.ts";
 import { metricOf } from "./measure.ts";
 
 /** Less data says too little about the memory that a full quota would take. */
@@ -24,7 +23,7 @@ interface MemoryUse {
 }
 
 /** From a member's page of Prometheus metrics. None for etcd, and for a Keelson without a value cache. */
-export function memoryFindings(about: string, page: string): Finding[] {
+export function memoryConditions(page: string): Condition[] {
   const valueOf = (name: string) => metricOf(page, name);
   const use: MemoryUse = {
     limit: valueOf("keelson_memory_limit_bytes"),
@@ -34,22 +33,15 @@ export function memoryFindings(about: string, page: string): Finding[] {
     quota: valueOf("etcd_server_quota_backend_bytes"),
   };
   if (Object.values(use).some(Number.isNaN)) return [];
-  const needed = scaledMemory(use, 1);
-  const isProjected = use.data >= PROJECTED_DATA_SIZE_MIN && use.quota > use.data;
-  const neededAtQuota = isProjected ? scaledMemory(use, use.quota / use.data) : needed;
-  const atQuota = isProjected ? `, and ${formatSize(neededAtQuota)} at its quota of ${formatSize(use.quota)}` : "";
-  const text = `needs up to ${formatSize(needed)} of memory for ${formatSize(use.data)} of data${atQuota}; ` +
-    `its limit is ${formatSize(use.limit)}`;
-  if (neededAtQuota <= use.limit) return [{ severity: "fine", about, text }, ...cacheFindings(about, use)];
-  const remedy = "raise the memory limit, lower --value-cache-bytes or --quota-backend-bytes, or compact more often";
-  return [{ severity: "warning", about, text, remedy }];
-}
-
-/** A cache that is too large does no harm until the data fills it. One without a limit was asked for by --memory-mlock. */
-function cacheFindings(about: string, { cacheMax, limit }: MemoryUse): Finding[] {
-  if (cacheMax <= limit * VALUE_CACHE_WARNING_RATIO || cacheMax === Infinity) return [];
-  const text = `has a value cache of ${formatSize(cacheMax)}, more than half of its memory limit`;
-  return [{ severity: "warning", about, text, remedy: "lower --value-cache-bytes, or raise the memory limit" }];
+  const { data: dataBytes, quota: quotaBytes, limit: limitBytes, cacheMax: cacheBytes } = use;
+  const neededBytes = scaledMemory(use, 1),
+    isProjected = dataBytes >= PROJECTED_DATA_SIZE_MIN && quotaBytes > dataBytes;
+  const neededAtQuotaBytes = isProjected ? scaledMemory(use, quotaBytes / dataBytes) : undefined;
+  const facts = { neededBytes, neededAtQuotaBytes, dataBytes, quotaBytes, limitBytes };
+  if ((neededAtQuotaBytes ?? neededBytes) > limitBytes) return [condition("MEMORY_TOO_SMALL", facts)];
+  // A cache that is too large does no harm until the data fills it. One without a limit was asked for by --memory-mlock.
+  const isCacheLarge = cacheBytes > limitBytes * VALUE_CACHE_WARNING_RATIO && cacheBytes !== Infinity;
+  return [condition("MEMORY_SUFFICES", facts), ...isCacheLarge ? [condition("CACHE_TOO_LARGE", { cacheBytes })] : []];
 }
 
 /** For `scale` times the present data. A member holds two states while it installs a snapshot. */
@@ -59,63 +51,49 @@ function scaledMemory({ unevictable, cacheMax, data }: MemoryUse, scale: number)
 }
 
 /** etcd's quota counts the file, which may exceed ours once the data takes three quarters of it. None for etcd. */
-export function etcdQuotaFindings(about: string, page: string): Finding[] {
+export function etcdQuotaConditions(page: string): Condition[] {
   const quota = metricOf(page, "etcd_server_quota_backend_bytes");
   const size = metricOf(page, "etcd_mvcc_db_total_size_in_bytes");
   const needed = Math.max(metricOf(page, "keelson_quota_used_bytes") / QUOTA_COMPATIBLE_RATIO, size + 1);
   if (!(quota > 0 && needed > quota)) return [];
-  const text =
-    `has a database file of ${formatSize(size)}, which may exceed its quota of ${formatSize(quota)}; etcd would ` +
-    "raise NOSPACE on it";
-  const remedy = `before etcd joins or takes over, give it --quota-backend-bytes=${
-    Math.ceil(needed / 1e6) * 1e6
-  } or more`;
-  return [{ severity: "warning", about, text, remedy }];
+  const neededQuota = Math.ceil(needed / 1e6) * 1e6;
+  return [condition("QUOTA_TOO_SMALL_FOR_ETCD", { fileBytes: size, quotaBytes: quota, neededQuota })];
 }
 
 /** None unless `directory` is a member's data directory that can be read. */
-export function rewriteFindings(directory: string): Finding[] {
+export function rewriteConditions(directory: string): Condition[] {
   try {
     const { size } = statSync(join(directory, "member/snap/db"));
     const { bavail, bsize } = statfsSync(directory);
-    return [rewriteFinding(`disk of ${directory}`, size, bavail * bsize)];
+    return [rewriteCondition(size, bavail * bsize)];
   } catch {
     return [];
   }
 }
 
 /** What Keelson would need for the database in `directory`, if etcd wrote it last and it can be read. */
-export async function takeoverFindings(directory: string): Promise<Finding[]> {
+export async function takeoverConditions(directory: string): Promise<Condition[]> {
   const file = await systemDisk.open(join(directory, "member/snap/db")).catch(() => undefined);
   if (file === undefined) return [];
-  const about = `etcd's database in ${directory}`;
   try {
     const database = await BoltDatabase.open(file);
     if (database.checksums !== "absent") return [];
     const { storedSize, memorySize } = await needsOf(database);
     const capacity = (await systemDisk.space(directory)).freeSize + await file.size();
-    const finding = (what: string, needed: number, available: number, remedy: string): Finding => {
-      const text = `needs ${formatSize(Math.ceil(needed))} of ${what} under Keelson; there are ${
-        formatSize(available)
-      }`;
-      return needed <= available ? { severity: "fine", about, text } : { severity: "warning", about, text, remedy };
-    };
+    const memory = { resource: "memory", neededBytes: neededMemory(memorySize), availableBytes: memoryLimit() };
+    const space = { resource: "disk space", neededBytes: DISK_SIZE_FACTOR * storedSize, availableBytes: capacity };
     return [
-      finding("memory", neededMemory(memorySize), memoryLimit(), "compact it first, or raise the memory limit"),
-      finding("disk space", DISK_SIZE_FACTOR * storedSize, capacity, "compact it first, or enlarge the volume"),
+      condition(memory.neededBytes <= memory.availableBytes ? "TAKEOVER_FITS" : "TAKEOVER_LACKS_MEMORY", memory),
+      condition(space.neededBytes <= capacity ? "TAKEOVER_FITS" : "TAKEOVER_LACKS_SPACE", space),
     ];
   } catch (error) {
     if (!(error instanceof BoltError || error instanceof DiskError)) throw error;
-    const remedy = "a running etcd changes the file while it is read: stop it, or run this again";
-    return [{ severity: "warning", about, text: `was not measured: ${error.message}`, remedy }];
+    return [condition("TAKEOVER_UNCHECKED", { error: error.message })];
   } finally {
     await file.close();
   }
 }
 
-export function rewriteFinding(about: string, databaseSize: number, freeSize: number): Finding {
-  const text = `has ${formatSize(freeSize)} free; a rewrite of the database or a received snapshot needs up to ` +
-    formatSize(databaseSize);
-  if (freeSize >= databaseSize) return { severity: "fine", about, text };
-  return { severity: "warning", about, text, remedy: "free up space, or enlarge the volume" };
+export function rewriteCondition(neededBytes: number, freeBytes: number): Condition {
+  return condition(freeBytes >= neededBytes ? "REWRITE_FITS" : "REWRITE_TOO_LARGE", { neededBytes, freeBytes });
 }

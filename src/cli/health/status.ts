@@ -3,19 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
+import { summaryOf } from "../../cluster/membership/mod.ts";
 import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { type ClientSettings, explain, explainLostLeader, openSession, type Session } from "../../connection/mod.ts";
-import {
-  inPlace,
-  isJson,
-  leaderlessJson,
-  reportJson,
-  screenOf,
-  styleOf,
-  summaryOf,
-  type Survey,
-  survey,
-} from "../overview/mod.ts";
+import { type ClientSettings, explain, openSession, type Session } from "../../connection/mod.ts";
+import { inPlace, isJson, reportJson, screenOf, styleOf, type Survey, survey } from "../overview/mod.ts";
 import { complete } from "./overview.ts";
 import { withBackups } from "./measure.ts";
 
@@ -33,16 +24,11 @@ export async function showStatus(invocation: Invocation): Promise<number> {
     seen = await statusOf(session.settings);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    const lost = await explainLostLeader(error, session.settings);
     const isLoginRefused = error.reason === "AUTHENTICATION_FAILED" && error.status === "INVALID_ARGUMENT";
-    if (lost === undefined) {
-      throw new CommandError(
-        isLoginRefused ? ExitCode.BAD_CONNECTION : ExitCode.ERROR,
-        await explain(error, session.settings),
-      );
-    }
-    console.out(isForPrograms ? leaderlessJson(lost) : `${style.bad("No leader")}\n${lost}\n`);
-    return ExitCode.ERROR;
+    throw new CommandError(
+      isLoginRefused ? ExitCode.BAD_CONNECTION : ExitCode.ERROR,
+      await explain(error, session.settings),
+    );
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
   const { isServing, hasConflict, refusesPuts } = summaryOf(seen);

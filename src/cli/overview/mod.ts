@@ -7,11 +7,10 @@
  * 1. A member that does not respond is a finding, not an error.
  * 2. Every finding but a good one says what to do.
  *
- * Read in this order: survey, findings, screen, report.
+ * Read in this order: survey, screen, report. `cluster/membership` judges a survey.
  */
 
-export { type Finding, findingsOf, summaryOf, unsurveyedFinding } from "./findings.ts";
-export { isJson, leaderlessJson, reportJson } from "./report.ts";
+export { isJson, reportJson } from "./report.ts";
 export { findingLines, inPlace, screenOf, type Style, styleOf } from "./screen.ts";
 export { shareConditions } from "./shares.ts";
 export { type Survey, survey, SURVEY_MS_MAX, type SurveyedMember } from "./survey.ts";

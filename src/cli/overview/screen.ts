@@ -2,7 +2,7 @@
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
-import { type Finding, findingsOf, summaryOf } from "./findings.ts";
+import { type Finding, findingsOf, nameOf, summaryOf } from "../../cluster/membership/mod.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
 
 export interface Style {
@@ -19,14 +19,14 @@ export function styleOf(isColoured: boolean): Style {
 }
 
 /** Members respond one after the other: so many entries between them say nothing. */
-const ON_THEIR_WAY = 100n;
+const ON_THEIR_WAY = 100;
 /** `--write-out=json` has all that the members remember. */
 const AUTOPILOT_EVENTS_SHOWN = 10;
 const HEADER = ["", "MEMBER", "ROLE", "VERSION", "LATENCY", "BEHIND", "DATA", "ENDPOINT"];
 
 export function screenOf(survey: Survey, style: Style): string {
   const { text, isServing, hasConflict } = summaryOf(survey);
-  const newest = survey.members.reduce((most, { response }) => max(most, response?.status.raftIndex ?? 0n), 0n);
+  const newest = Math.max(0, ...survey.members.map(({ response }) => response?.commitIndex ?? 0));
   const rows = [HEADER, ...survey.members.map((member) => rowOf(member, newest))];
   const widths = HEADER.map((_, column) => Math.max(...rows.map((row) => row[column].length)));
   const lines = rows.map((row, index) => {
@@ -34,17 +34,13 @@ export function screenOf(survey: Survey, style: Style): string {
     const isDown = index > 0 && survey.members[index - 1].response === undefined;
     return index === 0 ? style.bold(line) : isDown ? style.bad(line) : line;
   });
-  const revision = survey.members.reduce(
-    (most, { response }) => max(most, response?.status.header?.revision ?? 0n),
-    0n,
-  );
-  const findings = findingsOf(survey).filter(({ about }) => about !== "cluster" || isServing || hasConflict);
+  const revision = Math.max(0, ...survey.members.map(({ response }) => response?.revision ?? 0));
+  const findings = findingsOf(survey).filter(({ code }) => code !== "CLUSTER_DOWN");
+  const verdict = isServing && !hasConflict ? style.good(text) : style.bad(text), { clusterId } = survey;
   return [
-    `${isServing && !hasConflict ? style.good(text) : style.bad(text)}.  Revision ${revision}, cluster ${
-      survey.clusterId.toString(16)
-    }`,
-    "",
-    ...lines,
+    ...clusterId === undefined
+      ? [verdict]
+      : [`${verdict}.  Revision ${revision}, cluster ${clusterId.toString(16)}`, "", ...lines],
     ...findings.length === 0 ? [] : [""],
     ...findings.flatMap((finding) => findingLines(finding, style)),
     ...autopilotLines(survey, style),
@@ -66,20 +62,23 @@ export function findingLines({ severity, about, text, remedy }: Finding, style: 
   return [`${mark}  ${about}: ${text}`, ...remedy === undefined ? [] : [`         ${remedy}`]];
 }
 
-function rowOf({ member, response }: SurveyedMember, newest: bigint): string[] {
-  const name = member.name || member.ID.toString(16);
-  if (response === undefined) return ["x", name, "down", "", "", "", "", member.clientURLs[0] ?? ""];
-  const { status, keelsonVersion, tookMs, endpoint } = response;
-  const version = keelsonVersion === null ? `etcd ${status.version}` : keelsonVersion ?? "?";
-  const role = status.leader === member.ID ? "leader" : member.isLearner ? "learner" : "follower";
-  const behind = newest - status.raftAppliedIndex;
-  const took = formatDuration(Math.round(tookMs * 10) / 10);
-  const data = `${formatSize(Number(status.dbSizeInUse))}`;
-  return ["o", name, role, version, took, behind < ON_THEIR_WAY ? "-" : String(behind), data, endpoint];
-}
-
-function max(a: bigint, b: bigint): bigint {
-  return a > b ? a : b;
+function rowOf(member: SurveyedMember, newest: number): string[] {
+  const { id, isLearner, endpoint = "", response } = member, name = nameOf(member);
+  if (response === undefined) return ["x", name, "down", "", "", "", "", endpoint];
+  const { leader, keelsonVersion, tookMs, appliedIndex, dataSize } = response;
+  const version = keelsonVersion === null ? `etcd ${response.version}` : keelsonVersion ?? "?";
+  const role = leader === id ? "leader" : isLearner ? "learner" : "follower";
+  const behind = newest - appliedIndex < ON_THEIR_WAY ? "-" : String(newest - appliedIndex);
+  return [
+    "o",
+    name,
+    role,
+    version,
+    formatDuration(Math.round(tookMs * 10) / 10),
+    behind,
+    formatSize(dataSize),
+    endpoint,
+  ];
 }
 
 /** To the upper left corner, and to the end of the line or screen. */

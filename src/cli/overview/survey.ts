@@ -10,58 +10,46 @@ import {
 } from "../../base/conditions/condition.ts";
 import { fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EtcdError } from "../../client/mod.ts";
-import type { Tenants } from "../../client/rollback/mod.ts";
-import {
-  Cluster,
-  type ClusterEvent,
-  Inspect,
-  Maintenance,
-  type Member,
-  type StatusResponse,
-} from "../../client/messages/mod.ts";
-import type { Measurements, Stray } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, explain, openCaller, readConditions } from "../../connection/mod.ts";
+import { Cluster, type ClusterEvent, Inspect, Maintenance, type Member } from "../../client/messages/mod.ts";
+import type { ClusterHealth, MemberHealth, Stray } from "../../cluster/membership/mod.ts";
+import { type ClientSettings, diagnose, openCaller, problemsOf, readConditions } from "../../connection/mod.ts";
 
 /** Milliseconds in which a member has to connect and respond twice, unless --command-timeout is given. */
 export const SURVEY_MS_MAX = 2500;
 
-export interface EndpointStatus {
+export interface EndpointStatus extends NonNullable<MemberHealth["response"]> {
   readonly endpoint: string;
-  readonly tookMs: number;
-  readonly status: StatusResponse;
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly revision: number;
   /** Keelson's own version. Null: the member is etcd. Undefined: it did not tell. */
   readonly keelsonVersion?: string | null;
-  /** Undefined: it has no list of conditions, or that cannot be read at this endpoint. */
-  readonly conditions?: readonly Condition[];
+  readonly conditions: readonly Condition[];
+  /** They are the member's own list, and not only the errors of its status. */
+  readonly hasList?: boolean;
 }
 
 interface Failure extends Stray {
   readonly isTokenRefused?: boolean;
 }
 
-export interface SurveyedMember {
-  readonly member: Member;
+export interface SurveyedMember extends MemberHealth {
+  /** Where it has responded, or else what it advertises. */
+  readonly endpoint: string | undefined;
   readonly response: EndpointStatus | undefined;
-  /** Why there is no response, in a line. */
-  readonly problem: string;
-  readonly conditions: readonly Condition[];
-  /** Only `doctor` takes the time for these. */
-  readonly measured?: Measurements;
 }
 
-export interface Survey {
+export interface Survey extends ClusterHealth {
   readonly members: readonly SurveyedMember[];
-  readonly clusterId: bigint;
-  readonly strays?: readonly Stray[];
+  /** Undefined if there are no `members`. */
+  readonly clusterId?: bigint;
   /** The newest first. Undefined: no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
-  /** Only if the quota is nearly used. */
-  readonly tenants?: Tenants;
 }
 
 /**
  * Asks one endpoint for the member list, and then every member, at `--endpoints` and at the URLs that members advertise:
- * either may be out of reach from here. Rejects with an EtcdError if no endpoint responds.
+ * either may be out of reach from here. Rejects with an EtcdError if no endpoint lists them, or has a condition that says why not.
  */
 export async function survey(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);
@@ -76,35 +64,48 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
       let found = await ask({ ...settings, login, endpoints: [endpoint] });
       // Another cluster does not know this one's token.
       if ("problem" in found && found.isTokenRefused) found = await ask({ ...settings, endpoints: [endpoint] });
-      if ("problem" in found || found.status.header!.cluster_id === clusterId) return found;
-      const { cluster_id: other, revision } = found.status.header!;
-      return strayFor(
-        endpoint,
-        condition("OTHER_CLUSTER", { clusterId: other.toString(16), otherRevision: Number(revision) }),
-      );
+      if ("problem" in found || found.clusterId === clusterId) return found;
+      const other = { clusterId: found.clusterId.toString(16), otherRevision: found.revision };
+      return strayFor(endpoint, condition("OTHER_CLUSTER", other));
     }));
     return {
       clusterId,
       strays: straysOf(responses, members),
-      members: members.toSorted((a, b) => a.name < b.name ? -1 : 1).map((member) => {
-        const own = responses.flatMap((one) =>
-          "status" in one && one.status.header?.member_id === member.ID ? [one] : []
-        );
-        const failures = responses.filter((one) => "problem" in one).filter((one) =>
-          member.clientURLs.includes(one.endpoint)
-        );
-        const unreached = member.name === "" ? "has not been started yet" : "advertises no client URL";
-        const { problem = unreached, conditions = [] } = failures.find((one) => one.conditions.length > 0) ??
-          failures.at(0) ?? {};
-        // By the address that it advertises, if that can be reached: the same at every run.
-        const response = own.find(({ endpoint }) => member.clientURLs.includes(endpoint)) ?? own[0];
-        if (response === undefined) return { member, response, problem, conditions };
-        return { member, response, problem: "", conditions: conditionsIn(response) };
-      }),
+      members: members.toSorted((a, b) => a.name < b.name ? -1 : 1).map((member) => surveyed(member, responses)),
     };
+  } catch (error) {
+    const isUnserved = error instanceof EtcdError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.status);
+    const states = isUnserved ? await diagnose(settings) : [];
+    if (states.some(({ state }) => state === "serving") || !states.some(({ conditions }) => conditions)) throw error;
+    const strays = settings.endpoints.map((endpoint, index): Stray => {
+      const { text, remedy, conditions = [] } = states[index];
+      return {
+        endpoint,
+        problem: text.startsWith(endpoint) ? text.slice(endpoint.length).replace(/^:? /, "") : text,
+        remedy,
+        conditions,
+      };
+    });
+    return { members: [], strays };
   } finally {
     caller.close();
   }
+}
+
+function surveyed(
+  { ID: id, name, isLearner, clientURLs }: Member,
+  responses: readonly (EndpointStatus | Failure)[],
+): SurveyedMember {
+  const isAdvertised = ({ endpoint }: EndpointStatus | Failure): boolean => clientURLs.includes(endpoint);
+  const own = responses.filter((one) => "memberId" in one).filter(({ memberId }) => memberId === id);
+  // By the address that it advertises, if that can be reached: the same at every run.
+  const response = own.find(isAdvertised) ?? own.at(0);
+  const known = { id, name, isLearner, response, endpoint: response?.endpoint ?? clientURLs.at(0) };
+  if (response !== undefined) return { ...known, problem: "", conditions: response.conditions };
+  const failures = responses.filter((one) => "problem" in one).filter(isAdvertised);
+  const failure = failures.find(({ conditions }) => conditions.length > 0) ?? failures.at(0);
+  const unreached = name === "" ? "has not been started yet" : "advertises no client URL";
+  return { ...known, problem: failure?.problem ?? unreached, conditions: failure?.conditions ?? [] };
 }
 
 /** An endpoint that fails may be another address of a member that fails too, and is then not reported twice. */
@@ -112,27 +113,23 @@ export function straysOf(
   responses: readonly (EndpointStatus | Failure)[],
   members: readonly Member[],
 ): Stray[] {
-  const ids = responses.flatMap((one) => "status" in one ? one.status.header!.member_id : []);
+  const ids = responses.flatMap((one) => "memberId" in one ? one.memberId : []);
   const isAnyDown = members.some(({ ID, name }) => name !== "" && !ids.includes(ID));
   return responses.flatMap((one) => {
     const { endpoint } = one;
-    if ("status" in one) {
-      const { header, leader } = one.status, id = header!.member_id;
+    if ("memberId" in one) {
+      const { memberId: id, leader, conditions } = one;
       // One that follows this cluster's leader has just been added or removed.
       if (members.some(({ ID }) => ID === id || ID === leader)) return [];
       const memberId = id.toString(16);
       if (leader !== 0n) return strayFor(endpoint, condition("UNLISTED_MEMBER", { memberId }));
       const problem = `runs as member ${memberId}, which this cluster does not list`;
-      return { endpoint, problem, conditions: conditionsIn(one) };
+      return { endpoint, problem, conditions };
     }
     const owner = members.find(({ clientURLs }) => clientURLs.includes(endpoint));
     if (one.conditions.some(isConflict)) return owner === undefined || ids.includes(owner.ID) ? one : [];
     return owner === undefined && !isAnyDown ? one : [];
   });
-}
-
-function conditionsIn({ conditions, status }: EndpointStatus): readonly Condition[] {
-  return conditions ?? fromStatusErrors(status.errors);
 }
 
 function strayFor(endpoint: string, conflict: Condition): Stray {
@@ -164,9 +161,16 @@ async function ask(
     const beganMs = performance.now();
     const status = await caller.call(Maintenance.status, {}, { signal });
     const tookMs = performance.now() - beganMs;
+    const { cluster_id: clusterId, member_id: memberId, revision } = status.header!;
     // Behind a proxy or a load balancer the report may be another's.
-    const isOwn = keelsonVersion !== null && await reported === status.header!.member_id.toString(16);
-    return { endpoint, status, keelsonVersion, tookMs, conditions: isOwn ? conditions : undefined };
+    const hasList = keelsonVersion !== null && await reported === memberId.toString(16);
+    return {
+      ...{ endpoint, clusterId, memberId, revision: Number(revision), leader: status.leader, tookMs },
+      ...{ commitIndex: Number(status.raftIndex), appliedIndex: Number(status.raftAppliedIndex) },
+      ...{ dataSize: Number(status.dbSizeInUse), quotaSize: Number(status.dbSizeQuota) },
+      ...{ version: status.version, keelsonVersion, hasList },
+      conditions: hasList ? conditions : fromStatusErrors(status.errors),
+    };
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     // A member that is behind refuses a login at once, and one in quarantine closes the connection.
@@ -174,10 +178,8 @@ async function ask(
     const waitsFor = obstacleText(conditions);
     if (waitsFor !== "") return { endpoint, problem: `does not serve: ${waitsFor}`, conditions };
     if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: "does not respond", conditions };
-    const reason = await explain(error, settings);
-    const shown = reason.includes("refuses connections")
-      ? "refuses connections"
-      : reason.split("\n").slice(0, 2).at(-1)!;
+    const [general, own] = await problemsOf(error, settings);
+    const shown = own?.isRefused ? "refuses connections" : own?.text ?? general.remedy?.split("\n")[0] ?? general.text;
     return { endpoint, problem: shown, conditions, isTokenRefused: error.reason === "INVALID_AUTH_TOKEN" };
   } finally {
     caller.close();

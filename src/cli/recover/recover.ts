@@ -5,7 +5,7 @@ import { timeText } from "../../base/text/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
-import { type ClusterMember, hasServed, idText, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
+import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
@@ -282,10 +282,6 @@ function describe(findings: Findings): string {
 
 function positionText({ index, term }: { readonly index: number; readonly term: number }): string {
   return `last entry ${index} of term ${term}`;
-}
-
-function nameOf({ id, name }: ClusterMember): string {
-  return name === "" ? idText(id) : name;
 }
 
 async function isWanted({ name }: ClusterMember, isAgreed: boolean, console: Console): Promise<boolean> {

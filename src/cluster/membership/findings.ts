@@ -14,10 +14,9 @@ import {
 import { STATUS_ROWS } from "../../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
-import { type ClusterHealth, isAlarm, judged, type MemberHealth, nameOf, summaryOf } from "./health.ts";
+import { type ClusterHealth, isAlarm, judged, type MemberHealth, nameOf, type Stray, summaryOf } from "./health.ts";
 
-/** What `doctor` finds on its own machine has no code. */
-export interface Finding extends Omit<Condition, "code" | "facts">, Partial<Pick<Condition, "code" | "facts">> {
+export interface Finding extends Condition {
   /** A member's name, or "cluster", "versions" and the like. */
   readonly about: string;
 }
@@ -32,27 +31,27 @@ const CLOCK_OFFSET_MS_MAX = 2000;
 
 type Found = readonly (Condition | false | undefined)[];
 
+export function about(subject: string, found: Found): Finding[] {
+  return found.flatMap((one) => one ? { about: subject, ...one } : []);
+}
+
 export function findingsOf(cluster: ClusterHealth): Finding[] {
   const { members, strays = [], tenantConditions = [] } = cluster;
   const { text: summary, isServing, hasConflict } = summaryOf(cluster);
-  const about = (about: string, found: Found) => found.flatMap((one) => one ? { about, ...one } : []);
   // Every member lists every alarm.
   const alarms = members.flatMap(judged).filter(isAlarm);
   const versions = [...new Set(members.flatMap(({ response }) => response?.version ?? []))].sort();
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;
   return [
     ...about("cluster", [
-      (hasConflict || !isServing) && condition(hasConflict ? "CONFLICT" : "CLUSTER_DOWN", { summary }),
+      hasConflict
+        ? condition("CONFLICT", { summary })
+        : !isServing && members.length > 0 && condition("CLUSTER_DOWN", { summary }),
     ]),
     ...members.flatMap((member) =>
       about(nameOf(member), member.response ? ofResponding(member, members, isServing) : [ofSilent(member, cluster)])
     ),
-    ...strays.filter(({ conditions }) => !isSpare(conditions)).flatMap(({ endpoint, problem, conditions }) => {
-      const conflict = conditions.find(isConflict);
-      return about(endpoint, [
-        conflict ? { ...conflict, text: problem, remedy: undefined } : condition("ENDPOINT_DOWN", { problem }),
-      ]);
-    }),
+    ...strays.flatMap((stray) => about(stray.endpoint, [members.length > 0 ? ofStray(stray) : ofUnlisted(stray)])),
     ...about("backup", [ofBackup(members)]),
     ...about("namespaces", [...ofNamespaces(members), ...tenantConditions]),
     ...[...new Map(alarms.map((one) => [`${one.code} ${one.facts.memberId}`, one])).values()].flatMap((one) =>
@@ -63,6 +62,19 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
       voterCount % 2 === 0 && voterCount > 0 && condition("EVEN_VOTERS", { voterCount, oddCount: voterCount - 1 }),
     ]),
   ];
+}
+
+/** Beside a cluster that lists its members. */
+function ofStray({ problem, conditions }: Stray): Condition | false {
+  const conflict = conditions.find(isConflict);
+  if (conflict !== undefined) return { ...conflict, text: problem, remedy: undefined };
+  return !isSpare(conditions) && condition("ENDPOINT_DOWN", { problem });
+}
+
+function ofUnlisted({ problem, remedy, conditions }: Stray): Condition {
+  const cause = conditions.find(isConflict) ?? obstaclesIn(conditions)[0] ?? find(conditions, "QUORUM_LOST") ??
+    find(conditions, "NO_LEADER") ?? condition("ENDPOINT_DOWN", { problem });
+  return { ...cause, severity: "problem", text: problem, remedy };
 }
 
 /** The advice to replace it holds only if its data is not needed, and the cluster can remove it. */
@@ -106,7 +118,7 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
       return peer && p99Ms > ROUND_TRIP_MS_MAX && condition("PEER_SLOW", { p99Ms, peer: nameOf(peer) });
     }),
     clockOffsetMs >= CLOCK_OFFSET_MS_MAX && condition("CLOCK_OFFSET", { offsetMs: wholeSeconds(clockOffsetMs) }),
-    certificateRemainingMs !== undefined && certificateCondition(certificateRemainingMs),
+    certificateRemainingMs !== undefined && !find(own, "CA_EXPIRED") && certificateCondition(certificateRemainingMs),
   ];
   return [...own.map(afterName), ...observed.filter((one) => one && !find(own, one.code))];
 }

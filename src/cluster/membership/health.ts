@@ -1,5 +1,5 @@
 /** What the conditions of its members mean for a cluster, in one sentence. `findings.ts` has the details. */
-import { type Condition, fill, isConflict, isSpare } from "../../base/conditions/condition.ts";
+import { type Condition, fill, find, isConflict, isSpare } from "../../base/conditions/condition.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
 import { quorumOf } from "./strict_check.ts";
 
@@ -55,9 +55,11 @@ export interface Measurements {
 /** An endpoint that the user has named, and at which no member of this cluster responds. */
 export interface Stray extends Pick<MemberHealth, "problem" | "conditions"> {
   readonly endpoint: string;
+  readonly remedy?: string;
 }
 
 export interface ClusterHealth {
+  /** Empty if no endpoint can list them. All endpoints are strays then. */
   readonly members: readonly MemberHealth[];
   readonly strays?: readonly Stray[];
   /** Those of its namespaces. */
@@ -106,8 +108,8 @@ export function summaryOf(cluster: ClusterHealth): Summary {
   ];
   const leaders = members.filter(({ id, response }) => response?.leader === id).map(nameOf);
   const conflict = leaders.length > 1 ? `two leaders, ${leaders.join(" and ")}` : conflictIn(all);
-  let [state, detail] = countMembers(members);
-  const isServing = state !== "no_leader" && state !== "quorum_lost";
+  let [state, detail] = members.length > 0 ? countMembers(members) : unlisted(strays);
+  const isServing = members.length > 0 && state !== "no_leader" && state !== "quorum_lost";
   const flaws = conflict === undefined ? state === "healthy" ? flawsOf(cluster) : [] : [conflict];
   if (conflict !== undefined && isServing) [state, detail] = ["unhealthy", conflict];
   else if (flaws.length > 0) [state, detail] = [isServing ? "degraded" : state, [detail, ...flaws].join("; ")];
@@ -137,6 +139,16 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
     ...idle.length > 0 ? [`${idle.join(", ")} does not serve`] : [],
     ...ill.map((member) => `${nameOf(member)} has a problem`),
     ...tenantConditions.some(({ effect }) => effect === "refusal") ? ["tenants' puts are refused"] : [],
+  ];
+}
+
+/** A spare, or a member that is out of service by itself, says nothing about the leader of the others. */
+function unlisted(strays: readonly Stray[]): Verdict {
+  const all = strays.flatMap(({ conditions }) => conditions),
+    isAside = find(all, "SPARE", "QUARANTINED", "FALLING_BEHIND");
+  return [
+    find(all, "QUORUM_LOST") ? "quorum_lost" : isAside ? "unconfirmed" : "no_leader",
+    "no endpoint can list the members",
   ];
 }
 

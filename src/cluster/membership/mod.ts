@@ -16,8 +16,16 @@
  */
 export { type ChangeError, ChangeType, type MembershipChange, readChange } from "./change.ts";
 export { MembershipError } from "./error.ts";
-export { type Finding, findingsOf } from "./findings.ts";
-export { clockOffsetOf, type ClusterHealth, type Measurements, type Stray, type Summary, summaryOf } from "./health.ts";
+export { about, type Finding, findingsOf } from "./findings.ts";
+export {
+  clockOffsetOf,
+  type ClusterHealth,
+  type Measurements,
+  type MemberHealth,
+  nameOf,
+  type Stray,
+  summaryOf,
+} from "./health.ts";
 export {
   areForked,
   asSeenInTerm,

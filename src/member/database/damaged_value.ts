@@ -16,9 +16,3 @@ export function damagedValueText(
     JSON.stringify(shownKey(key))
   } at revision ${main} is damaged at byte ${position}: ${reason}`;
 }
-
-/** What the operator of a member can do that cannot repair itself. */
-export const LOST_VALUE_ADVICE =
-  "Check the disk. In a cluster, remove this member and add it again with an empty data directory. Otherwise restore a " +
-  'backup, or keep all other keys with "keelson snapshot restore DATA_DIR/member/snap/db --skip-hash-check --drop-damaged ' +
-  '--data-dir NEW_DIR"';

@@ -11,7 +11,8 @@ import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { JobState } from "../../base/steps.ts";
 import { cacheSizeMax, type Core, type MemberOptions } from "../core/mod.ts";
-import { damagedValueText, LOST_VALUE_ADVICE } from "./damaged_value.ts";
+import { LOST_VALUE_ADVICE } from "../../base/conditions/table.ts";
+import { damagedValueText } from "./damaged_value.ts";
 
 /** The database's present file as a value file; undefined where all values are to stay in memory. */
 export function valueFileOf(database: Database, options: MemberOptions): ValueFile | undefined {

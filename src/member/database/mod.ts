@@ -29,7 +29,7 @@ export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storag
 export type { CheckpointState } from "./checkpoint/state.ts";
 export { Checkpointer } from "./checkpoint/checkpointer.ts";
 export type { Copies } from "./checkpoint/pace.ts";
-export { damagedValueText, LOST_VALUE_ADVICE, shownKey } from "./damaged_value.ts";
+export { damagedValueText, shownKey } from "./damaged_value.ts";
 export type { DatabaseSnapshot, MemberDatabase, PositionedSnapshot } from "./database_snapshot.ts";
 export { createDatabase, loadDatabase, type LoadedDatabase } from "./database_start.ts";
 export { LeaseRows } from "./lease_rows.ts";

@@ -95,7 +95,6 @@ function sharedParts(core: Core, links: IntegrityLinks, whenStarted: Promise<voi
     settings: { ...noChecks, alarmsAtCompactions: true, repairsItself: true, ...options.corruptionChecks },
     lineage: new Lineage(options.disk, directory.path),
     peerIds: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
-    // Every cluster begins with entries of term 1, and its first election brings term 2.
     hasJoined: () => hasServed(raft.log.lastTerm),
     hash: (store, kind) =>
       new Promise((done) => hashStore(core, store, kind, 0, (hash, revision) => done(hash && { ...hash, revision }))),

@@ -1,6 +1,6 @@
 /** What a member in quarantine does next: a pure function of its facts. mod.ts has the table of states. */
 import { assert } from "../../base/assert.ts";
-import { LOST_VALUE_ADVICE } from "../database/mod.ts";
+import { LOST_VALUE_ADVICE } from "../../base/conditions/table.ts";
 import type { Judgement } from "./majority.ts";
 import { DIVERGED_COPIES_MAX, type QuarantineRecord } from "./quarantine_record.ts";
 

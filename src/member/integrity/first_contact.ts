@@ -152,8 +152,8 @@ export class FirstContact {
     }
     // The cluster runs without data that was restored for it. A peer that has served in this cluster before was restored
     // over its own directory by mistake, which is no reason to stop the others.
-    const hasServed = hasPeerJoined || (membership.get(id)?.clientUrls.length ?? 0) > 0;
-    if (!hasJoined() || origin === "" || hasServed || this.#alarmed.has(id)) return;
+    const wasMember = hasPeerJoined || (membership.get(id)?.clientUrls.length ?? 0) > 0;
+    if (!hasJoined() || origin === "" || wasMember || this.#alarmed.has(id)) return;
     this.#alarmed.add(id);
     if (!await raiseAlarm(id)) this.#alarmed.delete(id);
   }

@@ -118,7 +118,6 @@ export class Pilot {
   /** Resolves once the disk has a cluster. Until the member is admitted, `onWait` hears what it waits for. */
   async prepare(onWait: OnWait): Promise<Start> {
     const { config, log } = this.#parts;
-    onWait([]);
     while (this.#state.lacksWal || this.#stage === "empty") {
       const view = await this.#look();
       const { lacksWal } = this.#state;

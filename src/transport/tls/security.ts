@@ -58,6 +58,8 @@ export interface Expiry {
   readonly file: string;
   /** Of the certificate in the file that ends first; milliseconds since 1970. */
   readonly notAfterMs: number;
+  /** Only of a CA bundle: that of the one that ends last. */
+  readonly lastNotAfterMs?: number;
 }
 
 /** A connection that came to nothing because of what the other side showed or wanted. */
@@ -221,7 +223,11 @@ export class Security {
     }
     if (this.#caBundle === undefined) return found;
     const ends = this.#caBundle.current.certificates.map(({ notAfterMs }) => notAfterMs);
-    return [...found, { file: this.#caBundle.paths[0], notAfterMs: Math.min(...ends) }];
+    return [...found, {
+      file: this.#caBundle.paths[0],
+      notAfterMs: Math.min(...ends),
+      lastNotAfterMs: Math.max(...ends),
+    }];
   }
 
   /**

@@ -4,6 +4,7 @@ import { ETCD_VERSION, KEELSON_VERSION } from "../../../src/base/version.ts";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Finding } from "../../../src/cluster/membership/mod.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
 import { until } from "../../harness/until.ts";
@@ -51,6 +52,28 @@ test("status reports a member that says why it waits, without waiting for a long
   }
 }, 120_000);
 
+test("status and doctor give the codes of a member that does not serve, also if no other can list the members", async () => {
+  const waiting = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
+  try {
+    const conditions = [conditionOf("OPENING"), condition("OTHER_DATA_KEPT", { members: ["b"] })];
+    waiting.reportWaiting(conditions);
+    const endpoint = waiting.addresses[0].address, flags = ["-w", "json", "--command-timeout", "200ms"];
+    const [status, doctor] = await Promise.all([["status"], ["doctor", "--data-dir", directory]].map(
+      async (command) => JSON.parse((await at(`127.0.0.1:1,${endpoint}`, ...command, ...flags)).out),
+    ));
+    const findings = [
+      { code: "CONFLICT" },
+      { code: "ENDPOINT_DOWN", about: "127.0.0.1:1" },
+      { code: "OTHER_DATA_KEPT", about: endpoint, facts: { members: ["b"] } },
+    ];
+    expect(status).toMatchObject({ state: "no_leader", serving: false, conflict: true, members: [], findings });
+    expect(status.otherEndpoints[1]).toEqual({ endpoint, conditions });
+    expect(doctor.findings.slice(0, 3)).toMatchObject(findings);
+  } finally {
+    await waiting.stop(0);
+  }
+});
+
 test("status names the quarantine of a member that closes its connections, and does not blame TLS", async () => {
   const closing = await startServer({
     isServing: () => false,
@@ -61,8 +84,8 @@ test("status names the quarantine of a member that closes its connections, and d
     expect(out).toContain("its data is in quarantine");
     expect(out).not.toContain("TLS");
     for (const command of [["status"], ["get", "key"]]) {
-      const { error } = await at(`127.0.0.1:${closing.port}`, ...command, "--command-timeout", "1s");
-      expect(error).toContain("is in quarantine, and serves no clients");
+      const { code, out, error } = await at(`127.0.0.1:${closing.port}`, ...command, "--command-timeout", "1s");
+      expect([code, out + error]).toEqual([1, expect.stringContaining("is in quarantine, and serves no clients")]);
     }
   } finally {
     await closing.stop();
@@ -77,7 +100,8 @@ test("doctor looks at members and at this machine, and leaves nothing", async ()
   expect(readdirSync(directory)).toEqual([]);
   const unreached = await at("127.0.0.1:1", "doctor", "--data-dir", directory, "-w", "json", "--dial-timeout", "1s");
   expect(unreached.code).toBe(1);
-  const about = JSON.parse(unreached.out).findings.map((finding: { about: string }) => finding.about);
+  const findings: Finding[] = JSON.parse(unreached.out).findings, about = findings.map((finding) => finding.about);
+  expect(findings[0]).toMatchObject({ code: "CLUSTER_UNREACHED", remedy: expect.stringContaining("Start one") });
   expect(about).toEqual(expect.arrayContaining(["cluster", "port 2379", "port 2380", "open files"]));
   const nowhere = await at(`127.0.0.1:${server.port}`, "doctor", "--data-dir", join(directory, "nowhere"));
   expect([nowhere.code, nowhere.out]).toEqual([1, expect.stringContaining("is not writable")]);

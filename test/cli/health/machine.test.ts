@@ -2,12 +2,12 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { damageFindings } from "../../../src/cli/health/machine.ts";
+import { damageConditions } from "../../../src/cli/health/machine.ts";
 
 test("recorded damage is a problem, and a record that cannot be read does not pass for none", async () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-"));
   const record = join(directory, "member/snap/db.quarantine");
-  const findings = async () => (await damageFindings(directory)).map(({ severity, text }) => `${severity}: ${text}`);
+  const findings = async () => (await damageConditions(directory)).map(({ severity, text }) => `${severity}: ${text}`);
   try {
     expect(await findings()).toEqual([]);
     mkdirSync(record, { recursive: true });

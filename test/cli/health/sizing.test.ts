@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { etcdQuotaFindings, memoryFindings, rewriteFinding } from "../../../src/cli/health/sizing.ts";
+import { etcdQuotaConditions, memoryConditions, rewriteCondition } from "../../../src/cli/health/sizing.ts";
 
 function page(limit: string, cache: string, data: string): string {
   return `keelson_memory_limit_bytes ${limit}\nkeelson_unevictable_bytes 1e+08\nkeelson_value_cache_limit_bytes ${cache}\n` +
@@ -7,41 +7,39 @@ function page(limit: string, cache: string, data: string): string {
 }
 
 test("doctor says how much memory the data needs now and at the quota", () => {
-  expect(memoryFindings("m1", page("4e+09", "1e+09", "2e+09"))).toEqual([{
-    severity: "fine",
-    about: "m1",
+  expect(memoryConditions(page("4e+09", "1e+09", "2e+09"))).toMatchObject([{
+    code: "MEMORY_SUFFICES",
     text: "needs up to 2.5 GB of memory for 2.0 GB of data, and 3.1 GB at its quota of 8.0 GB; its limit is 4.0 GB",
   }]);
 });
 
 test("it warns if the quota allows more data than the memory does, and says nothing about etcd", () => {
-  expect(memoryFindings("m1", page("8e+09", "+Inf", "2e+09"))).toMatchObject([
+  expect(memoryConditions(page("8e+09", "+Inf", "2e+09"))).toMatchObject([
     { severity: "warning", text: expect.stringContaining("16 GB at its quota") },
   ]);
-  expect(memoryFindings("m1", "etcd_server_quota_backend_bytes 8e+09\n")).toEqual([]);
+  expect(memoryConditions("etcd_server_quota_backend_bytes 8e+09\n")).toEqual([]);
 });
 
 test("it warns of a cache that exceeds half of the memory before any data fills it", () => {
-  expect(memoryFindings("m1", page("4e+09", "3e+09", "1000"))).toMatchObject([
+  expect(memoryConditions(page("4e+09", "3e+09", "1000"))).toMatchObject([
     { severity: "fine" },
     { severity: "warning", text: "has a value cache of 3.0 GB, more than half of its memory limit" },
   ]);
 });
 
 test("it warns if a rewrite may not fit on the disk", () => {
-  expect([3e9, 1e9].map((free) => rewriteFinding("disk", 2e9, free).severity)).toEqual(["fine", "warning"]);
+  expect([3e9, 1e9].map((free) => rewriteCondition(2e9, free).severity)).toEqual(["fine", "warning"]);
 });
 
 test("it names the quota that etcd would need once the data takes more than three quarters", () => {
   const remedies = (used: number, size: number) =>
-    etcdQuotaFindings(
-      "m1",
+    etcdQuotaConditions(
       `etcd_server_quota_backend_bytes 1e+08\nkeelson_quota_used_bytes ${used}\netcd_mvcc_db_total_size_in_bytes ${size}\n`,
     ).map(({ remedy }) => /=(\d+)/.exec(remedy!)![1]);
   expect([remedies(70e6, 90e6), remedies(90e6, 105e6), remedies(60e6, 130e6)]).toEqual([[], ["120000000"], [
     "131000000",
   ]]);
-  expect(etcdQuotaFindings("m1", "etcd_server_quota_backend_bytes 1\netcd_mvcc_db_total_size_in_bytes 2\n")).toEqual(
+  expect(etcdQuotaConditions("etcd_server_quota_backend_bytes 1\netcd_mvcc_db_total_size_in_bytes 2\n")).toEqual(
     [],
   );
 });

@@ -3,31 +3,35 @@ import { readFileSync } from "node:fs";
 import { conditionOf } from "../../../src/base/conditions/condition.ts";
 import { fromReadiness, fromRefusal, fromStatusErrors } from "../../../src/base/conditions/older_texts.ts";
 import { CERTIFICATE_WARNING_DAYS, MEMORY_WARNING_RATIO, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
-import { clockOffsetOf, type Measurements } from "../../../src/cluster/membership/mod.ts";
-import { type Finding, findingsOf, summaryOf } from "../../../src/cli/overview/findings.ts";
+import {
+  clockOffsetOf,
+  type Finding,
+  findingsOf,
+  type Measurements,
+  summaryOf,
+} from "../../../src/cluster/membership/mod.ts";
 import { withOverview } from "../../../src/cli/health/overview.ts";
 import { reportJson } from "../../../src/cli/overview/report.ts";
-import { descriptorFinding } from "../../../src/cli/health/machine.ts";
+import { descriptorCondition } from "../../../src/cli/health/machine.ts";
 import { backupOf, latenciesOf } from "../../../src/cli/health/measure.ts";
 import { screenOf, styleOf } from "../../../src/cli/overview/screen.ts";
-import { straysOf, type Survey, type SurveyedMember } from "../../../src/cli/overview/survey.ts";
-import { OverviewResponse, StatusResponse } from "../../../src/client/messages/mod.ts";
+import { type EndpointStatus, straysOf, type Survey, type SurveyedMember } from "../../../src/cli/overview/survey.ts";
+import { OverviewResponse } from "../../../src/client/messages/mod.ts";
 import type { Init } from "../../../src/client/messages/mod.ts";
 
 /** A member named by a letter; without `status` it does not answer. */
-function member(name: string, status?: Init<StatusResponse>, isLearner = false, tookMs = 1): SurveyedMember {
-  const ID = BigInt(name.charCodeAt(0));
-  const full = status && StatusResponse.decode(StatusResponse.encode({
-    ...{ header: { member_id: ID, revision: 7n }, leader: 97n, version: "3.7.1", raftIndex: 9n, raftAppliedIndex: 9n },
-    ...status,
-  }));
-  const url = `http://${name}:2379`;
-  return {
-    member: { ID, name, peerURLs: [], clientURLs: [url], isLearner },
-    response: full && { endpoint: url, tookMs, status: full },
-    problem: full === undefined ? "refuses connections" : "",
-    conditions: fromStatusErrors(full?.errors ?? []),
+function member(
+  name: string,
+  status?: Partial<EndpointStatus> & { errors?: string[] },
+  isLearner = false,
+): SurveyedMember {
+  const id = BigInt(name.charCodeAt(0)), endpoint = `http://${name}:2379`;
+  const conditions = fromStatusErrors(status?.errors ?? []);
+  const response = status && {
+    ...{ endpoint, clusterId: 0xabcn, memberId: id, revision: 7, leader: 97n, version: "3.7.1", tookMs: 1, conditions },
+    ...{ commitIndex: 9, appliedIndex: 9, dataSize: 0, quotaSize: 0, ...status },
   };
+  return { id, name, isLearner, endpoint, response, problem: response ? "" : "refuses connections", conditions };
 }
 
 function cluster(...members: SurveyedMember[]): Survey {
@@ -80,8 +84,14 @@ test("a fork is a conflict, and no advice then deletes the data of the member th
 test("a member that is not listed is a conflict only if it has another leader", () => {
   const listed = member("a", {});
   const problemsWith = (leader: bigint) =>
-    straysOf([listed.response!, member("z", { leader }).response!], [listed.member])!.map(({ problem }) => problem);
-  expect(problemsWith(listed.member.ID)).toEqual([]);
+    straysOf([listed.response!, member("z", { leader }).response!], [{
+      ID: listed.id,
+      name: "a",
+      peerURLs: [],
+      clientURLs: [],
+      isLearner: false,
+    }]).map(({ problem }) => problem);
+  expect(problemsWith(listed.id)).toEqual([]);
   expect(problemsWith(0n)).toEqual(["runs as member 7a, which this cluster does not list"]);
   expect(problemsWith(0x7an)).toEqual(["conflict: serves as member 7a, which this cluster does not list"]);
 });
@@ -102,9 +112,10 @@ test("one sentence says how many members may fail", () => {
 
 test("a cluster is not called healthy with an alarm, or on the word of a minority", () => {
   const [a, b, c] = [member("a", {}), member("b", {}), member("c", {})];
-  expect(summaryOf(cluster(member("a", { errors: ["memberID:97 alarm:CORRUPT"] }))).text).toStartWith(
-    "Unhealthy: alarm CORRUPT",
-  );
+  expect(summaryOf(cluster(member("a", { errors: ["memberID:97 alarm:CORRUPT"] })))).toMatchObject({
+    text: expect.stringMatching(/^Unhealthy: alarm CORRUPT/),
+    refusesPuts: true,
+  });
   expect(summaryOf(cluster(a, member("b"), member("c"))).text).toStartWith("Unconfirmed");
   expect(summaryOf(cluster(a, b, member("c", { leader: 0n }))).text).toBe(
     "Degraded: 3 of 3 members up, no fault tolerance",
@@ -140,10 +151,10 @@ test("a healthy cluster has no findings, and each ill has one with its remedy", 
   expect(told(cluster(...healthy))).toEqual([]);
   const ill: Survey = {
     ...cluster(
-      member("a", { raftIndex: 99_999n, raftAppliedIndex: 99_999n, version: "3.6.0" }),
-      member("b", { dbSizeQuota: 1000n, dbSizeInUse: 850n, errors: ["memberID:98 alarm:NOSPACE "] }),
+      member("a", { commitIndex: 99_999, appliedIndex: 99_999, version: "3.6.0" }),
+      member("b", { quotaSize: 1000, dataSize: 850, errors: ["memberID:98 alarm:NOSPACE "] }),
       member("c"),
-      member("d", { raftAppliedIndex: 99_990n }, true, 900),
+      member("d", { appliedIndex: 99_990, tookMs: 900 }, true),
     ),
   };
   expect(told(ill)).toEqual([
@@ -194,7 +205,7 @@ test("clocks, certificates, open files and disks are judged", () => {
     "warning a: has a certificate that expires in 29 days",
     "problem a: has an expired certificate",
   ]);
-  expect([descriptorFinding(1024).severity, descriptorFinding(65_536).severity]).toEqual(["warning", "fine"]);
+  expect([descriptorCondition(1024).severity, descriptorCondition(65_536).severity]).toEqual(["warning", "fine"]);
   const page = [
     'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.008"} 50',
     'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.032"} 99',

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { connect } from "../../../src/client/mod.ts";
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { startServer } from "../../../src/package/testing/mod.ts";
@@ -24,6 +25,8 @@ export const lostQuorum: Case = {
       if (code !== 1) throw new Error(`${command.join(" ")} exited with ${code}: ${stdout}`);
       return stdout;
     }));
+    const { state, findings } = JSON.parse(outputs[1]);
+    assert.deepEqual([state, findings[0].code, findings[0].facts.upCount], ["quorum_lost", "QUORUM_LOST", 1]);
     const login = await fetch(`${server.url}/console/api/session`, {
       method: "POST",
       headers: { origin: server.url, "content-type": "application/json" },
