@@ -73,7 +73,7 @@ function byTime(recordings: readonly Recording[], ms: number): Choice {
   const all = recordings.flatMap((recording) => recording.spans.map((span) => ({ recording, span })))
     .filter(({ span }) => span.isTimed);
   const covering = all.filter(({ span }) => span.from[2] <= ms && ms <= span.to[2]);
-  // During a rolling upgrade both formats record the same history.
+  // During a rolling upgrade both formats record the same log.
   const preferred = covering.filter(({ recording }) => !recording.timeline.isFormat1);
   const found = preferred.length > 0 ? preferred : covering;
   if (found.length === 1) return found[0];

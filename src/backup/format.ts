@@ -6,7 +6,7 @@
  *     heartbeat    one line of JSON
  *
  * The name of a chunk or heartbeat contains the digest of its JSON line, and a head contains the digest of the records.
- * Each object names its timeline and the link of its position (link.ts), so an object of another history is rejected even
+ * Each object names its timeline and the link of its position (link.ts), so an object of another log is rejected even
  * if it was copied into the folder. Format 1 had neither; its objects decode to the same types, without links.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Format 1 identified a history by the cluster ID alone. If a cluster was restored under its old ID, its folder holds
+ * Format 1 identified a log by the cluster ID alone. If a cluster was restored under its old ID, its folder holds
  * bases, and sometimes chunks, of two incarnations. Such objects have no links, so terms, revisions and times are the evidence.
  */
 
@@ -13,7 +13,7 @@ const REVISION_SKEW = 1;
 /** A base is stamped after it was saved, which takes at most this long, plus a millisecond for so many bytes. */
 const SAVE_MS = 1000;
 const SAVE_SIZE_PER_MS = 5000;
-/** Consecutive notes that disagree with the replayed revision before the log counts as another history's. */
+/** Consecutive notes that disagree with the replayed revision before the log counts as another log's. */
 const DISAGREEMENTS_MAX = 3;
 
 /** The log with the bases that fit it, then each other base as a recording of its own: a base alone is a true state. */
@@ -21,7 +21,7 @@ export async function separateRecordings(whole: RecordingObjects): Promise<Recor
   const own: Manifest[] = [];
   const foreign: Manifest[] = [];
   for (const base of whole.bases) {
-    // Within one history, a base with a higher index is not older.
+    // Within one log, a base with a higher index is not older.
     const isOutOfOrder = whole.bases.some((other) => other.index > base.index && other.ms + saveMs(base) < base.ms);
     (isOutOfOrder || await contradictsLog(whole, base) ? foreign : own).push(base);
   }

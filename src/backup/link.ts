@@ -1,9 +1,9 @@
 /**
- * Identifies a history by its content. An index and a term name an entry only within one history: after a restore or a
+ * Identifies a log by its content. An index and a term name an entry only within one log: after a restore or a
  * rolled-back disk, the same index and term name another entry.
  *
  * Every request in the log carries an ID that no other request has (member, start time, counter). So the newest request
- * and the entries after it identify the whole history up to there. Their digest is the link of that position. It does not
+ * and the entries after it identify the whole log up to there. Their digest is the link of that position. It does not
  * depend on where chunks were cut, any member can compute it from the end of its WAL, and it costs one hash per chunk
  * rather than one per entry.
  */

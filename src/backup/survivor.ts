@@ -1,7 +1,7 @@
 /**
  * What the last survivor of a cluster and its archive know together.
  *
- * First the archive must prove to be the survivor's history: it may be that of a cluster with the same ID, from before a
+ * First the archive must prove to be the survivor's log: it may be that of a cluster with the same ID, from before a
  * restore. Then, where the survivor's uncommitted entries differ from the archive, the archive is right, because it has only
  * committed ones. What the survivor has beyond the archive is kept if it continues from the same entry: clients may have
  * been told that those writes succeeded.
@@ -49,7 +49,7 @@ export interface Completed {
   readonly archiveEnd: End | undefined;
 }
 
-/** Applies everything that is known. Rejects with BackupError if the archive cannot be read or is another history. */
+/** Applies everything that is known. Rejects with BackupError if the archive cannot be read or is another log. */
 export async function completeLog(
   { state: stored, entries, log }: StoppedLog,
   archived: Archived | undefined,
@@ -112,7 +112,7 @@ async function ownPosition(
   }
 }
 
-/** The archive has nothing to add. It is still refused if it is another history: the survivor may be the stale one. */
+/** The archive has nothing to add. It is still refused if it is another log: the survivor may be the stale one. */
 function requireSameEnd(recording: Recording, own: ChainPosition | undefined, state: OfflineState): void {
   const end = recording.end!;
   if (own !== undefined && compareRecordings(own, end) === "different") throw contradiction(recording, end.index);

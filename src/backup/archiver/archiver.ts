@@ -5,7 +5,7 @@
  * committed entries, so they need no lock. If the leader has no archiver, another one takes over after a while.
  *
  * An archiver remembers nothing outside the archive. It continues the newest timeline if the member's WAL is provably the
- * same history, and the timeline is intact. In every other case it begins a new timeline, with a base of its own.
+ * same log, and the timeline is intact. In every other case it begins a new timeline, with a base of its own.
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -332,8 +332,8 @@ export class Archiver {
     try {
       const found = await findEnd(timeline, previous?.checkedIndex ?? Infinity);
       // Only a status from after the listing can show that the cluster is behind the timeline.
-      const isBehind = seen.status.appliedIndex < found.end.position.index;
-      const latest = isBehind && waitMs !== undefined
+      const endsLater = seen.status.appliedIndex < found.end.position.index;
+      const latest = endsLater && waitMs !== undefined
         ? await this.#observer.observe(waitMs)
         : { ...seen, status: { ...seen.status, isCurrent: false } };
       const writer = await resume(this.#options, found, latest);
@@ -426,7 +426,7 @@ export class Archiver {
     if (this.#background !== undefined) return;
     if (this.#uploaded !== undefined) {
       const { manifest, seen } = this.#uploaded;
-      // After a restart the member may have another history than the base.
+      // After a restart the member may have another log than the base.
       if (seen.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
         // Until the log has come this far, it would look as if entries were missing before the base.
         if (manifest.current[0] > position.index) return;

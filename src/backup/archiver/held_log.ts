@@ -26,7 +26,7 @@ export interface HeldLogParts {
   readonly holdSize: number;
 }
 
-/** For one run of one member. Links from before may be of another history, even under the same names. */
+/** For one run of one member. Links from before may be of another log, even under the same names. */
 export class HeldLog {
   readonly directory: string;
   readonly #parts: HeldLogParts;

@@ -1,6 +1,6 @@
 /**
  * Polls the member, whatever the store is doing: notes when entries were applied, holds WAL segments, and watches the free
- * space. A member that restarts may come back with another history, so everything learned belongs to one `MemberRun`.
+ * space. A member that restarts may come back with another log, so everything learned belongs to one `MemberRun`.
  */
 
 import type { Clock } from "../../io/clock.ts";

@@ -1,4 +1,4 @@
-/** Finds the end of a timeline, and proves that a member's WAL is the same history before anything is appended. */
+/** Finds the end of a timeline, and proves that a member's WAL is the same log before anything is appended. */
 
 import { endRangesAt, idText } from "../../cluster/membership/mod.ts";
 import type { WalPosition } from "../../storage/wal/mod.ts";

@@ -44,7 +44,7 @@ export class Standby {
       this.#stillMs = Math.min(this.#stillMs, nowMs);
       if (status.appliedIndex > this.#end.index) this.#behindMs = Math.min(this.#behindMs, nowMs);
       run.holdIndex = this.#end.index;
-      // The end of a timeline with a higher index than the member's may be another history's.
+      // The end of a timeline with a higher index than the member's may be another log's.
       if (this.#end.index <= status.appliedIndex) run.notes.dropTo(this.#end.index);
     }
     return this.#lookedMs - TAKEOVER_MS >= Math.min(this.#behindMs + intervalMs, this.#stillMs + heartbeatMs);

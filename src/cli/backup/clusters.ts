@@ -66,7 +66,7 @@ export async function backupEnds(archive: Archive | undefined): Promise<BackupEn
   };
 }
 
-/** The histories of one cluster, or of all. Rejects with a CommandError if there are none of that cluster. */
+/** The recordings of one cluster, or of all. Rejects with a CommandError if there are none of that cluster. */
 export async function recordingsIn(archive: Archive, cluster?: string): Promise<Recording[]> {
   const recordings = await readRecordings(archive, cluster);
   if (cluster === undefined || recordings.length > 0) return recordings;
@@ -75,7 +75,7 @@ export async function recordingsIn(archive: Archive, cluster?: string): Promise<
   throw new CommandError(ExitCode.ERROR, `${archive.address} holds no cluster ${cluster}${list}`);
 }
 
-/** `all`: the histories that `--cluster` allows. `selected`: those among them that `--timeline` allows. */
+/** `all`: the recordings that `--cluster` allows. `selected`: those among them that `--timeline` allows. */
 export async function selectedRecordings(
   { flags, console }: Invocation,
 ): Promise<{ archive: Archive; all: Recording[]; selected: Recording[] }> {

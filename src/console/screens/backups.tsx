@@ -59,16 +59,16 @@ export function isBackupBehind({ lag_ms: lagMs, restorable_ms: restorableMs }: B
 
 function BackupView({ backup }: { readonly backup: Backup }) {
   const { first_ms: firstMs, base_ms: baseMs, verified_ms: verifiedMs, restorable_ms: restorableMs, timeline } = backup;
-  const isBehind = isBackupBehind(backup);
+  const isLate = isBackupBehind(backup);
   const keeper = overview.value!.members.find((member) => member.backup?.is_on_duty)?.name;
   return (
     <>
       <div class="section">
-        <p class={`verdict ${isBehind ? "bad" : firstMs > 0n ? "good" : ""}`} role="status">
-          {(isBehind || firstMs > 0n) && <Icon name={isBehind ? "bad" : "good"} />}
-          {verdictOf(backup, isBehind)}
+        <p class={`verdict ${isLate ? "bad" : firstMs > 0n ? "good" : ""}`} role="status">
+          {(isLate || firstMs > 0n) && <Icon name={isLate ? "bad" : "good"} />}
+          {verdictOf(backup, isLate)}
         </p>
-        {isBehind
+        {isLate
           ? (
             <p>
               The server log of {keeper ?? "the members"}{" "}
@@ -119,11 +119,11 @@ function BackupView({ backup }: { readonly backup: Backup }) {
   );
 }
 
-function verdictOf(backup: Backup, isBehind: boolean): string {
+function verdictOf(backup: Backup, isLate: boolean): string {
   const { is_on_duty: isOnDuty, first_ms: firstMs, lag_ms: lagMs, restorable_ms: restorableMs } = backup;
   const lag = duration(Number(lagMs) / 1000);
-  if (isBehind && lagMs < BACKUP_LAG_WARNING_MS) return `The backup was last confirmed ${ago(restorableMs)}`;
-  if (isBehind) return `Changes of the last ${lag} are not stored`;
+  if (isLate && lagMs < BACKUP_LAG_WARNING_MS) return `The backup was last confirmed ${ago(restorableMs)}`;
+  if (isLate) return `Changes of the last ${lag} are not stored`;
   if (!isOnDuty) return "No member is storing the backup";
   if (firstMs === 0n) return "Waiting for the base of a new timeline";
   return lagMs < 1000n ? "Every change is stored" : `Every change is stored, except for the last ${lag}`;

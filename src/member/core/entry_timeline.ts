@@ -14,18 +14,18 @@ export type Phases = {
 };
 
 /** Turns that are remembered: those of the last second, however busy it was. */
-const MARKS_MAX = 1024;
+const TIMES_MAX = 1024;
 
 /**
- * When the newest entries were written, committed and applied: so that the log can tell why a response took long. One mark
+ * When the newest entries were written, committed and applied: so that the log can tell why a response took long. One time
  * stands for all entries of a turn, so that a request costs nothing.
  */
 export class EntryTimeline {
   readonly #clock: Clock;
   readonly #turn: Pick<TurnClock, "startMs">;
-  readonly #begun = new Marks();
-  readonly #written = new Marks();
-  readonly #committed = new Marks();
+  readonly #begun = new IndexTimes();
+  readonly #written = new IndexTimes();
+  readonly #committed = new IndexTimes();
   /** The entry whose request is being served; 0: none. */
   servedIndex = 0;
   /** When the state was new enough for the read that is being served; NaN: none is. */
@@ -73,13 +73,13 @@ export class EntryTimeline {
 }
 
 /** Times at which a growing index was reached; the oldest are forgotten. */
-class Marks {
-  readonly #indexes = new Float64Array(MARKS_MAX);
-  readonly #times = new Float64Array(MARKS_MAX);
+class IndexTimes {
+  readonly #indexes = new Float64Array(TIMES_MAX);
+  readonly #times = new Float64Array(TIMES_MAX);
   #count = 0;
 
   add(index: number, timeMs: number): void {
-    const slot = this.#count++ % MARKS_MAX;
+    const slot = this.#count++ % TIMES_MAX;
     this.#indexes[slot] = index;
     this.#times[slot] = timeMs;
   }
@@ -87,11 +87,11 @@ class Marks {
   /** When `index` was reached first; undefined if that is forgotten, or never happened. */
   timeOf(index: number): number | undefined {
     let found: number | undefined;
-    for (let at = this.#count - 1; at >= Math.max(0, this.#count - MARKS_MAX); at--) {
-      const slot = at % MARKS_MAX;
+    for (let at = this.#count - 1; at >= Math.max(0, this.#count - TIMES_MAX); at--) {
+      const slot = at % TIMES_MAX;
       if (this.#indexes[slot] < index) return found;
       found = this.#times[slot];
     }
-    return this.#count > MARKS_MAX ? undefined : found;
+    return this.#count > TIMES_MAX ? undefined : found;
   }
 }

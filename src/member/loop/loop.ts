@@ -183,10 +183,10 @@ export class Loop {
     if (this.log.isWriting) this.#quietTicks = 0;
     this.#apply();
     if (!replica.isBroken) reads.release(replica.appliedIndex);
-    const isBehind = serveWatchers(this.#isCatchUpDue);
+    const hasUnsyncedWatchers = serveWatchers(this.#isCatchUpDue);
     this.#isCatchUpDue = false;
     this.#scheduler.setApplyBehind(this.#queue.hasWork);
-    return isBehind || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
+    return hasUnsyncedWatchers || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
   }
 
   /** While there are jobs, entries take only half as long, so that the jobs get their steps often enough. */

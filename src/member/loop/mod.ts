@@ -7,10 +7,10 @@
  * index is durable. A follower acknowledges the same log index at most once per tick (`RaftMessages`).
  *
  * A lagging follower gets entries from the leader's WAL, read in the background (`WalCatchUp`). The leader remembers their terms
- * (`LogHistory`); index and term identify a committed entry, so overwritten ones are skipped. Segments are retained while they are
+ * (`LogSpans`); index and term identify a committed entry, so overwritten ones are skipped. Segments are retained while they are
  * smaller than a snapshot, within a reserve of free space. Databases under 100 MB use snapshots.
  *
- * Read: requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_history, wal_feed), apply_queue
+ * Read: requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_spans, wal_feed), apply_queue
  * (value_prefetch), raft_messages, loop.
  */
 

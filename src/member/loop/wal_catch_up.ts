@@ -13,7 +13,7 @@ import { SEGMENT_SIZE, type SegmentRetention, WalCursor, WalError } from "../../
 import { retentionReserve } from "../../storage/free_space.ts";
 import type { LogHold } from "../cluster/mod.ts";
 import type { MemberOptions } from "../core/mod.ts";
-import { LogHistory } from "./log_history.ts";
+import { LogSpans } from "./log_spans.ts";
 import { WalFeed } from "./wal_feed.ts";
 
 /** A smaller snapshot is sent and installed in about a second, so the WAL is not read in its place. */
@@ -41,7 +41,7 @@ export interface WalCatchUpParts {
 
 export class WalCatchUp implements OlderLog, SegmentRetention {
   readonly #parts: WalCatchUpParts;
-  readonly #history: LogHistory;
+  readonly #spans: LogSpans;
   readonly #feeds = new Map<bigint, WalFeed>();
   /** Followers whose read has ended since the last turn. */
   readonly #due = new Set<bigint>();
@@ -57,7 +57,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
   constructor(parts: WalCatchUpParts) {
     const { log } = parts.raft;
     this.#parts = parts;
-    this.#history = new LogHistory(log.offset, log.term(log.offset));
+    this.#spans = new LogSpans(log.offset, log.term(log.offset));
     // --force-new-cluster replaces uncommitted entries with membership changes of the same term, which index and term
     // cannot tell apart. And a new member, whose log is empty, always begins with a snapshot.
     let index = log.lastIndex;
@@ -77,13 +77,13 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
   /** The entries up to `index` are about to leave the log in memory. */
   onCompacting(index: number): void {
     const { raft, snapshotSize, snapshotHold } = this.#parts;
-    const history = this.#currentHistory();
-    history.extend(raft.log, index);
-    history.forget(Math.max(CATCH_UP_SIZE, snapshotSize()), snapshotHold()?.index ?? Infinity);
+    const spans = this.#currentSpans();
+    spans.extend(raft.log, index);
+    spans.forget(Math.max(CATCH_UP_SIZE, snapshotSize()), snapshotHold()?.index ?? Infinity);
   }
 
   termOrNone(index: number): number {
-    return index >= this.#firstServedIndex ? this.#history.termOrNone(index) : -1;
+    return index >= this.#firstServedIndex ? this.#spans.termOrNone(index) : -1;
   }
 
   take(id: bigint, index: number, sizeMax: number): readonly Entry[] {
@@ -148,7 +148,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
 
   /** The first position after which the WAL has all entries. */
   get #firstIndex(): number {
-    return Math.max(this.#currentHistory().firstIndex, this.#unusableIndex);
+    return Math.max(this.#currentSpans().firstIndex, this.#unusableIndex);
   }
 
   /** A follower whose log ends before this position gets a snapshot. */
@@ -173,11 +173,11 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     return index;
   }
 
-  /** The history begins again where a received snapshot has replaced the log. */
-  #currentHistory(): LogHistory {
+  /** They begin again where a received snapshot has replaced the log. */
+  #currentSpans(): LogSpans {
     const { log } = this.#parts.raft;
-    if (this.#history.lastIndex !== log.offset) this.#history.reset(log.offset, log.term(log.offset));
-    return this.#history;
+    if (this.#spans.lastIndex !== log.offset) this.#spans.reset(log.offset, log.term(log.offset));
+    return this.#spans;
   }
 
   #openFeed(id: bigint, index: number): WalFeed {
@@ -190,7 +190,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
       });
     }
     this.#closeFeed(id);
-    const termAt = (at: number) => at < raft.log.offset ? this.#history.termOrNone(at) : raft.log.termOrNone(at);
+    const termAt = (at: number) => at < raft.log.offset ? this.#spans.termOrNone(at) : raft.log.termOrNone(at);
     const feed = new WalFeed(new WalCursor({ disk, directory, index: index + 1, termAt }));
     this.#feeds.set(id, feed);
     return feed;

@@ -1,5 +1,5 @@
 /**
- * `member/history`: a IncarnationRecord as one line of JSON. etcd ignores the file. A directory without it, or with a damaged
+ * `member/history`: an IncarnationRecord as one line of JSON. etcd ignores the file. A directory without it, or with a damaged
  * one, is known by its cluster ID alone.
  *
  * An operator resolves a hold by the empty file `member/resolve-keep` or `member/resolve-discard`. The member acts on it and

@@ -1,4 +1,4 @@
-/** The opened data of a member: what the autopilot reports of it, and what it records in its history file. */
+/** The opened data of a member: what the autopilot reports of it, and what it records in its IncarnationFile. */
 
 import { assert } from "../../base/assert.ts";
 import { type DataReport, type Decision, learnIncarnation, type View } from "../../cluster/autopilot/mod.ts";

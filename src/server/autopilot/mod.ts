@@ -10,7 +10,7 @@
  *
  * 5. A member with data asks its peers and its backup before it takes part in Raft, and waits only briefly for either.
  *
- * Read: formats, disk_state, survey, cluster_size, backups, backup_wait, narrator, data_keeper, member_controls, pilot,
+ * Read: formats, disk_state, report_poller, cluster_size, backups, backup_wait, narrator, data_keeper, member_controls, pilot,
  * rejoining, unplaced, metrics.
  */
 

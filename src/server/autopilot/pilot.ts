@@ -1,4 +1,4 @@
-/** The autopilot's loop: survey, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a member. */
+/** The autopilot's loop: poll, decide, act. `prepare` runs it for an empty disk, `admit` for opened data, `steer` for a member. */
 
 import { randomUUID } from "node:crypto";
 import { type Condition, isSpare } from "../../base/conditions/condition.ts";
@@ -31,7 +31,7 @@ import { DataKeeper } from "./data_keeper.ts";
 import { DiskState } from "./disk_state.ts";
 import { MemberControls } from "./member_controls.ts";
 import { Narrator } from "./narrator.ts";
-import { type Findings, ReportPoller } from "./survey.ts";
+import { type Polled, ReportPoller } from "./report_poller.ts";
 
 /** The pause between rounds: short for a while after the decision has changed, since the next step is then near. */
 const BUSY_PAUSE_MS = 150;
@@ -66,7 +66,7 @@ export class Pilot {
   readonly #parts: PilotParts;
   readonly #state: DiskState;
   readonly #size: ClusterSize;
-  readonly #survey: ReportPoller;
+  readonly #poller: ReportPoller;
   readonly #narrator: Narrator;
   readonly #backups: Backups;
   /** See `Report.instance`. */
@@ -85,7 +85,7 @@ export class Pilot {
     this.#parts = parts;
     this.#state = state;
     this.#size = size;
-    this.#survey = new ReportPoller({
+    this.#poller = new ReportPoller({
       settings,
       network: systemNetwork,
       clock,
@@ -95,7 +95,7 @@ export class Pilot {
     this.#narrator = new Narrator(clock, log);
     this.#backups = new Backups(config, settings);
     transport.serveReports((askerId) => {
-      this.#survey.onAsked(askerId);
+      this.#poller.onAsked(askerId);
       this.#backupWait?.onPeer(askerId);
       return JSON.stringify(this.#report(askerId));
     });
@@ -165,7 +165,7 @@ export class Pilot {
 
   stop(): void {
     this.#tasks.stop();
-    this.#survey.close();
+    this.#poller.close();
     this.#backups.forget();
   }
 
@@ -275,17 +275,17 @@ export class Pilot {
     const others = own.data?.members.filter(({ id }) => id !== own.data!.memberId) ?? [];
     const isSearching = this.#last.decision.kind !== "none" && !isSpare(this.#last.decision.conditions ?? []);
     const recorded = others.flatMap(({ peerUrls }) => peerUrls);
-    const findings = await this.#survey.run({ own, recorded, isSearching, patienceMs });
+    const polled = await this.#poller.run({ own, recorded, isSearching, patienceMs });
     this.#tasks.throwIfStopped();
-    return this.#viewOf(findings);
+    return this.#viewOf(polled);
   }
 
-  #viewOf(findings: Findings): View {
+  #viewOf(polled: Polled): View {
     const { config } = this.#parts;
     const { archived, address: backupUrl } = this.#backups.source;
     const settings = { backupUrl, commands: commandsOf(config, backupUrl), learnersMax: config.maxLearners };
     return {
-      ...findings,
+      ...polled,
       ...settings,
       own: this.#report(""),
       archived,

@@ -303,8 +303,8 @@ export class WatchGroup implements CallListener {
     this.#send({ progress_request: {} });
     this.#progress = this.#options.upstream.clock.after(PROXY_PROGRESS_MS, () => {
       this.#progress = undefined;
-      const isBehind = this.#feeds.values().some(({ isSynced }) => !isSynced);
-      if (isBehind || this.#waiting.size > 0) this.#seekProgress();
+      const hasUnsynced = this.#feeds.values().some(({ isSynced }) => !isSynced);
+      if (hasUnsynced || this.#waiting.size > 0) this.#seekProgress();
     });
   }
 

@@ -1,7 +1,7 @@
 import type { RaftLog } from "../../cluster/raft/mod.ts";
 
 /** Bytes of entries after which a new span begins: the precision of `forget`. */
-const HISTORY_SPAN_SIZE = 1024 * 1024;
+const LOG_SPAN_SIZE = 1024 * 1024;
 /** Bytes that an entry takes in the WAL or in a message besides its data, about. */
 const ENTRY_OVERHEAD_SIZE = 32;
 
@@ -19,7 +19,7 @@ interface Span {
  *     firstIndex                      lastIndex = the log's offset
  *       | in the WAL only              | in memory
  */
-export class LogHistory {
+export class LogSpans {
   #spans: Span[] = [];
   #firstIndex = 0;
   #firstTerm = 0;
@@ -50,7 +50,7 @@ export class LogHistory {
     let span = this.#spans.at(-1);
     for (let index = this.lastIndex + 1; index <= lastIndex; index++) {
       const { term, data } = log.entry(index);
-      if (span === undefined || span.term !== term || this.#size - span.start >= HISTORY_SPAN_SIZE) {
+      if (span === undefined || span.term !== term || this.#size - span.start >= LOG_SPAN_SIZE) {
         this.#spans.push(span = { term, lastIndex: index, start: this.#size });
       }
       span.lastIndex = index;

@@ -37,7 +37,7 @@ export interface Round {
 
 type ReportResponse = Awaited<ReturnType<ReportClient["get"]>>;
 
-export type Findings = Pick<View, "peers" | "silent" | "listed" | "discovered">;
+export type Polled = Pick<View, "peers" | "silent" | "listed" | "discovered">;
 
 export class ReportPoller {
   readonly #parts: ReportPollerParts;
@@ -71,7 +71,7 @@ export class ReportPoller {
     this.#isDoubtful ||= !this.#knownIds.has(askerId);
   }
 
-  async run({ own, recorded, isSearching, patienceMs = RESPONSE_MS }: Round): Promise<Findings> {
+  async run({ own, recorded, isSearching, patienceMs = RESPONSE_MS }: Round): Promise<Polled> {
     const { settings: { peers, scheme } } = this.#parts;
     const listed = peers.length > 1 ? peers.map((peer) => `${scheme}://${addressText(peer)}`) : undefined;
     const asked = new Map<string, Promise<Report | string>>();

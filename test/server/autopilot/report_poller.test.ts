@@ -3,7 +3,7 @@ import type { Report } from "../../../src/cluster/autopilot/mod.ts";
 import type { Clock } from "../../../src/io/clock.ts";
 import type { Network, TlsClient } from "../../../src/io/net.ts";
 import { systemClock, systemNetwork } from "../../../src/io/system/mod.ts";
-import { ReportPoller, tlsHint } from "../../../src/server/autopilot/survey.ts";
+import { ReportPoller, tlsHint } from "../../../src/server/autopilot/report_poller.ts";
 import { until } from "../../harness/until.ts";
 
 /** Long enough for a busy machine. */
