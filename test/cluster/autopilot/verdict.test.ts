@@ -321,7 +321,7 @@ test("a hold is recorded as facts, and its advice follows the disk to another di
     reason: expect.stringMatching(/revision 15.*resolve \/new --discard.*recover \/new/),
     conditions: [{ code: "HELD_FORKED", facts: { ownRevision: 20, otherRevision: 15 } }],
   });
-  const later = { ...held, hold: { code: "HELD_LATER", facts } } as Partial<DataReport>;
+  const later = { ...held, hold: { code: "HELD_LATER", facts } } as unknown as Partial<DataReport>;
   expect(judgeData(viewOf([idle("c", AHEAD, later)]))!.reason).toBe("conflict: c at http://c is held: for 0.3.0");
 });
 
