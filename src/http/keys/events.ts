@@ -112,7 +112,8 @@ export function encodeResponse(positions: Positions, bytes: Uint8Array): Uint8Ar
   const { message } = fromBinary(WatchResponseSchema, bytes);
   if (message.case !== "response") {
     // A heartbeat has no revision while the watcher is behind, and before the cluster's first write since it began.
-    return utf8(message.value?.revision ? positions.event("progress", message.value.revision) : HEARTBEAT);
+    const revision = message.case === "heartbeat" ? message.value.revision : 0n;
+    return utf8(revision ? positions.event("progress", revision) : HEARTBEAT);
   }
   const { events, compactRevision, cancelReason } = message.value, revisions = new Revisions(positions);
   if (compactRevision > 0) return utf8(endText(ApiError.COMPACTED));
