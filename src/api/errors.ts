@@ -3,7 +3,7 @@
  * Source: etcd 3.7.1, rpctypes.
  */
 import type { ApplyError } from "../state/apply/mod.ts";
-import { Code, ownError, RESPONSE_DROPPED, RESULT_TOO_LARGE, RpcError } from "../transport/rpc/call/mod.ts";
+import { Code, OUT_OF_TIME, ownError, RESPONSE_DROPPED, RESULT_TOO_LARGE, RpcError } from "../transport/rpc/call/mod.ts";
 import {
   type DowngradeError,
   type LoginError,
@@ -119,7 +119,7 @@ const FROM_MEMBER: Record<MemberError, RpcError> = {
   timeout: ApiError.TIMEOUT,
   timeout_leader_failure: ApiError.TIMEOUT_LEADER_FAILURE,
   timeout_connection_lost: ApiError.TIMEOUT_CONNECTION_LOST,
-  not_taken: new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded"),
+  not_taken: OUT_OF_TIME,
   stopped: ApiError.STOPPED,
   too_many_requests: ApiError.TOO_MANY_REQUESTS,
   disk_full: ownError("DISK_FULL"),

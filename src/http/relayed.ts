@@ -6,16 +6,9 @@
  * them, so they are bounded and held back as that client's calls are.
  */
 import { concatBytes, utf8, utf8Text } from "../base/bytes.ts";
-import {
-  Code,
-  gatherMessage,
-  type Method,
-  RpcError,
-  startUnary,
-  type UnaryCall,
-  type UnaryMethod,
-} from "../transport/rpc/call/mod.ts";
+import { gatherMessage, type Method, startUnary, type UnaryCall, type UnaryMethod } from "../transport/rpc/call/mod.ts";
 import type { FrontRelay, MethodShape } from "../transport/rpc/relay/mod.ts";
+import { awaitResponse } from "./calls.ts";
 import type { Central, CentralClient, Credentials } from "./central.ts";
 import type { ConsoleOptions } from "./console/mod.ts";
 import { withLane } from "./held_stream.ts";
@@ -110,8 +103,7 @@ async function ask(
   signal?: AbortSignal,
 ): Promise<Uint8Array> {
   const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(request)), { peer, budget });
-  signal?.addEventListener("abort", () => call.cancel(new RpcError(Code.CANCELED, "context canceled")));
-  return await gatherMessage(await call.response);
+  return await gatherMessage(await awaitResponse(call, signal));
 }
 
 async function askForPage(page: Method, path: string, request: Request, client: CentralClient): Promise<Response> {

@@ -9,18 +9,9 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { jobOf } from "../../base/steps.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
-import {
-  Code,
-  ForwardedStreamCall,
-  type MessageBody,
-  ownError,
-  RpcError,
-  statusOf,
-  type StreamCall,
-  type StreamMethod,
-} from "../../transport/rpc/call/mod.ts";
+import { CANCELED, type Code, ForwardedStreamCall, type MessageBody, ownError, type RpcError, statusOf, type StreamCall, type StreamMethod } from "../../transport/rpc/call/mod.ts";
 import type { LocalServices } from "./local_client.ts";
-import { countWatchCreates, Parts, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
+import { countWatchCreates, Parts, responseRevision, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
 import { decodeStreamed } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 import type { Member } from "../../member/mod.ts";
@@ -71,8 +62,6 @@ const PROGRESS_REQUEST = toBinary(
     requestUnion: { case: "progressRequest", value: create(WatchProgressRequestSchema) },
   }),
 );
-
-const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 
 /** One buffer for all small responses: a call copies a message before the next one is written. */
 const scratch = new WireWriter(4096);
@@ -252,7 +241,7 @@ class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
       this.#pendingCount--;
       if (!isCanceled) this.#openCount++;
     } else if (isCanceled) this.#openCount--;
-    return watchId === -1 && !isCreated && !isCanceled ? revisionOf(message) : undefined;
+    return watchId === -1 && !isCreated && !isCanceled ? responseRevision(message) : undefined;
   }
 
   #close(cause: RpcError): void {
@@ -305,17 +294,6 @@ class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
     if (this.#pendingCount + this.#openCount === 0 && !this.#isChangeable) this.end();
     return isFlowing;
   }
-}
-
-/** The revision in the header of a WatchResponse. */
-function revisionOf(message: Uint8Array): number {
-  reader.reset(message);
-  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === wireTag(1, WIRE_BYTES)) reader.reset(reader.view());
-    else if (tag >>> 3 === 3) return reader.int64();
-    else reader.skip(tag);
-  }
-  return 0;
 }
 
 /** A body as the field of ours that holds it. */

@@ -15,15 +15,7 @@ import {
 import { within } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { TlsClient } from "../../io/net.ts";
-import {
-  callUnary,
-  Code,
-  factsOf,
-  type Method,
-  RpcError,
-  startStream,
-  statusOf,
-} from "../../transport/rpc/call/mod.ts";
+import { callUnary, CANCELED, factsOf, type Method, startStream, statusOf } from "../../transport/rpc/call/mod.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { urlAsker } from "../../cluster/peer/mod.ts";
 import type { GrpcProxy, Upstream } from "../../server/proxy/grpc/mod.ts";
@@ -108,7 +100,7 @@ async function proxyProblem(methods: readonly Method[]): Promise<string> {
     const created = stream.receive().then(() => true, () => false);
     return await within(systemClock, PROXY_WATCH_HEALTH_MS, created) ? "" : "WATCH TIMEOUT";
   } finally {
-    stream.cancel(new RpcError(Code.CANCELED, "context canceled"));
+    stream.cancel(CANCELED);
   }
 }
 

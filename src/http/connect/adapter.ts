@@ -5,18 +5,11 @@ import { type DescMethod, type Message, toBinary } from "@bufbuild/protobuf";
 import { Code as ConnectCode, ConnectError, type HandlerContext } from "@connectrpc/connect";
 import type { MemoryBudget, Reservation } from "../../transport/admission/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import {
-  gatherMessage,
-  type LocalCallOptions,
-  type LocalMessage,
-  type MessageBody,
-  type Metadata,
-  RpcError,
-  startUnary,
-  type UnaryMethod,
-} from "../../transport/rpc/call/mod.ts";
+import type { Clock } from "../../io/clock.ts";
+import { gatherMessage, type LocalMessage, type MessageBody, type Metadata, startUnary, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
 import { binaryResponse, type CallInput, jsonResponse } from "./raw_messages.ts";
-import { CANCELED, type ConversionRoom, OUT_OF_TIME, type RequestRoom } from "../stream/mod.ts";
+import { awaitResponse, callOptions } from "../calls.ts";
+import type { ConversionRoom, RequestRoom } from "../stream/mod.ts";
 
 /** Responses of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
 export const WHOLE_RESPONSE_SIZE_MAX = 256 * 1024;
@@ -24,6 +17,8 @@ export const WHOLE_RESPONSE_SIZE_MAX = 256 * 1024;
 /** Facts about a call that Connect does not pass on to the handler. */
 export interface CallInfo {
   readonly peer: string;
+  /** The request's own signal. That of the library is also aborted at the deadline. */
+  readonly gone: AbortSignal;
   /** The share of the client's connection; the call's own part of it is `reservation`. */
   readonly budget: MemoryBudget;
   readonly reservation: Reservation;
@@ -40,6 +35,7 @@ export interface CallInfo {
 export function implementationOf(
   method: UnaryMethod,
   descriptor: DescMethod,
+  clock: Clock,
   infoOf: (context: HandlerContext) => CallInfo,
 ): unknown {
   const { input, output } = descriptor;
@@ -47,11 +43,11 @@ export function implementationOf(
   return async (request: Message, context: HandlerContext): Promise<Message> => {
     const info = infoOf(context);
     const bytes = withinLimit(info.input.messages.shift() ?? toBinary(input, request), info.maxRequestSize);
-    const call = startUnary(method, bytes, optionsOf(context, info));
-    const unlink = cancelWith(context.signal, call);
+    const options = callOptions(info, { metadata: metadataOf(context.requestHeader), timeoutMs: context.timeoutMs() });
+    const call = startUnary(method, bytes, options);
     try {
       if (method.mayBlock) info.requestRoom.end();
-      const message = await call.response;
+      const message = await awaitResponse(call, info.gone, clock);
       info.requestRoom.end();
       if (!(message instanceof Uint8Array) && goesInPieces(message, context)) {
         await info.conversionRoom.holdPieces(message);
@@ -62,8 +58,6 @@ export function implementationOf(
       return await responseOf(output, message, info);
     } catch (reason) {
       throw connectErrorOf(reason);
-    } finally {
-      unlink();
     }
   };
 }
@@ -86,29 +80,6 @@ function goesInPieces(message: MessageBody, context: HandlerContext): boolean {
   return message.size > WHOLE_RESPONSE_SIZE_MAX && !type.startsWith("application/grpc-web+json");
 }
 
-function optionsOf(context: HandlerContext, info: CallInfo): LocalCallOptions {
-  const timeoutMs = context.timeoutMs();
-  return {
-    metadata: metadataOf(context.requestHeader),
-    peer: info.peer,
-    budget: info.budget,
-    deadlineMs: timeoutMs === undefined ? Infinity : performance.now() + timeoutMs,
-  };
-}
-
 export function metadataOf(headers: Headers): Metadata {
   return { get: (name) => headers.get(name) ?? undefined, entries: () => headers.entries() };
-}
-
-function cancelWith(signal: AbortSignal, call: { cancel(cause: RpcError): void }): () => void {
-  const onAbort = () => call.cancel(cancellationOf(signal.reason));
-  if (signal.aborted) onAbort();
-  else signal.addEventListener("abort", onAbort, { once: true });
-  return () => signal.removeEventListener("abort", onAbort);
-}
-
-/** The RpcError for an abort by Connect. A passed deadline comes as Connect's own error, a lost client as anything. */
-function cancellationOf(reason: unknown): RpcError {
-  if (reason instanceof RpcError) return reason;
-  return reason instanceof ConnectError && reason.code === ConnectCode.DeadlineExceeded ? OUT_OF_TIME : CANCELED;
 }

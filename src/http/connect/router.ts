@@ -81,7 +81,7 @@ export function createConnectHandler(options: ConnectHandlerOptions): ConnectHan
       streams.set(method.path, new StreamRoute(method, descriptor, options));
       continue;
     }
-    const implementation = implementationOf(method, descriptor, (context) => context.values.get(CALL_INFO)!);
+    const implementation = implementationOf(method, descriptor, options.clock, ({ values }) => values.get(CALL_INFO)!);
     router.rpc(withRawResponses(descriptor), implementation as never);
   }
   const scheduler = Scheduler.of(options.clock);
@@ -114,6 +114,7 @@ export function createConnectHandler(options: ConnectHandlerOptions): ConnectHan
       reservation.keep({ close: () => conversionRoom.end() });
       const call: CallInfo = {
         peer,
+        gone: request.signal,
         budget,
         reservation,
         requestRoom,

@@ -10,32 +10,12 @@ import {
   responseStream,
   WHOLE_RESPONSE_SIZE_MAX,
 } from "../connect/mod.ts";
+import { awaitResponse, callOptions } from "../calls.ts";
 import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
-import {
-  CANCELED,
-  ConversionRoom,
-  OUT_OF_TIME,
-  RequestRoom,
-  type StreamFormat,
-  StreamResponse,
-} from "../stream/mod.ts";
+import { ConversionRoom, RequestRoom, type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import { type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import {
-  type Call,
-  Code,
-  gatherMessage,
-  type LocalCallOptions,
-  type LocalStreamCall,
-  type MessageBody,
-  type Method,
-  NO_BUFFER_SPACE,
-  RpcError,
-  startUnary,
-  statusOf,
-  type StreamMethod,
-  type UnaryMethod,
-} from "../../transport/rpc/call/mod.ts";
+import { type Call, Code, gatherMessage, type LocalStreamCall, type MessageBody, type Method, NO_BUFFER_SPACE, OUT_OF_TIME, RpcError, startUnary, statusOf, type StreamMethod, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
 import { errorResponse, JSON_TYPE, METHOD_NOT_ALLOWED, NOT_FOUND, tooLarge } from "./responses.ts";
 import { JsonMessageError, messageFromJson } from "./json_reader.ts";
 import { JsonSyntaxError, JsonValues } from "./json_values.ts";
@@ -68,9 +48,6 @@ interface Route {
   readonly descriptor: DescMethod;
   readonly format: StreamFormat;
 }
-
-/** setTimeout cannot wait longer. */
-const TIMER_MS_MAX = 0x7fff_ffff;
 
 /** Throws where a method has no descriptor. A path whose method is not among `methods` is rejected with UNIMPLEMENTED. */
 export function createGateway(options: GatewayOptions): Gateway {
@@ -124,16 +101,14 @@ async function unary(
   const requestRoom = new RequestRoom(client.budget, request, jsonLimits(options).sizeMax);
   const room = new ConversionRoom(client.budget, method.path, request.signal);
   const pacing = Scheduler.of(options.clock).pacingOf(client.budget.time);
-  let unlink = () => {};
   try {
     const call = startUnary(
       method,
       await wholeRequest(descriptor, request, options, requestRoom),
-      callOptions(context, client),
+      callOptions(client, context),
     );
-    unlink = cancelWith(call, request.signal, context.timeoutMs);
     if (method.mayBlock) requestRoom.end();
-    const response = await call.response;
+    const response = await awaitResponse(call, request.signal, options.clock);
     requestRoom.end();
     if (!(response instanceof Uint8Array) && response.size > WHOLE_RESPONSE_SIZE_MAX) {
       await room.holdPieces(response);
@@ -146,8 +121,6 @@ async function unary(
     requestRoom.end();
     room.end();
     throw reason;
-  } finally {
-    unlink();
   }
 }
 
@@ -268,26 +241,6 @@ function largeResponse(descriptor: DescMethod, body: MessageBody, reservation: R
     reservation.end();
   });
   return new Response(stream, { headers: RESPONSE_HEADERS });
-}
-
-function callOptions(context: GatewayContext, { peer, budget }: GatewayClient): LocalCallOptions {
-  return { metadata: context.metadata, peer, budget, deadlineMs: performance.now() + context.timeoutMs };
-}
-
-/** Cancels a call when its client leaves or its time is over. Returns a function that removes the listeners. */
-export function cancelWith(
-  call: { cancel(cause: RpcError): void },
-  signal: AbortSignal,
-  timeoutMs: number,
-): () => void {
-  const onAbort = () => call.cancel(CANCELED);
-  if (signal.aborted) onAbort();
-  signal.addEventListener("abort", onAbort, { once: true });
-  const timer = timeoutMs <= TIMER_MS_MAX ? setTimeout(() => call.cancel(OUT_OF_TIME), timeoutMs) : undefined;
-  return () => {
-    signal.removeEventListener("abort", onAbort);
-    clearTimeout(timer);
-  };
 }
 
 function rpcErrorOf(reason: unknown): RpcError {

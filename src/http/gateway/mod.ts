@@ -12,7 +12,7 @@
  * `responses` (statuses and errors), `line_format`, `gateway` (the calls), `websocket` (the same over RFC 6455).
  */
 
-export { cancelWith, createGateway } from "./gateway.ts";
+export { createGateway } from "./gateway.ts";
 export { httpStatusOf } from "./responses.ts";
 export { GATEWAY_ROUTES } from "./routes.ts";
 export { goQuoted } from "./json_values.ts";

@@ -5,19 +5,11 @@ import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { PAGE_METADATA } from "../../base/range_request.ts";
 import { type Clock, sleep } from "../../io/clock.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
-import {
-  type Call,
-  gatherMessage,
-  type Method,
-  retryAfterMs,
-  startUnary,
-  statusOf,
-  type UnaryMethod,
-} from "../../transport/rpc/call/mod.ts";
+import { type Call, CANCELED, gatherMessage, type Method, retryAfterMs, startUnary, statusOf, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
+import { awaitResponse } from "../calls.ts";
 import { responseStream } from "../connect/mod.ts";
-import { cancelWith } from "../gateway/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
-import { CANCELED, ConversionRoom } from "../stream/mod.ts";
+import { ConversionRoom } from "../stream/mod.ts";
 import { SAFE_HEADERS } from "./responses.ts";
 
 /** The request headers that a method sees. */
@@ -101,8 +93,7 @@ export class Calls {
     if (gone?.aborted) throw CANCELED;
     const method = this.services.methods.get(`/${parent.typeName}/${name}`) as UnaryMethod;
     const call = startUnary(method, toBinary(input, create(input, request)), this);
-    const message =
-      await (gone && !call.isClosed ? call.response.finally(cancelWith(call, gone, Infinity)) : call.response);
+    const message = await awaitResponse(call, gone);
     if ((message instanceof Uint8Array ? message.length : message.size) > HTTP_REQUEST_COST) {
       this.#room = new ConversionRoom(this.budget, method.path, gone);
       await this.#room.holdWhole(message);

@@ -15,5 +15,5 @@
 
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";
 export { type Outlet, type OutletListener } from "./outlet.ts";
-export { CANCELED, ConversionRoom, OUT_OF_TIME, RequestRoom } from "./room.ts";
+export { ConversionRoom, RequestRoom } from "./room.ts";
 export { type HttpStream, sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";

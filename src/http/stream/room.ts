@@ -1,22 +1,12 @@
 /** How Connect and the JSON gateway wait for memory. */
 
 import { BudgetShare, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
-import {
-  CALL_EVICTED,
-  Code,
-  type LocalMessage,
-  NO_BUFFER_SPACE,
-  ownError,
-  RpcError,
-} from "../../transport/rpc/call/mod.ts";
+import { CALL_EVICTED, CANCELED, type LocalMessage, NO_BUFFER_SPACE, ownError } from "../../transport/rpc/call/mod.ts";
 
 /** What a response that is sent in pieces counts: four pieces of a unary response. */
 const PIECED_RESPONSE_COST = 256 * 1024;
 /** How many times a message counts while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
-
-export const CANCELED: RpcError = new RpcError(Code.CANCELED, "context canceled");
-export const OUT_OF_TIME: RpcError = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
 
 /** Holds `size` more bytes, and returns a promise if it has to wait for them. That rejects if the wait is ended. */
 function hold(reservation: Reservation, size: number, gone?: AbortSignal): Promise<void> | undefined {

@@ -3,22 +3,11 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { type MemoryBudget, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
-import {
-  type Call,
-  gatherMessage,
-  type LocalMessage,
-  type LocalStreamCall,
-  type Metadata,
-  type RpcError,
-  startStream,
-  statusOf,
-  type StreamMethod,
-  type StreamReceiver,
-  tryLater,
-} from "../../transport/rpc/call/mod.ts";
+import { type Call, CANCELED, gatherMessage, type LocalMessage, type LocalStreamCall, type RpcError, startStream, statusOf, type StreamMethod, type StreamReceiver, tryLater } from "../../transport/rpc/call/mod.ts";
+import { type CallContext, callOptions, cancelAtDeadline } from "../calls.ts";
 import { sharedEncoding, STREAMED_PIECE_SIZE, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
-import { CANCELED, ConversionRoom, OUT_OF_TIME } from "./room.ts";
+import { ConversionRoom } from "./room.ts";
 
 /** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
 const STREAM_COST = 4 * 1024;
@@ -28,8 +17,6 @@ const STREAMED_MESSAGE_COST = 4 * STREAMED_PIECE_SIZE;
 const TURN_SIZE = 64 * 1024;
 /** Bytes of an ordinary response that are given to an outlet at once. */
 const WRITE_SIZE = 64 * 1024;
-/** A timer cannot wait longer. */
-const TIMER_MS_MAX = 0x7fff_ffff;
 
 const NO_ROOM = tryLater("TOO_MANY_STREAMS");
 
@@ -158,17 +145,13 @@ export class HttpStream implements StreamReceiver, OutletListener {
   }
 
   /** Calls `method`, whose responses are the rest of the stream. `request` is as for `startStream`. */
-  call(
-    method: StreamMethod,
-    request: Uint8Array | undefined,
-    { metadata, timeoutMs = Infinity }: { readonly metadata: Metadata; readonly timeoutMs?: number },
-  ): LocalStreamCall {
+  call(method: StreamMethod, request: Uint8Array | undefined, context: CallContext): LocalStreamCall {
     let size = request?.length ?? 0;
-    for (const [name, value] of metadata.entries()) size += name.length + value.length;
+    for (const [name, value] of context.metadata.entries()) size += name.length + value.length;
     this.hold(size);
-    const options = { metadata, peer: this.#peer, budget: this.#budget, deadlineMs: performance.now() + timeoutMs };
+    const options = callOptions({ peer: this.#peer, budget: this.#budget }, context);
     const call = this.#call = startStream(method, request, options);
-    if (timeoutMs <= TIMER_MS_MAX) this.#deadline = this.#clock.after(timeoutMs, this.cancel.bind(this, OUT_OF_TIME));
+    this.#deadline = cancelAtDeadline(call, this.#clock);
     call.deliverTo(this);
     return call;
   }

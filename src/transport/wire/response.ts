@@ -4,7 +4,25 @@
  */
 import type { Reservation } from "../admission/mod.ts";
 import { assert } from "../../base/assert.ts";
-import { WireWriter } from "../../base/varint.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { WIRE_BYTES, WIRE_VARINT, WireReader, wireTag, WireWriter } from "../../base/varint.ts";
+
+const HEADER_TAG = wireTag(1, WIRE_BYTES), REVISION_TAG = wireTag(3, WIRE_VARINT);
+const reader = new WireReader(EMPTY_BYTES);
+
+/** The revision in the header that a response begins with; 0 if there is none. The rest of the response may be missing. */
+export function responseRevision(response: Uint8Array = EMPTY_BYTES): number {
+  if (response[0] !== HEADER_TAG) return 0;
+  reader.reset(response, 1);
+  const size = reader.uint64();
+  reader.end = Math.min(reader.end, reader.position + size);
+  let tag = reader.nextTag();
+  for (; tag !== 0 && tag !== REVISION_TAG; tag = reader.nextTag()) reader.skip(tag);
+  const revision = tag === 0 ? 0 : reader.int64();
+  // It would keep a large response in memory.
+  reader.reset(EMPTY_BYTES);
+  return revision;
+}
 
 /** A part of a response that is produced on demand. `size` is exact, and the methods are as in io/rpc's MessageBody. */
 export interface PartSource {

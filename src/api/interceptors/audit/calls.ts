@@ -10,10 +10,10 @@ import {
   type UnaryCall,
 } from "../../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../../member/mod.ts";
-import { Parts } from "../../../transport/wire/mod.ts";
+import { Parts, responseRevision } from "../../../transport/wire/mod.ts";
 import { hasOwnLane } from "../client_limits.ts";
 import type { ServiceMethod } from "../../service.ts";
-import { type AuditOptions, AuditRecord, isRefusal, revisionOf } from "./record.ts";
+import { type AuditOptions, AuditRecord, isRefusal } from "./record.ts";
 import { type AuditedMethod, auditedMethod } from "./requests.ts";
 
 /** Requests of reads that are kept until their response, in case that is a refusal; of a larger one its text is made at once. */
@@ -138,14 +138,14 @@ class AuditedUnaryCall extends ForwardedUnaryCall {
 
   override reply(message: Uint8Array): void {
     if (this.#subject.isChange) {
-      this.#end(Code.OK, "", revisionOf(message), this.#audited.describeResponse?.(message));
+      this.#end(Code.OK, "", responseRevision(message), this.#audited.describeResponse?.(message));
     }
     super.reply(message);
   }
 
   override replyBody(body: MessageBody): void {
     const head = body instanceof Parts ? body.head : undefined;
-    this.#end(Code.OK, "", head && revisionOf(head));
+    this.#end(Code.OK, "", head && responseRevision(head));
     super.replyBody(body);
   }
 

@@ -1,4 +1,3 @@
-import { WIRE_BYTES, WIRE_VARINT, WireReader, wireTag } from "../../../base/varint.ts";
 import type { AuditLog } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { type Call, Code } from "../../../transport/rpc/call/mod.ts";
@@ -77,20 +76,4 @@ export class AuditRecord {
 function usernameOf(caller: Caller): string {
   const requester = caller.identify();
   return typeof requester === "string" ? "" : requester.username;
-}
-
-const HEADER = wireTag(1, WIRE_BYTES);
-const REVISION = wireTag(3, WIRE_VARINT);
-const reader = new WireReader(new Uint8Array(0));
-
-/** The revision in the header that most responses begin with; 0 where there is none. */
-export function revisionOf(response: Uint8Array): number {
-  if (response.length < 2 || response[0] !== HEADER) return 0;
-  // A header is shorter than 128 bytes, so that its length takes one.
-  reader.reset(response, 2, Math.min(response.length, 2 + response[1]));
-  for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
-    if (tag === REVISION) return reader.int64();
-    reader.skip(tag);
-  }
-  return 0;
 }

@@ -5,15 +5,7 @@ import { AdmittedCall } from "./admitted_call.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX } from "./limits.ts";
 import { WireError } from "../../../base/varint.ts";
 import { EtcdError, type TransportCall } from "../../../client/mod.ts";
-import {
-  Code,
-  type Method,
-  NO_BUFFER_SPACE,
-  ownError,
-  RpcError,
-  type StreamCall,
-  type UnaryCall,
-} from "../../../transport/rpc/call/mod.ts";
+import { CANCELED, type Method, NO_BUFFER_SPACE, ownError, type RpcError, type StreamCall, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
@@ -113,7 +105,7 @@ export async function respondBy(
   call.onCancel((reason) => giveUp(reason));
   const ask: Ask = (path, request, { request: translate, response } = AS_IT_IS) =>
     new Promise((resolve, reject) => {
-      if (call.isClosed) return reject(new RpcError(Code.CANCELED, "context canceled"));
+      if (call.isClosed) return reject(CANCELED);
       // Space that is held while the cluster responds could be what its other responses wait for.
       last?.close();
       last = new AdmittedCall(upstream, call.budget, {

@@ -3,17 +3,8 @@
 import { decode } from "../../../api/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Method, UnaryCall } from "../../../transport/rpc/call/mod.ts";
-import {
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeTxnRequest,
-  type RequestOp,
-  type TxnRequest,
-} from "../../../transport/wire/mod.ts";
+import { decodeCompactionRequest, decodeDeleteRangeRequest, decodePutRequest, decodeRangeRequest, decodeTxnRequest, type RequestOp, responseRevision, type TxnRequest } from "../../../transport/wire/mod.ts";
 import { forwardCall, type ForwardOptions, streamingMethod, type Translation, tryReply } from "./forward.ts";
-import { revisionOf } from "./header.ts";
 import type { Leasing } from "./leasing.ts";
 import { headersKey, passedHeaders } from "./passed_on.ts";
 import type { RangeCache } from "./range_cache.ts";
@@ -39,7 +30,7 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
   const forward = (call: UnaryCall, request: Uint8Array, options: ForwardOptions) =>
     leasing === undefined ? forwardCall(upstream, call, request, options) : leasing.forward(call, request, options);
   let newestRevision = 0;
-  const isOld = isOrdered ? (response: Uint8Array) => revisionOf(response) < newestRevision : undefined;
+  const isOld = isOrdered ? (response: Uint8Array) => responseRevision(response) < newestRevision : undefined;
   const range: Handler = (call, bytes, translation) => {
     const request = decode(decodeRangeRequest, bytes);
     const asker = headersKey(passedHeaders(call));
@@ -50,7 +41,7 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
     }
     const onOutcome = (response?: Uint8Array) => {
       if (response === undefined) return;
-      const revision = revisionOf(response);
+      const revision = responseRevision(response);
       newestRevision = Math.max(newestRevision, revision);
       cache.add(request, asker, response, revision, askedMs);
     };
@@ -58,17 +49,17 @@ export function kvMethods({ upstream, cache, translations, isOrdered, leasing }:
   };
   const put: Handler = (call, bytes, translation) => {
     const { key } = decode(decodePutRequest, bytes);
-    const onOutcome = (response?: Uint8Array) => cache.forget(key, EMPTY_BYTES, revisionOf(response));
+    const onOutcome = (response?: Uint8Array) => cache.forget(key, EMPTY_BYTES, responseRevision(response));
     return forward(call, bytes, { translation, onOutcome });
   };
   const deleteRange: Handler = (call, bytes, translation) => {
     const { key, rangeEnd } = decode(decodeDeleteRangeRequest, bytes);
-    const onOutcome = (response?: Uint8Array) => cache.forget(key, rangeEnd, revisionOf(response));
+    const onOutcome = (response?: Uint8Array) => cache.forget(key, rangeEnd, responseRevision(response));
     return forward(call, bytes, { translation, onOutcome });
   };
   const txn: Handler = (call, bytes, translation) => {
     const request = decode(decodeTxnRequest, bytes);
-    const onOutcome = (response?: Uint8Array) => forgetWritten(cache, request, revisionOf(response));
+    const onOutcome = (response?: Uint8Array) => forgetWritten(cache, request, responseRevision(response));
     return forward(call, bytes, { translation, onOutcome });
   };
   const compact: Handler = (call, bytes, translation) => {

@@ -5,7 +5,7 @@
 
 import { concatBytes, utf8Text } from "../../../base/bytes.ts";
 import { WIRE_VARINT, WireReader, wireTag, writeVarint64 } from "../../../base/varint.ts";
-import { readRevision } from "./header.ts";
+import { responseRevision } from "../../../transport/wire/mod.ts";
 
 /** Fields of WatchResponse, Event and KeyValue (frozen). */
 const HEADER = 1, WATCH_ID = 2, CREATED = 3, CANCELED = 4, CANCEL_REASON = 6, FRAGMENT = 7, EVENTS = 11;
@@ -72,7 +72,7 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   const lastRevision = last === undefined ? 0 : modRevision(last);
   bytes.copyWithin(idStart, idEnd);
   const body = bytes.subarray(0, bytes.length - (idEnd - idStart));
-  const revision = readRevision(header);
+  const revision = responseRevision(body);
   const kind = { isCreated, isCanceled, cancelReason, isFragment };
   return { watchId, header, revision, ...kind, firstRevision, lastRevision, body };
 }

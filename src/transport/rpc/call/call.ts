@@ -45,6 +45,10 @@ export class RpcError extends Error {
   }
 }
 
+/** Go's errors for a call whose client has left, and for one whose deadline has passed. */
+export const CANCELED: RpcError = new RpcError(Code.CANCELED, "context canceled");
+export const OUT_OF_TIME: RpcError = new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
+
 /** Request metadata: names are lower case; of a repeated name `get` gives the first value. Binary (`-bin`) values are base64 text. */
 export interface Metadata {
   get(name: string): string | undefined;

@@ -8,10 +8,12 @@
 
 export {
   type Call,
+  CANCELED,
   Code,
   type MessageBody,
   type Metadata,
   type Method,
+  OUT_OF_TIME,
   RpcError,
   type StreamCall,
   type UnaryCall,
@@ -33,6 +35,7 @@ export {
   type LocalCallOptions,
   type LocalMessage,
   type LocalStreamCall,
+  type LocalUnaryCall,
   metadataFromPairs,
   NO_METADATA,
   startStream,

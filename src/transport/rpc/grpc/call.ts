@@ -1,7 +1,7 @@
 import { AssertionError } from "../../../base/assert.ts";
 import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type Call, CALL_EVICTED, Code, type MessageBody, NO_BUFFER_SPACE, RpcError, statusOf } from "../call/mod.ts";
+import { type Call, CALL_EVICTED, CANCELED, Code, type MessageBody, NO_BUFFER_SPACE, OUT_OF_TIME, RpcError, statusOf } from "../call/mod.ts";
 import {
   type AbortCause,
   ErrorCode,
@@ -146,7 +146,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   onAbort(cause: AbortCause): void {
     if (this.isClosed) return;
     if (cause === "stopping") this.cancel(new RpcError(Code.UNAVAILABLE, this.shared.stopMessage), true);
-    else if (cause !== "exhausted") this.cancel(new RpcError(Code.CANCELED, "context canceled"), false);
+    else if (cause !== "exhausted") this.cancel(CANCELED, false);
     else {
       // No handler has seen the call, and clients repeat such a call by themselves.
       if (this.#begun < 0 && this.stream.isPaused) this.stream.reset(ErrorCode.REFUSED_STREAM);
@@ -155,7 +155,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   onDeadline(): void {
-    this.cancel(new RpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded"), true);
+    this.cancel(OUT_OF_TIME, true);
   }
 
   // --- Receiving.

@@ -6,28 +6,12 @@ import { RELAY_PIECES_SIZE, RELAY_REQUESTS_SIZE_MAX, RELAY_SLICE_SIZE } from "./
 import { assert } from "../../../base/assert.ts";
 import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Clock } from "../../../io/clock.ts";
-import {
-  type MessageBody,
-  metadataFromPairs,
-  type Method,
-  NO_BUFFER_SPACE,
-  NO_METADATA,
-  RpcError,
-} from "../call/mod.ts";
+import { CANCELED, type MessageBody, metadataFromPairs, type Method, NO_BUFFER_SPACE, NO_METADATA, RpcError } from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
 import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall, statusOfFault } from "./core_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import {
-  CONNECTION_LOST,
-  decodeStatus,
-  encodeStatus,
-  nextId,
-  RECORD_HEAD_SIZE,
-  REPORTED_FRACTION,
-  ToCore,
-  ToFront,
-} from "./records.ts";
+import { decodeStatus, encodeStatus, nextId, RECORD_HEAD_SIZE, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 
 /** Bytes of a connection's responses that may wait for the ring. Beyond them the core thread takes none of its requests. */
 const RELAY_RESPONSES_SIZE_MAX = 64 * 1024;
@@ -146,7 +130,7 @@ class CoreLane extends Lane implements CallLane {
 
   override close(): void {
     super.close();
-    this.#relay.scheduler.forEach(this.share.time, this.calls.values(), (call) => call.cancel(CONNECTION_LOST));
+    this.#relay.scheduler.forEach(this.share.time, this.calls.values(), (call) => call.cancel(CANCELED));
     for (const { id } of this.#bodies.values()) this.#closeBody(id);
     this.share.release(this.#metadataCost);
     this.share.close();

@@ -4,22 +4,13 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
 import { RELAY_REQUESTS_SIZE_MAX } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
-import {
-  type Call,
-  type Metadata,
-  type Method,
-  NO_BUFFER_SPACE,
-  NO_METADATA,
-  RpcError,
-  type StreamCall,
-  type UnaryCall,
-} from "../call/mod.ts";
+import { type Call, CANCELED, type Metadata, type Method, NO_BUFFER_SPACE, NO_METADATA, RpcError, type StreamCall, type UnaryCall } from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
 import { FrontBody } from "./front_body.ts";
 import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";
 import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
-import { CONNECTION_LOST, decodeStatus, encodeStatus, metadataCost, nextId, ToCore, ToFront } from "./records.ts";
+import { decodeStatus, encodeStatus, metadataCost, nextId, ToCore, ToFront } from "./records.ts";
 
 /** What a front has to know of a method. */
 export type MethodShape = Pick<Method, "path" | "kind" | "mayBlock">;
@@ -125,8 +116,8 @@ export class FrontLane extends Lane {
     super.close();
     this.#relay.lanes.delete(this.id);
     this.#keepMetadata(NO_METADATA, "", 0);
-    for (const body of this.#bodies.values()) body.fail(CONNECTION_LOST);
-    const { code, message } = CONNECTION_LOST;
+    for (const body of this.#bodies.values()) body.fail(CANCELED);
+    const { code, message } = CANCELED;
     this.#relay.scheduler.forEach(this.share.time, this.#calls.values(), ({ call }) => call.fail(code, message));
     this.awaitRoom();
   }
@@ -144,7 +135,7 @@ export class FrontLane extends Lane {
 
   /** Sends a call and returns its id. Throws an RpcError if that cannot be. */
   #begin(method: number, { metadata, certificate, deadlineMs }: Call, request: Uint8Array): number {
-    if (this.isClosed) throw CONNECTION_LOST;
+    if (this.isClosed) throw CANCELED;
     if (metadata !== this.#metadata) this.#tellMetadata(metadata);
     if (certificate !== this.#certificate) this.send(ToCore.CERTIFICATE, 0, 0, this.#certificate = certificate);
     const id = this.#lastId = nextId(this.#lastId, this.#calls);

@@ -1,8 +1,8 @@
 import type { IdMap } from "../../../base/id_map.ts";
 import { RELAY_PIECE_SIZE_MIN, RELAY_PIECES_SIZE } from "./limits.ts";
-import type { MessageBody, RpcError } from "../call/mod.ts";
+import { CANCELED, type MessageBody, type RpcError } from "../call/mod.ts";
 import type { Lane } from "./lane.ts";
-import { CONNECTION_LOST, ToCore } from "./records.ts";
+import { ToCore } from "./records.ts";
 
 /**
  * A large response that stays on the core thread. Nothing is fetched before the transport reads, so a client that opens no window
@@ -55,7 +55,7 @@ export class FrontBody implements MessageBody {
   }
 
   close(): void {
-    this.fail(CONNECTION_LOST);
+    this.fail(CANCELED);
   }
 
   /** The piece that was asked for has come. */

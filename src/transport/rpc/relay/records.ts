@@ -4,7 +4,7 @@
  *     size of the bytes (4)  kind (4)  id of a call or a body (4)  number (8)  bytes
  */
 import { concatBytes, EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
-import { Code, RpcError } from "../call/mod.ts";
+import type { Code } from "../call/mod.ts";
 
 /** What a message counts in those windows beside its bytes. */
 const RELAY_MESSAGE_COST = 64;
@@ -74,8 +74,6 @@ export function nextId(id: number, used: { has(id: number): boolean }): number {
   do id = id + 1 & 0x3fff_ffff; while (used.has(id));
   return id;
 }
-
-export const CONNECTION_LOST = new RpcError(Code.CANCELED, "context canceled");
 
 export interface Status {
   readonly code: Code;

@@ -1,0 +1,44 @@
+/** What every protocol does for a call on behalf of an HTTP request. */
+
+import type { Clock, Timer } from "../io/clock.ts";
+import {
+  type Call,
+  CANCELED,
+  type LocalCallOptions,
+  type LocalMessage,
+  type LocalStreamCall,
+  type LocalUnaryCall,
+  type Metadata,
+  OUT_OF_TIME,
+} from "../transport/rpc/call/mod.ts";
+
+/** What the headers of a request say about its call. */
+export interface CallContext {
+  readonly metadata: Metadata;
+  /** Default: Infinity. */
+  readonly timeoutMs?: number;
+}
+
+export function callOptions(
+  { peer, budget }: Pick<Call, "peer" | "budget">,
+  { metadata, timeoutMs = Infinity }: CallContext,
+): LocalCallOptions {
+  return { metadata, peer, budget, deadlineMs: performance.now() + timeoutMs };
+}
+
+export function cancelAtDeadline(call: LocalUnaryCall | LocalStreamCall, clock: Clock): Timer | undefined {
+  if (call.deadlineMs === Infinity) return undefined;
+  return clock.after(call.deadlineMs - performance.now(), () => call.cancel(OUT_OF_TIME));
+}
+
+/** Waits for the response. The call is canceled once `gone` is aborted or, given a clock, at its deadline. */
+export function awaitResponse(call: LocalUnaryCall, gone?: AbortSignal, clock?: Clock): Promise<LocalMessage> {
+  if (call.isClosed) return call.response;
+  const cancel = (): void => call.cancel(CANCELED), deadline = clock && cancelAtDeadline(call, clock);
+  if (gone?.aborted) cancel();
+  gone?.addEventListener("abort", cancel);
+  return call.response.finally(() => {
+    gone?.removeEventListener("abort", cancel);
+    deadline?.cancel();
+  });
+}
