@@ -15,7 +15,21 @@ import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
 import { ConversionRoom, RequestRoom, type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import { type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type Call, Code, gatherMessage, type LocalStreamCall, type MessageBody, type Method, NO_BUFFER_SPACE, OUT_OF_TIME, RpcError, startUnary, statusOf, type StreamMethod, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  Code,
+  gatherMessage,
+  type LocalStreamCall,
+  type MessageBody,
+  type Method,
+  NO_BUFFER_SPACE,
+  OUT_OF_TIME,
+  RpcError,
+  startUnary,
+  statusOf,
+  type StreamMethod,
+  type UnaryMethod,
+} from "../../transport/rpc/call/mod.ts";
 import { errorResponse, JSON_TYPE, METHOD_NOT_ALLOWED, NOT_FOUND, tooLarge } from "./responses.ts";
 import { JsonMessageError, messageFromJson } from "./json_reader.ts";
 import { JsonSyntaxError, JsonValues } from "./json_values.ts";
@@ -191,6 +205,12 @@ async function forward(
     reservation.end();
   }
   call.halfClose();
+  // The rest is dropped. Left unread, it would hide the client's pings and its departure.
+  try {
+    while (!call.isClosed && !(await chunks.next()).done);
+  } catch {
+    // The client has left.
+  }
 }
 
 /** The one message of a body: its first JSON value, refused as soon as it can be; the rest is read and not looked at. */

@@ -13,7 +13,7 @@ const PAGE_HEADERS = ["content-type", "connect-protocol-version", "token", "hasl
 /** What only the browser may say. */
 const BROWSER_HEADERS = ["host", "origin", "cookie"];
 const HEADERS_SIZE_MAX = 16 * 1024;
-/** Milliseconds in which the client has to send a part of its request, or an acknowledgement. */
+/** Milliseconds in which the client has to send a part of its request. */
 const MESSAGE_MS_MAX = 60_000;
 
 export function isTunnel(path: string, protocol: string | undefined): boolean {
@@ -31,7 +31,8 @@ export async function serveTunnel(
   const body = headers && await receive(connection);
   if (body === undefined) return connection.close(CloseCode.PROTOCOL_ERROR);
   const init = { method: "POST", headers, body: body as Uint8Array<ArrayBuffer>, signal: connection.signal() };
-  await sendResponse(await handle(new Request(handshake.url, init)), new TunnelOutlet(connection));
+  const outlet = new TunnelOutlet(connection);
+  await sendResponse(await handle(new Request(handshake.url, init)), outlet);
 }
 
 /** Undefined: the client has left, or was too slow, which closes the connection. */
@@ -48,6 +49,7 @@ class TunnelOutlet implements Outlet, OutletListener {
 
   constructor(connection: WebSocketConnection) {
     this.#connection = connection;
+    this.#awaitAcknowledgement();
   }
 
   listen(listener: OutletListener): void {
@@ -63,9 +65,8 @@ class TunnelOutlet implements Outlet, OutletListener {
 
   write(bytes: Uint8Array): boolean {
     this.#connection.beginFrame(Opcode.BINARY, bytes.length);
-    const isFlowing = this.#connection.write(bytes), wasOpen = this.#isWindowOpen;
+    const isFlowing = this.#connection.write(bytes);
     this.#unacknowledgedSize += bytes.length;
-    if (wasOpen && !this.#isWindowOpen) void this.#awaitAcknowledgement();
     return isFlowing && this.#isWindowOpen;
   }
 
@@ -89,10 +90,14 @@ class TunnelOutlet implements Outlet, OutletListener {
     return this.#unacknowledgedSize < TUNNEL_WINDOW_SIZE;
   }
 
-  async #awaitAcknowledgement(): Promise<void> {
-    await receive(this.#connection);
-    this.#unacknowledgedSize = 0;
-    this.onDrain();
+  /** Also while the window is open: a socket that is not read shows no ping and no close. */
+  #awaitAcknowledgement(): void {
+    this.#connection.next().then(() => {
+      this.#awaitAcknowledgement();
+      if (this.#isWindowOpen) return;
+      this.#unacknowledgedSize = 0;
+      this.onDrain();
+    }, () => {});
   }
 }
 

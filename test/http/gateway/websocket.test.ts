@@ -177,3 +177,13 @@ test.each(["/v3/kv/put", "/v3/election/observe"])("%s releases its request when 
     "kvs",
   );
 });
+
+test("a ping and a close are seen after a message that has ended the client's half", async () => {
+  const connection = await open("/v3/watch");
+  connection.send(frame(1, '{"create_request":{"key":"YQ=="}}') + frame(1, "not JSON"));
+  await connection.until((text) => text.includes("created"));
+  connection.send(frame(1, "dropped") + frame(9, "ping"));
+  await connection.until((text) => text.endsWith("\x8a\x04ping"));
+  connection.send(frame(8, ""));
+  expect(await connection.closed()).toEndWith("\x88\x02\x03\xe8");
+});

@@ -56,6 +56,18 @@ test("the server holds back until the client acknowledges", async () => {
   socket.close();
 });
 
+test("a ping and a close are seen while the watch is silent, also after an acknowledgement that was not due", async () => {
+  await until(() => server.budget.calls.used === 0);
+  const { socket, seen } = await open([JSON.stringify(HEADERS), watchOf("silent"), "+"]);
+  await until(() => seen.size > 0);
+  let pongCount = 0;
+  socket.addEventListener("pong", () => pongCount++);
+  (socket as WebSocket & { ping(): void }).ping();
+  await until(() => pongCount === 1);
+  socket.close();
+  await until(() => server.budget.calls.used === 0);
+});
+
 test("a page of a foreign origin is refused, whatever headers it sends itself", async () => {
   const headers = JSON.stringify([...HEADERS, ["origin", server.url]]);
   const { seen } = await open([headers, watchOf("a")], "http://other.example");
