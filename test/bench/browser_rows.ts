@@ -1,43 +1,59 @@
 /**
  * Many browsers on one member: each connection has seven watchers, and each put reaches every connection once. etcd has only its
- * gateway, so it gets the same load through that, on a WebSocket where the row has one.
+ * gateway, so it gets the same load through that, on a WebSocket where the row has one. Rows share the runs of etcd and of the
+ * bare server that are the same for them.
+ *
+ * Each run has a new server. It idles while the next one is given its connections, since only CPU time is measured in both phases.
+ * Fan-outs have the machine alone.
  */
-import { join } from "node:path";
+import { mkdtempSync } from "node:fs";
+import { dirname, join } from "node:path";
 import process from "node:process";
 import { delay } from "../harness/until.ts";
+import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import { writeCertificates } from "./certificates.ts";
 import { atMost, bound, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, memory, perSecond } from "./measure.ts";
 
-const PUTS = 20;
-/** Long enough for the garbage of opening to be collected. */
-const SETTLE_MS = 3000;
+/** One for each watcher of a connection. */
+const PUTS = 7;
+/** The idle phase begins so long after the last event, and lasts for one interval between heartbeats, so it has exactly one. */
+const SETTLE_MS = 1500;
+const IDLE_SECONDS = 13;
+const TIMEOUT_MS = 20 * 60_000;
 
 interface Load {
-  readonly title: string;
   /** As test/interop/browsers/protocols.go names them. */
   readonly protocol: string;
-  readonly ofEtcd: "gateway" | "websocket";
+  /** Each browser has its own address. Otherwise all have one, as behind a proxy, and count as one client. */
+  readonly isDirect?: true;
   readonly isTls?: true;
   readonly frontCount?: number;
 }
 
-const LOADS: Record<string, Load> = {
+const OF_ETCD = {
+  gateway: { protocol: "gateway" },
+  websocket: { protocol: "websocket" },
+  tls: { protocol: "gateway", isDirect: true, isTls: true },
+} as const satisfies Record<string, Load>;
+const BARE: Load = { protocol: "gateway", isDirect: true }, BARE_TLS: Load = { ...BARE, isTls: true };
+
+const LOADS: Record<string, Load & { readonly title: string; readonly ofEtcd: keyof typeof OF_ETCD }> = {
   gateway: { title: "the gateway on HTTP/1.1", protocol: "gateway", ofEtcd: "gateway" },
   websocket: { title: "the gateway on a WebSocket", protocol: "websocket", ofEtcd: "websocket" },
-  tunnel: { title: "the client's WebSocket", protocol: "tunnel", ofEtcd: "websocket" },
+  tunnel: { title: "the client's WebSocket", protocol: "tunnel", ofEtcd: "websocket", isDirect: true },
   "grpc-web": { title: "gRPC-Web on HTTP/1.1", protocol: "grpc-web", ofEtcd: "gateway" },
   events: { title: "Server-Sent Events", protocol: "events", ofEtcd: "gateway" },
   connect: { title: "Connect on HTTP/2", protocol: "connect", ofEtcd: "gateway" },
-  tls: { title: "Connect on HTTP/2 with TLS", protocol: "connect", ofEtcd: "gateway", isTls: true },
+  tls: { title: "Connect on HTTP/2 with TLS", protocol: "connect", ofEtcd: "tls", isDirect: true, isTls: true },
   fronts: { title: "Connect on HTTP/2, 2 fronts", protocol: "connect", ofEtcd: "gateway", frontCount: 2 },
 };
 
-export const BROWSER_ROWS: Row[] = Object.entries(LOADS).map(([name, { title }]) => ({
+export const BROWSER_ROWS: Row[] = Object.entries(LOADS).map(([name, { title, isDirect }]) => ({
   name: `browsers-${name}`,
-  title: `browsers, ${title}`,
+  title: `${isDirect ? "browsers" : "one address"}, ${title}`,
   figures: {
     memory: { title: "memory per connection", unit: "KiB", digits: 1, bar: bound(20) },
     open: { ...cpu(atMost(1)), title: "CPU per connection" },
@@ -49,53 +65,80 @@ export const BROWSER_ROWS: Row[] = Object.entries(LOADS).map(([name, { title }])
   },
 }));
 
-export const BROWSER_GROUPS: Group[] = Object.entries(LOADS).map(([name, load]) => ({
-  rows: [`browsers-${name}`],
+export const BROWSER_GROUPS: Group[] = [{
+  rows: BROWSER_ROWS.map(({ name }) => name),
   once: false,
   needs: ["browsers"],
-  environment: () => ({ KEELSON_HTTP_KEYS: "true", KEELSON_FRONT_THREADS: String(load.frontCount ?? 0) }),
-  async flags(directory, port) {
+  async run(first, scale, wanted) {
+    const rows = Object.entries(LOADS).filter(([name]) => wanted(`browsers-${name}`));
+    const directory = dirname(first.dataDirectory), isEtcd = first.kind === "etcd";
+    await first.stop("SIGKILL");
     await writeCertificates(directory);
-    return [
-      ...["--listen-client-urls", `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`],
-      ...["--cert-file", join(directory, "server.crt"), "--key-file", join(directory, "server.key")],
-    ];
+    const loadOf = (load: typeof rows[0][1]): Load => isEtcd ? OF_ETCD[load.ofEtcd] : load;
+    const bareOf = ({ isTls }: Load): Load => isTls ? BARE_TLS : BARE;
+    const loads = rows.map(([, load]) => loadOf(load)), bares = isEtcd ? [] : loads.map(bareOf);
+    // A bare server has no idle phase, and the one with TLS takes long to open.
+    const order = new Set([...bares.filter((bare) => bare === BARE), ...loads, ...bares]);
+    const results = new Map<Load, Promise<Figures>>();
+    for (const load of order) {
+      const isBare = bares.includes(load), slot = results.size % 2, port = first.port + 3 * slot;
+      const start = isBare ? startBare : startMember.bind(undefined, first, load);
+      const idling = Promise.withResolvers<void>(), earlier = Promise.allSettled(results.values());
+      const run = { load, port, source: `127.0.0.${2 + slot}`, earlier, onIdle: idling.resolve };
+      const result = start(port, directory).then(({ pid, stop }) =>
+        measure(pid, run, isBare ? { ...scale, idleSeconds: 0 } : scale).finally(stop)
+      );
+      results.set(load, result);
+      await Promise.race([idling.promise, result.catch(() => earlier)]);
+    }
+    await Promise.allSettled(results.values());
+    const figures: Record<string, Figures> = {};
+    for (const [name, load] of rows) {
+      const own = await results.get(loadOf(load))!, bare = await results.get(bareOf(load));
+      figures[`browsers-${name}`] = { ...own, ...bare && { overBare: own.event / bare.event } };
+    }
+    return figures;
   },
-  async run(server, scale) {
-    const port = Number(server.endpoint.split(":")[1]), isEtcd = server.kind === "etcd";
-    const figures = await measure(server.pid, port, { ...load, protocol: isEtcd ? load.ofEtcd : load.protocol }, scale);
-    if (isEtcd) return { [this.rows[0]]: figures };
-    await server.stop("SIGKILL");
-    const bare = await measureBare(port, join(server.dataDirectory, ".."), load, scale);
-    return { [this.rows[0]]: { ...figures, overBare: figures.event / bare.event } };
-  },
-}));
+}];
 
-async function measure(pid: number, port: number, { protocol, isTls }: Load, scale: Scale): Promise<Figures> {
+interface Run {
+  readonly load: Load;
+  /** With TLS the server listens on this port plus 2. */
+  readonly port: number;
+  readonly source: string;
+  /** The end of the earlier runs. */
+  readonly earlier: Promise<unknown>;
+  onIdle(): void;
+}
+
+async function measure(pid: number, { load, port, source, earlier, onIdle }: Run, scale: Scale): Promise<Figures> {
   const figures: Figures = {};
-  const startMegabytes = memory(pid).anonymousMegabytes;
+  const startMegabytes = memory(pid).anonymousMegabytes, idleMs = 1000 * Math.min(IDLE_SECONDS, scale.idleSeconds);
   let lastCpu = 0;
-  const phases: Record<string, (figure: number, usedCpu: number) => void | Promise<void>> = {
+  const phases: Record<string, (figure: number, usedCpu: number) => unknown> = {
     ready() {},
-    async opened(count, usedCpu) {
+    opened(count, usedCpu) {
       figures.open = usedCpu / count;
-      await delay(Math.min(SETTLE_MS, 1000 * scale.idleSeconds));
+      return earlier;
     },
     delivered(medianMs, usedCpu) {
       figures.event = usedCpu / (PUTS * scale.browsers);
       figures.fanOut = medianMs;
-      figures.memory = 1024 * (memory(pid).anonymousMegabytes - startMegabytes) / scale.browsers;
     },
     async disturbed(p99Ms) {
       figures.otherPut = p99Ms;
-      figures.idle = await perSecond(() => cpuMicroseconds(pid), () => delay(1000 * scale.idleSeconds)) / 1000;
+      figures.memory = 1024 * (memory(pid).anonymousMegabytes - startMegabytes) / scale.browsers;
+      onIdle();
+      await delay(Math.min(SETTLE_MS, idleMs));
+      figures.idle = await perSecond(() => cpuMicroseconds(pid), () => delay(idleMs)) / 1000;
     },
   };
   await executeOrThrow(programPath("browsers"), [
-    ...["-endpoint", `127.0.0.1:${port}`, "-protocol", protocol, "-connections", String(scale.browsers)],
-    ...["-puts", String(PUTS), ...isTls ? ["-tls-endpoint", `127.0.0.1:${port + 2}`] : []],
+    ...["-endpoint", `127.0.0.1:${port}`, "-protocol", load.protocol, "-connections", String(scale.browsers)],
+    ...["-puts", String(PUTS), ...load.isTls ? ["-tls-endpoint", `127.0.0.1:${port + 2}`] : []],
+    ...load.isDirect ? [] : ["-source", source],
   ], {
-    timeoutMs: 20 * 60_000,
+    timeoutMs: TIMEOUT_MS,
     async onLine(line) {
       const [phase, figure] = line.split(" ");
       await phases[phase](Number(figure), cpuMicroseconds(pid) - lastCpu);
@@ -106,18 +149,35 @@ async function measure(pid: number, port: number, { protocol, isTls }: Load, sca
   return figures;
 }
 
-async function measureBare(port: number, directory: string, load: Load, scale: Scale): Promise<Figures> {
+interface Started {
+  readonly pid: number;
+  stop(): Promise<unknown>;
+}
+
+async function startMember({ kind, command }: Server, load: Load, port: number, parent: string): Promise<Started> {
+  const server = new Server({
+    kind,
+    command,
+    directory: mkdtempSync(join(parent, "browsers-")),
+    clientPort: port,
+    peerPort: port + 1,
+    environment: { KEELSON_HTTP_KEYS: "true", KEELSON_FRONT_THREADS: String(load.frontCount ?? 0) },
+    flags: [
+      ...["--listen-client-urls", `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`],
+      ...["--cert-file", join(parent, "server.crt"), "--key-file", join(parent, "server.key")],
+    ],
+  });
+  await server.start();
+  return { pid: server.pid, stop: () => server.stop("SIGKILL") };
+}
+
+async function startBare(port: number, directory: string): Promise<Started> {
   const started = Promise.withResolvers<number>(), stop = new AbortController();
   const ended = execute(process.execPath, [join(import.meta.dirname, "bare_gateway.ts"), String(port), directory], {
     signal: stop.signal,
-    timeoutMs: 20 * 60_000,
+    timeoutMs: TIMEOUT_MS,
     onLine: async (pid) => void started.resolve(Number(pid)),
   });
   void ended.then(({ stderr }) => started.reject(new Error(`the bare server has ended: ${stderr}`)));
-  try {
-    return await measure(await started.promise, port, { ...load, protocol: "gateway" }, { ...scale, idleSeconds: 0 });
-  } finally {
-    stop.abort();
-    await ended;
-  }
+  return { pid: await started.promise, stop: () => (stop.abort(), ended) };
 }

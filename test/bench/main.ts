@@ -62,7 +62,8 @@ const scale: Scale = {
   ...(flags.services && { services: positive("services") }),
 };
 const wanted = (row: string) =>
-  flags.only?.split(",").includes(row) ?? !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
+  flags.only?.split(",").some((name) => new Bun.Glob(name).match(row)) ??
+    !ROWS.some(({ name, isOptIn }) => name === row && isOptIn);
 
 let missesRequiredBar = false;
 const exitCode = await runSuite({

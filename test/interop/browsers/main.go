@@ -7,6 +7,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/base64"
 	"flag"
@@ -24,12 +25,10 @@ import (
 )
 
 const (
-	// One address gets only a part of a member's connections.
-	sourceCount  = 50
 	openersCount = 64
 	valueSize    = 200
 	// Fan-outs during which another client puts. Its puts would distort the CPU time of the earlier ones.
-	disturbedPuts = 5
+	disturbedPuts = 2
 	phaseTimeout  = 3 * time.Minute
 )
 
@@ -37,9 +36,10 @@ var (
 	endpoint    = flag.String("endpoint", "127.0.0.1:2379", "the server on loopback, for puts")
 	tlsEndpoint = flag.String("tls-endpoint", "", "if set, the watchers connect here with TLS")
 	name        = flag.String("protocol", "gateway", "see protocols.go")
+	source      = flag.String("source", "", "the address of all watchers, as of a proxy; default: each has its own")
 	count       = flag.Int("connections", 1000, "connections")
 	watchers    = flag.Int("watchers", 7, "watchers of each connection, each on another prefix")
-	rounds      = flag.Int("puts", 20, "puts; every connection gets one event for each")
+	rounds      = flag.Int("puts", 7, "puts; every connection gets one event for each")
 )
 
 var (
@@ -73,7 +73,7 @@ func main() {
 			start := time.Now()
 			bystander("other", value(0))
 			waits = append(waits, millisecondsSince(start))
-			time.Sleep(5 * time.Millisecond)
+			time.Sleep(2 * time.Millisecond)
 		})
 	}
 	finish("disturbed", quantile(waits, 0.99))
@@ -106,7 +106,7 @@ func openAll(protocol protocol) {
 	for range openersCount {
 		openers.Go(func() {
 			for i := next.Add(1); i <= int64(*count); i = next.Add(1) {
-				conn := dial(byte(2+i%sourceCount), protocol.alpn)
+				conn := dial(i, protocol.alpn)
 				input := &scanner{source: conn, buffer: make([]byte, 0, 2048)}
 				conn.SetDeadline(time.Now().Add(phaseTimeout))
 				protocol.open(conn, input)
@@ -123,12 +123,19 @@ func openAll(protocol protocol) {
 	openers.Wait()
 }
 
-func dial(source byte, alpn string) net.Conn {
-	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, source)}, KeepAlive: -1}
-	if *tlsEndpoint == "" {
-		return must(dialer.Dial("tcp", *endpoint))
+func dial(i int64, alpn string) net.Conn {
+	address := net.IPv4(127, byte(1+i>>16), byte(i>>8), byte(i))
+	if *source != "" {
+		address = net.ParseIP(*source)
 	}
-	return must(tls.DialWithDialer(dialer, "tcp", *tlsEndpoint, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}}))
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: address}, KeepAlive: -1}
+	conn := must(dialer.Dial("tcp", cmp.Or(*tlsEndpoint, *endpoint)))
+	// Ports in TIME_WAIT would be missing in the next run.
+	conn.(*net.TCPConn).SetLinger(0)
+	if *tlsEndpoint == "" {
+		return conn
+	}
+	return tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}})
 }
 
 // scanner searches a connection's raw bytes. No protocol divides a small message, and parsing them would take the server's CPU.
