@@ -3,7 +3,14 @@
  * Source: etcd 3.7.1, rpctypes.
  */
 import type { ApplyError } from "../state/apply/mod.ts";
-import { Code, OUT_OF_TIME, ownError, RESPONSE_DROPPED, RESULT_TOO_LARGE, RpcError } from "../transport/rpc/call/mod.ts";
+import {
+  Code,
+  OUT_OF_TIME,
+  ownError,
+  RESPONSE_DROPPED,
+  RESULT_TOO_LARGE,
+  RpcError,
+} from "../transport/rpc/call/mod.ts";
 import {
   type DowngradeError,
   type LoginError,

@@ -144,7 +144,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
   }
 
   /** Whether a page at `origin` may call; null if no page sends the request. */
-  allowsOrigin(origin: string | null, { host, isSecure }: RequestOrigin): boolean {
+  allowsOrigin(origin: string | null, { host, isSecure }: Pick<RequestOrigin, "host" | "isSecure">): boolean {
     if (origin === null || this.#allowsAllOrigins || this.#origins.has(canonicalOrigin(origin))) return true;
     if (this.#allowsLocalOrigins && LOCAL_ORIGIN.test(origin)) return true;
     // A page under a foreign name of this server does not count as the server's own, whatever the address.
@@ -152,7 +152,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
   }
 
   /** Adds the CORS headers to the response to a request whose origin is allowed. */
-  addHeaders(response: Headers, request: Headers, kind: RouteKind): void {
+  addHeaders(response: Headers, request: Pick<Headers, "get">, kind: RouteKind): void {
     const origin = request.get("origin");
     if (origin === null && !this.#allowsAllOrigins) return;
     // Such a page acts with its visitor's cookies and certificates, so a pattern is not enough.

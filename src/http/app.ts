@@ -54,6 +54,8 @@ export interface HttpAppOptions extends AccessOptions {
 export type Page = (method: string) => Promise<Response>;
 
 export interface HttpApp {
+  /** For responses that a transport makes itself. Without it, no page of another origin can read them. */
+  readonly access?: AccessControl;
   /** Whether `fetch` would serve a request of this caller, and of the page at `origin`, rather than refuse it. */
   admits(caller: RequestOrigin, origin: string | null): boolean;
   fetch(request: Request, info: RequestInfo): Promise<Response>;
@@ -139,6 +141,7 @@ export function createHttpApp(options: HttpAppOptions): HttpApp {
   });
 
   return {
+    access,
     admits: (caller, origin) => access.allowsHost(caller) && access.allowsOrigin(origin, caller),
     fetch: async (request, info) => await app.fetch(request, info),
   };

@@ -1,46 +1,49 @@
 /** An exchange of the HTTP/2 engine as a fetch request and response. */
 
-import { CLIENT_WAIT_MS, type MemoryBudget } from "../transport/admission/mod.ts";
+import type { MemoryBudget } from "../transport/admission/mod.ts";
 import { utf8 } from "../base/bytes.ts";
-import { HTTP2_EXCHANGE_COST, HTTP2_STREAM_CONNECTION_COST, HTTP_FIELDS_MAX, TOO_MANY_FIELDS } from "./limits.ts";
+import {
+  HTTP2_CONNECTION_COST,
+  HTTP2_EXCHANGE_COST,
+  HTTP2_STREAM_COST,
+  HTTP_FIELDS_MAX,
+  TOO_MANY_FIELDS,
+} from "./limits.ts";
 import type { HttpField } from "../io/net.ts";
 import type { Http2Exchange } from "../transport/rpc/http2/mod.ts";
-import { retryAfterHeader, tryLater } from "../transport/rpc/call/mod.ts";
 import { isFromBrowser } from "./access.ts";
 import type { HttpApp } from "./app.ts";
-import { connectErrorJson } from "./connect/mod.ts";
+import { refusalOf, TOO_MANY_REQUESTS } from "./refusals.ts";
 import { applicationUrl } from "./request_head.ts";
 import { type Outlet, type OutletListener, sendResponse, StreamResponse } from "./stream/mod.ts";
 
 const TEXT_HEADERS: readonly HttpField[] = [["content-type", "text/plain; charset=utf-8"]];
-const RETRY_HEADERS: readonly HttpField[] = [["content-type", "application/json"], [
-  "retry-after",
-  retryAfterHeader(CLIENT_WAIT_MS),
-]];
-const TOO_MANY_REQUESTS = connectErrorJson(tryLater("TOO_MANY_HTTP_REQUESTS"));
 
 /** Responds to one exchange. `budget` is the share of its connection. Never rejects. */
 export async function serveExchange(app: HttpApp, exchange: Http2Exchange, budget: MemoryBudget): Promise<void> {
-  if (exchange.headers.length > HTTP_FIELDS_MAX) return refuse(exchange, 431, TOO_MANY_FIELDS);
+  if (exchange.headers.length > HTTP_FIELDS_MAX) return refuse(exchange, 431, utf8(TOO_MANY_FIELDS));
   const gone = new AbortController();
   exchange.onAbort(() => gone.abort());
   const request = requestOf(exchange, gone.signal);
-  if (request === undefined) return refuse(exchange, 400, "400 Bad Request");
+  if (request === undefined) return refuse(exchange, 400, utf8("400 Bad Request"));
+  // The connection tells; the client's own `:scheme` proves nothing.
+  const { method, path: rawPath } = exchange, isSecure = exchange.security !== undefined;
   if (!budget.tryReserve(HTTP2_EXCHANGE_COST)) {
-    return refuse(exchange, 503, TOO_MANY_REQUESTS, RETRY_HEADERS);
+    const refusal = refusalOf(TOO_MANY_REQUESTS, { method, rawPath, isSecure, headers: request.headers }, app.access);
+    return refuse(exchange, refusal.status, refusal.body, [...refusal.headers]);
   }
   try {
     const response = await app.fetch(request, {
       peer: exchange.remoteAddress,
       httpVersion: "2",
-      rawPath: exchange.path,
+      rawPath,
       host: request.headers.get("host") ?? "",
-      // The connection tells; the client's own `:scheme` proves nothing.
-      isSecure: exchange.security !== undefined,
+      isSecure,
       isBrowser: isFromBrowser((name) => request.headers.get(name)),
       budget,
     });
-    const cost = response instanceof StreamResponse ? exchange.releaseRequest() + HTTP2_STREAM_CONNECTION_COST : 0;
+    const kept = HTTP2_STREAM_COST + (exchange.isAlone ? HTTP2_CONNECTION_COST : 0);
+    const cost = response instanceof StreamResponse ? exchange.releaseRequest() + kept : 0;
     await sendResponse(response, new ExchangeOutlet(exchange, cost));
   } catch {
     // The application handles its own failures.
@@ -53,11 +56,11 @@ export async function serveExchange(app: HttpApp, exchange: Http2Exchange, budge
 function refuse(
   exchange: Http2Exchange,
   status: number,
-  text: string,
+  body: Uint8Array,
   headers: readonly HttpField[] = TEXT_HEADERS,
 ): void {
   exchange.respond(status, headers);
-  exchange.write(utf8(text));
+  exchange.write(body);
   exchange.end();
 }
 

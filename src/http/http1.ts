@@ -21,7 +21,6 @@ import { HTTP_HEADER_TIMEOUT_MS } from "../base/limits.ts";
 import { HTTP_FIELDS_MAX, HTTP_REQUEST_COST, TOO_MANY_FIELDS } from "./limits.ts";
 import { type Clock, within } from "../io/clock.ts";
 import type { ByteStream } from "../io/net.ts";
-import { tryLater } from "../transport/rpc/call/mod.ts";
 import type { HttpApp, RequestInfo } from "./app.ts";
 import { isFromBrowser } from "./access.ts";
 import { pauseWhileBodyIsUnread } from "./body_back_pressure.ts";
@@ -29,7 +28,7 @@ import { ChunkedOutlet } from "./chunked_outlet.ts";
 import { isBetweenRequests, noteUpgradeOffer, parseBeyondDeclinedUpgrades } from "./declined_upgrades.ts";
 import { SocketDuplex } from "./duplex.ts";
 import { serveWebSocket } from "./gateway/mod.ts";
-import { refusalOf } from "./refusals.ts";
+import { lastResponse, refusalOf, TOO_MANY_REQUESTS } from "./refusals.ts";
 import { Http1Socket } from "./socket.ts";
 import { StreamResponse } from "./stream/mod.ts";
 import { isTunnel, serveTunnel, WebSocketConnection } from "./websocket/mod.ts";
@@ -39,8 +38,8 @@ import { applicationUrl, hasKnownFraming, readTarget, type RequestTarget } from 
 const HTTP_WRITE_STALL_MS = 60_000;
 
 const SWEEP_MS = 1000;
-
-const TOO_MANY_REQUESTS = tryLater("TOO_MANY_HTTP_REQUESTS");
+/** Only one in so many sweeps visits the streams, unless calls wait for memory. */
+const STREAM_SWEEP_COUNT = 15;
 
 /** The largest body that is copied so that it leaves in one write with its head. */
 const JOINED_BODY_SIZE_MAX = 16 * 1024;
@@ -80,11 +79,14 @@ export class Http1Server {
   readonly #app: HttpApp;
   readonly #budget: Budget;
   readonly #connections = new Map<Http1Socket, Connection>();
+  /** Those that carried no stream at their last sweep, or have ended it since. */
+  readonly #timed = new Map<Http1Socket, Connection>();
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #sweep: ReturnType<typeof setInterval>;
   readonly #headerTimeoutMs: number;
   readonly #writeStallMs: number;
+  #sweepCount = 0;
   #isStopping = false;
   #whenEmpty: (() => void) | undefined;
 
@@ -171,7 +173,7 @@ export class Http1Server {
     }
     const socket = new Http1Socket(stream, share, this.#scheduler, this.#onClosed);
     const nowMs = performance.now();
-    this.#connections.set(socket, {
+    const connection: Connection = {
       duplex: this.#attach(socket),
       waitsSinceMs: nowMs,
       idleSize: -1,
@@ -183,7 +185,9 @@ export class Http1Server {
       waiting: [],
       requestCount: 0,
       requestCost: HTTP_REQUEST_COST,
-    });
+    };
+    this.#connections.set(socket, connection);
+    this.#timed.set(socket, connection);
     socket.onData(head);
   }
 
@@ -206,6 +210,7 @@ export class Http1Server {
   readonly #onClosed = (socket: Http1Socket): void => {
     const { duplex, requestCount, requestCost } = this.#connections.get(socket)!;
     this.#connections.delete(socket);
+    this.#timed.delete(socket);
     duplex?.destroy();
     for (let i = 0; i < requestCount; i++) socket.budget.endCall(i === 0 ? requestCost : HTTP_REQUEST_COST);
     socket.budget.close();
@@ -233,8 +238,7 @@ export class Http1Server {
     if (connection === undefined) return;
     if (!socket.budget.tryBeginCall(HTTP_REQUEST_COST)) {
       // Behind another response, a refusal would be taken for a part of that.
-      if (connection.requestCount === 0) socket.write(refusalOf(TOO_MANY_REQUESTS, incoming.headers.accept));
-      return socket.destroy();
+      return connection.requestCount === 0 ? this.#refuse(socket, incoming) : socket.destroy();
     }
     connection.requestCount++;
     if (connection.waitsSinceMs !== undefined) {
@@ -246,11 +250,21 @@ export class Http1Server {
     }
   }
 
+  /** The rest of the request is read and dropped, or a reset could hide the response. */
+  #refuse(socket: Http1Socket, { method = "", url = "", headers }: IncomingMessage): void {
+    const get = (name: string) => headers[name]?.toString() ?? null;
+    const request = { method, rawPath: url, isSecure: socket.isSecure, headers: { get } };
+    socket.write(lastResponse(refusalOf(TOO_MANY_REQUESTS, request, this.#app.access)));
+    socket.end();
+    socket.reader = { onInput: () => true, onInputEnd: () => socket.destroySoon() };
+  }
+
   /** The current request has got its response. */
   #served(socket: Http1Socket): void {
     const connection = this.#connections.get(socket);
     if (connection === undefined) return;
     socket.budget.endCall(connection.requestCost);
+    if (connection.requestCost === 0) this.#timed.set(socket, connection);
     connection.requestCost = HTTP_REQUEST_COST;
     connection.requestCount--;
     connection.incoming = undefined;
@@ -316,9 +330,10 @@ export class Http1Server {
     const nowMs = performance.now();
     const isStuck = this.#budget.isStuck(this.#clock.monotonicMs());
     const areCallsWaiting = this.#budget.waitingCount > 0;
-    for (const [socket, connection] of this.#connections) {
+    const isFull = ++this.#sweepCount % STREAM_SWEEP_COUNT === 0 || areCallsWaiting;
+    for (const [socket, connection] of isFull ? this.#connections : this.#timed) {
       // A stream has no time limit, unless it is in the way.
-      if (connection.requestCost === 0 && socket.mayStall && !areCallsWaiting) continue;
+      if (connection.requestCost === 0 && socket.mayStall) this.#timed.delete(socket);
       const isUnread = socket.isBlocked;
       // The messages of a WebSocket are a body without an end. It may be idle while it holds nothing that others wait for.
       const isIncomplete = connection.isWebSocket ? socket.budget.isInTransit : connection.incoming?.complete === false;

@@ -8,7 +8,9 @@ export const HTTP2_EXCHANGE_COST = 12 * 1024;
 /** What the transport keeps instead, once the response is a stream: see `Outlet.cost`. */
 export const HTTP1_STREAM_COST = 2 * 1024;
 export const WEBSOCKET_STREAM_COST = 3 * 1024;
-export const HTTP2_STREAM_CONNECTION_COST = 3 * 1024;
+export const HTTP2_STREAM_COST = 512;
+/** Added for a stream that has its connection to itself, as a browser's has. A proxy's streams share one. */
+export const HTTP2_CONNECTION_COST = 2560;
 
 /** Size of one message in a stream of JSON requests, which only names keys and leases. A larger one ends the client's half. */
 export const STREAMED_JSON_SIZE_MAX = 16 * 1024 * 1024;

@@ -17,6 +17,7 @@ import {
   type TlsServer,
 } from "../io/net.ts";
 import { CLIENT_PREFACE } from "../transport/rpc/http2/mod.ts";
+import type { AccessControl } from "./access.ts";
 import { EarlyConnections } from "./early_connections.ts";
 import { refuseConnection } from "./refusals.ts";
 import { withStrictLineEnds } from "./request_head.ts";
@@ -37,6 +38,8 @@ export type Traffic = "grpc+http" | "grpc" | "http";
 
 /** Takes over sniffed connections; `head` was read from them already and is valid until these return. */
 export interface Acceptor {
+  /** As `HttpApp.access`. */
+  readonly access?: AccessControl;
   http1(stream: ByteStream, head: Uint8Array): void;
   http2(stream: ByteStream, head: Uint8Array): void;
 }
@@ -108,9 +111,6 @@ const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
 
 /** Milliseconds for which a connection beyond the limit waits for its request. */
 const REFUSED_WAIT_MS = 500;
-
-/** HTTP/2 gets no response: a gRPC client tries another member only if it has not seen the server's settings. */
-const REFUSER: Acceptor = { http1: refuseConnection, http2: (stream) => stream.destroy() };
 
 export class Listener implements StreamAcceptor {
   readonly url: ListenUrl;
@@ -201,13 +201,22 @@ export class Listener implements StreamAcceptor {
     else scheduler.later(account, begin);
   }
 
+  /** A browser beyond the limit gets HTTP/1.1, on which it can be told why. A gRPC client offers only HTTP/2. */
+  protocolsOf(remoteAddress: string): readonly string[] | undefined {
+    return this.#refused.has(remoteAddress) ? PROTOCOLS[this.traffic].toReversed() : undefined;
+  }
+
   onStream(stream: ByteStream): void {
     if (this.#isClosed) {
       // Its handshake was under way. The owner of this listener expects no more connections.
       stream.destroy();
     } else if (this.#refused.has(stream.remoteAddress)) {
       setTimeout(() => stream.destroy(), REFUSED_WAIT_MS).unref();
-      this.#sniff(stream, REFUSER);
+      this.#sniff(stream, {
+        http1: (_, head) => refuseConnection(stream, head, this.#acceptor?.access),
+        // A gRPC client tries another member only if it has not seen the server's settings.
+        http2: () => stream.destroy(),
+      });
     } else {
       this.#limit.onStream?.(stream);
       this.#sniff(stream, this.#acceptor ?? this.#earlyAcceptor);
@@ -219,7 +228,7 @@ export class Listener implements StreamAcceptor {
     http2: (stream, head) => this.#serveOnceAccepting("http2", stream, head),
   };
 
-  #serveOnceAccepting(protocol: keyof Acceptor, stream: ByteStream, head: Uint8Array): void {
+  #serveOnceAccepting(protocol: "http1" | "http2", stream: ByteStream, head: Uint8Array): void {
     if (this.#acceptor !== undefined) this.#acceptor[protocol](stream, head);
     else this.#early.hold(stream, head, (held, all) => this.#acceptor![protocol](held, all));
   }

@@ -1,29 +1,79 @@
-/** What a client of HTTP/1.1 hears when it is refused before the application sees its request. */
+/** What a client is told when the transport has no room for its connection or request, which the application then never sees. */
 
-import { EMPTY_BYTES, latin1, utf8 } from "../base/bytes.ts";
+import { STATUS_CODES } from "node:http";
+import { bytesFromLatin1, concatBytes, EMPTY_BYTES, latin1, utf8 } from "../base/bytes.ts";
 import type { ByteStream } from "../io/net.ts";
 import { CLIENT_WAIT_MS } from "../transport/admission/mod.ts";
 import { retryAfterHeader, type RpcError, tryLater } from "../transport/rpc/call/mod.ts";
-import { connectErrorJson } from "./connect/mod.ts";
+import type { AccessControl, RouteKind } from "./access.ts";
+import { connectErrorJson, envelopedError } from "./connect/mod.ts";
+import { statusJson } from "./gateway/mod.ts";
+import { endText, isKeysTarget, problemOf } from "./keys/mod.ts";
 
 const TOO_MANY_CONNECTIONS = tryLater("TOO_MANY_CONNECTIONS");
+export const TOO_MANY_REQUESTS: RpcError = tryLater("TOO_MANY_HTTP_REQUESTS");
 
-/** Responds to a connection beyond the limit, whose first bytes are `head`. The rest is read, or a reset could hide the response. */
-export function refuseConnection(stream: ByteStream, head: Uint8Array): void {
-  stream.listen({ onData() {}, onEnd: () => stream.destroy(), onDrain() {}, onClose() {} });
-  stream.write(refusalOf(TOO_MANY_CONNECTIONS, /^accept:.*/im.exec(latin1(head))?.[0]));
-  stream.end();
+export interface RefusedRequest {
+  readonly method: string;
+  readonly rawPath: string;
+  readonly isSecure: boolean;
+  /** Gets names in lower case. */
+  readonly headers: Pick<Headers, "get">;
 }
 
-/**
- * The last bytes of the connection. `accept` is the request's header: an EventSource gives up for good on a status other than 200,
- * and reconnects after a closed socket, so it gets nothing.
- */
-export function refusalOf(error: RpcError, accept: string | undefined): Uint8Array {
-  if (accept?.includes("text/event-stream")) return EMPTY_BYTES;
-  const body = connectErrorJson(error);
-  return utf8(
-    "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close\r\n" +
-      `Retry-After: ${retryAfterHeader(CLIENT_WAIT_MS)}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
-  );
+interface Refusal {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: Uint8Array;
+}
+
+/** The error in the form that the request's client reads, with the headers that let its page do so. */
+export function refusalOf(error: RpcError, request: RefusedRequest, access: AccessControl | undefined): Refusal {
+  const { method, rawPath, isSecure, headers: given } = request;
+  const kind = isKeysTarget(rawPath) ? "keys" : /^\/v3(?:beta)?\//.test(rawPath) ? "etcd" : "rpc";
+  const [status, type, body] = contentOf(error, request, kind);
+  const headers = new Headers({
+    "content-type": type,
+    "content-length": String(body.length),
+    "cache-control": "no-store",
+    "retry-after": retryAfterHeader(CLIENT_WAIT_MS),
+  });
+  const isAllowed = access?.allowsOrigin(given.get("origin"), { host: given.get("host") ?? "", isSecure });
+  if (isAllowed) access!.addHeaders(headers, given, kind);
+  return { status, headers, body: method === "HEAD" ? EMPTY_BYTES : body };
+}
+
+/** Any status but 200 would fail a preflight, end an EventSource for good, and hide the text from the readers of envelopes. */
+function contentOf(
+  error: RpcError,
+  { method, headers }: RefusedRequest,
+  kind: RouteKind,
+): [status: number, type: string, body: Uint8Array] {
+  if (method === "OPTIONS") return [200, "text/plain", EMPTY_BYTES];
+  if (kind === "etcd") return [503, "application/json", utf8(statusJson(error))];
+  if (kind === "rpc") {
+    const enveloped = envelopedError(headers.get("content-type"), error);
+    return enveloped ? [200, ...enveloped] : [503, "application/json", utf8(connectErrorJson(error))];
+  }
+  if (headers.get("accept")?.includes("text/event-stream")) return [200, "text/event-stream", utf8(endText(error))];
+  return [503, "application/problem+json", utf8(JSON.stringify({ ...problemOf(error, method), ...UNAVAILABLE }))];
+}
+
+const UNAVAILABLE = { title: STATUS_CODES[503], status: 503 };
+
+/** The last bytes of an HTTP/1.1 connection. */
+export function lastResponse({ status, headers, body }: Refusal): Uint8Array {
+  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n`;
+  for (const [name, value] of headers) head += `${name}: ${value}\r\n`;
+  return concatBytes([bytesFromLatin1(`${head}\r\n`), body]);
+}
+
+/** Responds to a connection beyond the limit, whose first bytes are `head`. The rest is read, or a reset could hide the response. */
+export function refuseConnection(stream: ByteStream, head: Uint8Array, access: AccessControl | undefined): void {
+  const [text] = latin1(head).split("\r\n\r\n", 1), [method, rawPath = ""] = text.split(" ", 2);
+  const headers = { get: (name: string) => new RegExp(`^${name}:([ -~]*)$`, "im").exec(text)?.[1].trim() ?? null };
+  const request = { method, rawPath, headers, isSecure: stream.security !== undefined };
+  stream.listen({ onData() {}, onEnd: () => stream.destroy(), onDrain() {}, onClose() {} });
+  stream.write(lastResponse(refusalOf(TOO_MANY_CONNECTIONS, request, access)));
+  stream.end();
 }

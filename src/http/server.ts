@@ -48,7 +48,7 @@ const STOPPED = new RpcError(Code.UNAVAILABLE, "etcdserver: server stopped");
 
 export function logRefusedBytes(budget: Budget, log: Logger): void {
   budget.onBytesRefused = (address) =>
-    log.warn("refused a client that holds too much memory or does not read; see --max-buffered-bytes", {
+    log.warn("refused a client, since it or all clients hold too much memory; see --max-buffered-bytes", {
       "remote-addr": address,
       "buffered-bytes": budget.used,
       "max-buffered-bytes": budget.limit,
@@ -118,6 +118,7 @@ export class ClientServer {
     };
     for (const listener of this.#listeners) {
       listener.accept({
+        access: app.access,
         http1: (stream, head) => serve(http1, stream, head),
         http2: (stream, head) => {
           if (isServing() || stream.security !== undefined) serve(http2, stream, head);

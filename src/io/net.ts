@@ -177,6 +177,8 @@ export interface StreamAcceptor {
   admitsConnection?(remoteAddress: string): boolean;
   /** Calls `begin`, now or later, to start a TLS handshake. `clock` is the network's. Without this method it starts at once. */
   scheduleHandshake?(remoteAddress: string, clock: Clock, begin: () => void): void;
+  /** Takes the place of `TlsServer.protocols` for one connection, where the runtime can do that (Bun). */
+  protocolsOf?(remoteAddress: string): readonly string[] | undefined;
   /** Takes a new stream. Listen to it, now or later, or destroy it. */
   onStream(stream: ByteStream): void;
   /** A connection from `remoteAddress` that was taken has closed, whether or not it had become a stream. */

@@ -17,6 +17,7 @@ import type { Logger } from "../io/log.ts";
 import { Level, type Member } from "../member/mod.ts";
 import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
+import type { Budget } from "../transport/admission/mod.ts";
 import type { Expiry } from "../transport/tls/mod.ts";
 
 const LOOK_MS = 500;
@@ -38,6 +39,7 @@ export interface ProcessState extends QuorumWatchParts {
   readonly isReady: boolean;
   readonly expiries: readonly Expiry[];
   readonly isUsersFileFailing: boolean;
+  readonly isShortOf?: Budget["isShortOf"];
   readonly backup?: { readonly sharedWith: readonly string[] };
 }
 
@@ -53,6 +55,8 @@ export function processConditions(state: ProcessState): Condition[] {
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
     ...certificateConditions(state.expiries, clock.wallMs()),
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
+    state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
+    state.isShortOf?.connections && conditionOf("CONNECTIONS_LOW"),
   ].flatMap((one) => one || []);
 }
 

@@ -148,7 +148,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
           peers: peers.transport.statistics,
         }),
       conditions: () => {
-        const state = { isReady, expiries: expiries(), isUsersFileFailing: authentication.isFileFailing === true };
+        const isUsersFileFailing = authentication.isFileFailing === true;
+        const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf };
         return member === undefined
           ? []
           : [...processConditions({ ...watched(), ...state, backup: backup?.statistics }), ...pilot?.conditions ?? []];

@@ -5,11 +5,13 @@ import { connect as connectHttp2 } from "node:http2";
 import { request as httpsRequest } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect as connectTls } from "node:tls";
 import { hex, utf8 } from "../../src/base/bytes.ts";
 import { ClientServer } from "../../src/http/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
 import type { Method } from "../../src/transport/rpc/call/call.ts";
 import { systemNetwork } from "../../src/io/system/mod.ts";
+import { Budget } from "../../src/transport/admission/mod.ts";
 import { Security } from "../../src/transport/tls/mod.ts";
 import { Authority, derOf, type Identity } from "../harness/certificates.ts";
 import { startDoors, tcpUrl, type TestServer } from "./support.ts";
@@ -19,6 +21,7 @@ const [root, revoked] = [await authority.issue("root"), await authority.issue("r
 
 let directory: string;
 let doors: TestServer;
+let security: Security;
 /** What the calls so far have shown, "" for nothing. */
 const shown: string[] = [];
 
@@ -39,7 +42,7 @@ beforeAll(async () => {
     return join(directory, name);
   };
   const server = await authority.issue("server", { names: ["127.0.0.1"] });
-  const security = new Security(
+  security = new Security(
     {
       certificateFile: file("server.crt", server.certificate),
       keyFile: file("server.key", server.key),
@@ -129,4 +132,18 @@ test("a call through the gateway comes without its client's certificate", async 
   await throughGrpc(root);
   await throughGateway(root);
   expect(shown).toEqual([hex(derOf(root)), ""]);
+});
+
+test("beyond the connection limit a browser gets HTTP/1.1, on which it is told why, and a gRPC client is not", async () => {
+  const urls = [{ ...tcpUrl(0), scheme: "https" as const }], budget = new Budget(undefined, { connectionsMax: 0 });
+  const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security, budget });
+  const full = await startDoors([], {}, [], [], opened);
+  const negotiate = (ALPNProtocols: string[]) => {
+    const socket = connectTls({ host: "127.0.0.1", port: full.port, ALPNProtocols, ...credentials(root) });
+    return new Promise((resolve, reject) =>
+      socket.on("secureConnect", () => resolve(socket.alpnProtocol)).on("error", reject)
+    ).finally(() => socket.destroy());
+  };
+  expect([await negotiate(["h2", "http/1.1"]), await negotiate(["h2"])]).toEqual(["http/1.1", "h2"]);
+  await full.stop();
 });

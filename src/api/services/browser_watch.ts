@@ -9,7 +9,17 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { jobOf } from "../../base/steps.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
-import { CANCELED, type Code, ForwardedStreamCall, type MessageBody, ownError, type RpcError, statusOf, type StreamCall, type StreamMethod } from "../../transport/rpc/call/mod.ts";
+import {
+  CANCELED,
+  type Code,
+  ForwardedStreamCall,
+  type MessageBody,
+  ownError,
+  type RpcError,
+  statusOf,
+  type StreamCall,
+  type StreamMethod,
+} from "../../transport/rpc/call/mod.ts";
 import type { LocalServices } from "./local_client.ts";
 import { countWatchCreates, Parts, responseRevision, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
 import { decodeStreamed } from "../request.ts";
@@ -18,9 +28,12 @@ import type { Member } from "../../member/mod.ts";
 import { type ChangeableStream, WatchChanges } from "./watch_changes.ts";
 
 /** Silence after which a heartbeat is sent in any case; the protocol promises 15 s. */
-const BROWSER_WATCH_HEARTBEAT_MS = 12_000;
-/** Silence after which progress is requested from the watchers, so that the heartbeat can report it. */
-const BROWSER_WATCH_PROGRESS_MS = 9000;
+const BROWSER_WATCH_HEARTBEAT_MS = 14_000;
+/**
+ * Silence after which progress is requested from the watchers, so that the heartbeat can report it. It is as long as possible,
+ * since the system calls for heartbeats are most of what idle streams cost.
+ */
+const BROWSER_WATCH_PROGRESS_MS = 13_000;
 /** Interval at which the heartbeat and progress deadlines are checked. */
 const BROWSER_WATCH_TICK_MS = 1000;
 /** Watchers that one request for several of them creates in a turn. */

@@ -28,7 +28,23 @@ import {
 } from "../../gen/etcdserverpb/watch_pb.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
-import { type Call, callUnary, CANCELED, Code, gatherMessage, type LocalCallOptions, type LocalStreamCall, RpcError, startStream, statusOf, type StreamCall, type StreamMethod, tryLater, type UnaryCall, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  callUnary,
+  CANCELED,
+  Code,
+  gatherMessage,
+  type LocalCallOptions,
+  type LocalStreamCall,
+  RpcError,
+  startStream,
+  statusOf,
+  type StreamCall,
+  type StreamMethod,
+  tryLater,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../member/mod.ts";
 import { ApiError } from "../errors.ts";
 import { type QueueClaim, QueueClaims } from "./queue_claims.ts";

@@ -2,8 +2,8 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
-import { Reservation, Use } from "../../transport/admission/mod.ts";
-import { ownError, type StreamCall } from "../../transport/rpc/call/mod.ts";
+import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
+import { ownError, type RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   NamespaceRefusal,
@@ -25,7 +25,12 @@ import { decodeWatchRequest, Parts } from "../../transport/wire/mod.ts";
 const RESPONSE_SIZE_MAX = 256 * 1024;
 const RESPONSE_COST = 512;
 
-const NO_ROOM = ownError("TOO_MANY_WATCHERS", { detail: ", or raise --max-buffered-bytes" });
+const tooMany = (detail: string): RpcError => ownError("TOO_MANY_WATCHERS", { detail });
+const NO_ROOM: Record<LastingLimit, RpcError> = {
+  server: tooMany("on this member; use another member, or raise --max-buffered-bytes"),
+  share: tooMany("of this client; cancel some of them first, or raise --max-buffered-bytes"),
+  client: tooMany("of this client; cancel some of them first, or raise --max-client-buffered-bytes"),
+};
 
 /** Clients resume their watchers after UNAVAILABLE, and give them up after any other code or a cancel response. */
 const REAUTHENTICATE = ownError("WATCH_CREDENTIALS_EXPIRED");
@@ -212,7 +217,7 @@ class WatchSession implements WatchOwner {
       ? fromRefusal(tenant)
       : hasRoom
       ? undefined
-      : NO_ROOM;
+      : NO_ROOM[this.#call.budget.lastingLimit?.(cost) ?? "share"];
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
     const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
     if (!isOver) this.#tenantWatchers.add(id, tenant);

@@ -116,6 +116,16 @@ export const MEMBER_ROWS = {
   CERTIFICATE_EXPIRED: ["problem", "has an expired certificate[ in {file}]", CERTIFICATE_REMEDY],
   CA_EXPIRED: ["warning", "has an expired CA beside valid ones in {file}", "renew it, or remove it if it was replaced"],
   USERS_FILE_FAILING: ["warning", "cannot apply its --auth-users-file", "correct the file; its log names the fault"],
+  CLIENT_MEMORY_LOW: [
+    "warning",
+    "has little memory left for clients, and may refuse new watches",
+    "spread the clients over more members, or raise --max-buffered-bytes",
+  ],
+  CONNECTIONS_LOW: [
+    "warning",
+    "has few connections left, and may refuse new ones",
+    "spread the clients over more members, or raise --max-connections and the limit on file descriptors",
+  ],
 } as const satisfies Rows;
 
 export const OTHERS = "{others} (cluster {otherClusterId}, revision {otherRevision})";

@@ -92,7 +92,7 @@ export const REASONS = {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
     text: "keelson: too many connections (--max-connections, ulimit -n); retry later, or use another member",
-    cause: "The member has as many connections as it may have, or this address has two thirds of them.",
+    cause: "The member has as many connections as it may have, or leaves the last ones to other addresses.",
     remedy: "Raise --max-connections and the limit on file descriptors, or spread the clients over more members.",
   },
   CONNECTION_LIMIT_EXCEEDED: {
@@ -149,8 +149,8 @@ export const REASONS = {
     status: "UNAVAILABLE",
     applied: "no",
     text: "keelson: too many requests at once (--max-buffered-bytes); retry when some of them have ended",
-    cause: "Thousands of HTTP requests are in progress.",
-    remedy: "Wait for responses before sending more requests.",
+    cause: "Thousands of HTTP requests are in progress, of this client or of all.",
+    remedy: "Wait for responses before sending more requests, or raise --max-buffered-bytes.",
   },
   TOO_MANY_LOCK_CALLS: {
     status: "RESOURCE_EXHAUSTED",
@@ -162,16 +162,16 @@ export const REASONS = {
   TOO_MANY_STREAMS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
-    text: "keelson: no memory is left for another stream (--max-buffered-bytes); retry later, or use another member",
+    text: "keelson: no memory is left for another stream (#); retry later, or use another member",
     cause: "The open streams over HTTP fill the memory for clients, or this client's share of it.",
-    remedy: "Raise --max-buffered-bytes, or spread the clients over more members.",
+    remedy: "Raise the flag that the text names, or spread the clients over more members.",
   },
   TOO_MANY_WATCHERS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
-    text: "keelson: too many watchers of this client; cancel some of them first#",
-    cause: "The watchers of one client would fill the member's memory.",
-    remedy: "Watch a prefix instead of each key.",
+    text: "keelson: too many watchers #",
+    cause: "Watchers fill the memory for clients, or this client's share of it.",
+    remedy: "Watch a prefix instead of each key, use more members, or raise the flag that the text names.",
   },
   WATCH_STREAM_BUSY: {
     status: "RESOURCE_EXHAUSTED",

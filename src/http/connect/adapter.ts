@@ -6,7 +6,14 @@ import { Code as ConnectCode, ConnectError, type HandlerContext } from "@connect
 import type { MemoryBudget, Reservation } from "../../transport/admission/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
-import { gatherMessage, type LocalMessage, type MessageBody, type Metadata, startUnary, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
+import {
+  gatherMessage,
+  type LocalMessage,
+  type MessageBody,
+  type Metadata,
+  startUnary,
+  type UnaryMethod,
+} from "../../transport/rpc/call/mod.ts";
 import { binaryResponse, type CallInput, jsonResponse } from "./raw_messages.ts";
 import { awaitResponse, callOptions } from "../calls.ts";
 import type { ConversionRoom, RequestRoom } from "../stream/mod.ts";

@@ -10,7 +10,7 @@ import type { LocalMessage, RpcError } from "../../transport/rpc/call/mod.ts";
 import { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "../stream/mod.ts";
 import { connectErrorOf } from "./errors.ts";
 import { jsonPieces, messageToJson } from "./json_writer.ts";
-import type { Protocol } from "./protocols.ts";
+import { contentTypeOf, type Protocol, protocolOf } from "./protocols.ts";
 import { envelopeOf } from "./raw_messages.ts";
 import { messagePieces } from "./response_stream.ts";
 import { toText } from "./web_text.ts";
@@ -46,6 +46,14 @@ export function envelopeFormat(
     },
     end: (error) => onWire(lastEnvelope(isWeb, error)),
   };
+}
+
+/** A whole response that is only `error`. Undefined: a request of this content type gets no envelopes. */
+export function envelopedError(type: string | null, error: RpcError): [type: string, body: Uint8Array] | undefined {
+  const protocol = protocolOf(type, true);
+  if (protocol === undefined) return undefined;
+  const bytes = lastEnvelope(protocol.isWeb, error);
+  return [contentTypeOf(protocol), protocol.isText ? toText(bytes) : bytes];
 }
 
 function lastEnvelope(isWeb: boolean, reason: RpcError | undefined): Uint8Array {

@@ -20,6 +20,7 @@
 export { type ConnectHandler, createConnectHandler, type HandlerInfo, type HandlerRequest } from "./router.ts";
 export { pacedJson, responseStream } from "./response_stream.ts";
 export { connectErrorJson, connectErrorResponse } from "./errors.ts";
+export { envelopedError } from "./envelope_format.ts";
 export { jsonLimits, tooManyValues } from "./json_bounds.ts";
 export { BodyWindow, FIELD_HEAD_SIZE_MAX, htmlEscaped, jsonPieces, messageToJson } from "./json_writer.ts";
 export { WHOLE_RESPONSE_SIZE_MAX } from "./adapter.ts";

@@ -3,6 +3,7 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import { parseContentType as parseConnectType } from "@connectrpc/connect/protocol-connect";
 import { parseContentType as parseWebType } from "@connectrpc/connect/protocol-grpc-web";
+import { GRPC_WEB_TEXT_TYPE } from "./web_text.ts";
 
 export interface Protocol {
   /** gRPC-Web; otherwise Connect. */
@@ -15,15 +16,19 @@ export interface Protocol {
 
 const WEB_TYPES = ["application/grpc-web+proto", "application/grpc-web+json", "application/grpc-web-text"];
 
-/** Undefined: `method` is not served with this content type. */
-export function protocolOf(method: DescMethod, headers: Headers): Protocol | undefined {
-  const type = headers.get("content-type"), web = parseWebType(type);
+/** Undefined: no method of this kind is served with this content type. */
+export function protocolOf(type: string | null, isStream: boolean): Protocol | undefined {
+  const web = parseWebType(type);
   if (web !== undefined) {
     return web.text && !web.binary ? undefined : { isWeb: true, isJson: !web.binary, isText: web.text };
   }
   const connect = parseConnectType(type);
-  if (connect?.stream !== (method.methodKind !== "unary")) return undefined;
-  return { isWeb: false, isJson: !connect.binary, isText: false };
+  return connect?.stream === isStream ? { isWeb: false, isJson: !connect.binary, isText: false } : undefined;
+}
+
+/** Of a response in envelopes. */
+export function contentTypeOf({ isWeb, isJson, isText }: Protocol): string {
+  return isText ? GRPC_WEB_TEXT_TYPE : `application/${isWeb ? "grpc-web" : "connect"}+${isJson ? "json" : "proto"}`;
 }
 
 /** The response to a request that is refused whatever its content type; undefined for all others. */

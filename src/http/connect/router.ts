@@ -92,7 +92,8 @@ export function createConnectHandler(options: ConnectHandlerOptions): ConnectHan
     has: (path) => handlers.has(path) || streams.has(path),
     async handle(path, request, info) {
       const { peer, budget } = info;
-      const descriptor = descriptors.get(path)!, protocol = protocolOf(descriptor, request.headers);
+      const descriptor = descriptors.get(path)!;
+      const protocol = protocolOf(request.headers.get("content-type"), descriptor.methodKind !== "unary");
       const refusal = refusalOf(descriptor, request, info.httpVersion);
       if (refusal !== undefined || protocol === undefined) return refusal ?? unsupportedType(descriptor);
       const reservation = new Reservation(budget);

@@ -21,9 +21,8 @@ import {
 import { type StreamFormat, type StreamOptions, StreamResponse } from "../stream/mod.ts";
 import { metadataOf, withinLimit } from "./adapter.ts";
 import { envelopeFormat } from "./envelope_format.ts";
-import type { Protocol } from "./protocols.ts";
+import { contentTypeOf, type Protocol } from "./protocols.ts";
 import { type CallInput, envelopedMessages } from "./raw_messages.ts";
-import { GRPC_WEB_TEXT_TYPE } from "./web_text.ts";
 
 interface RouteOptions extends Pick<StreamOptions, "clock" | "stopSignal"> {
   readonly maxRequestSize: number;
@@ -117,10 +116,6 @@ export class StreamRoute {
       call.cancel(rpcErrorOf(reason));
     }
   }
-}
-
-function contentTypeOf({ isWeb, isJson, isText }: Protocol): string {
-  return isText ? GRPC_WEB_TEXT_TYPE : `application/${isWeb ? "grpc-web" : "connect"}+${isJson ? "json" : "proto"}`;
 }
 
 async function onlyMessage(messages: AsyncIterator<Uint8Array>): Promise<Uint8Array> {

@@ -13,7 +13,7 @@
  */
 
 export { createGateway } from "./gateway.ts";
-export { httpStatusOf } from "./responses.ts";
+export { httpStatusOf, statusJson } from "./responses.ts";
 export { GATEWAY_ROUTES } from "./routes.ts";
 export { goQuoted } from "./json_values.ts";
 export { serveWebSocket } from "./websocket.ts";

@@ -18,5 +18,7 @@
  * `reads`, `writes`, `leases`, `watches`, `events`, `large_events`.
  */
 
+export { endText } from "./events.ts";
 export { createKeysHandler, type KeysOptions } from "./handler.ts";
+export { problemOf } from "./responses.ts";
 export { isKeysTarget, KEYS_PATH } from "./target.ts";

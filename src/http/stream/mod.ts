@@ -10,7 +10,7 @@
  * 4. A stream is admitted or refused when it begins. No later stream can take its memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *
- * Read: outlet, format, room, stream.
+ * Read: outlet, format, room, metadata, stream.
  */
 
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";

@@ -3,9 +3,22 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { type MemoryBudget, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
-import { type Call, CANCELED, gatherMessage, type LocalMessage, type LocalStreamCall, type RpcError, startStream, statusOf, type StreamMethod, type StreamReceiver, tryLater } from "../../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  CANCELED,
+  gatherMessage,
+  type LocalMessage,
+  type LocalStreamCall,
+  type RpcError,
+  startStream,
+  statusOf,
+  type StreamMethod,
+  type StreamReceiver,
+  tryLater,
+} from "../../transport/rpc/call/mod.ts";
 import { type CallContext, callOptions, cancelAtDeadline } from "../calls.ts";
 import { sharedEncoding, STREAMED_PIECE_SIZE, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
+import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
 import { ConversionRoom } from "./room.ts";
 
@@ -18,7 +31,8 @@ const TURN_SIZE = 64 * 1024;
 /** Bytes of an ordinary response that are given to an outlet at once. */
 const WRITE_SIZE = 64 * 1024;
 
-const NO_ROOM = tryLater("TOO_MANY_STREAMS");
+const NO_ROOM = tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" });
+const NO_ROOM_OF_CLIENT = tryLater("TOO_MANY_STREAMS", { detail: "--max-client-buffered-bytes" });
 
 export interface StreamOptions {
   readonly headers: HeadersInit;
@@ -146,10 +160,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   /** Calls `method`, whose responses are the rest of the stream. `request` is as for `startStream`. */
   call(method: StreamMethod, request: Uint8Array | undefined, context: CallContext): LocalStreamCall {
-    let size = request?.length ?? 0;
-    for (const [name, value] of context.metadata.entries()) size += name.length + value.length;
-    this.hold(size);
-    const options = callOptions({ peer: this.#peer, budget: this.#budget }, context);
+    const metadata = new KeptMetadata(context.metadata);
+    this.hold((request?.length ?? 0) + metadata.size);
+    const options = callOptions({ peer: this.#peer, budget: this.#budget }, { ...context, metadata });
     const call = this.#call = startStream(method, request, options);
     this.#deadline = cancelAtDeadline(call, this.#clock);
     call.deliverTo(this);
@@ -161,7 +174,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     if (this.#held.isOver) throw CANCELED;
     if (this.#held.tryHold(size)) return;
     this.#budget.noteRefusal?.();
-    throw NO_ROOM;
+    throw this.#budget.lastingLimit?.(size) === "client" ? NO_ROOM_OF_CLIENT : NO_ROOM;
   }
 
   /** Ends `reservation` when the stream is over. */

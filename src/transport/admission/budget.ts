@@ -22,8 +22,8 @@
  * and connections are added up in a `Tally`. Calls and requests a second are judged by the core thread, which sees them all.
  */
 import { assert } from "../../base/assert.ts";
-import { addTo, callsOf, type ClientAccount, firstOf, furtherOf, transitOf } from "./client_account.ts";
-import { type ClientLimit, type Pool, Pools, STALL_MS, TRANSIT_FRACTION } from "./pools.ts";
+import { addTo, callsOf, type ClientAccount, firstOf, lastingOf, sharedOf, transitOf } from "./client_account.ts";
+import { type ClientLimit, LASTING_LEFT_FRACTION, type Pool, Pools, STALL_MS, TRANSIT_FRACTION } from "./pools.ts";
 import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
@@ -48,11 +48,6 @@ const Fraction = {
   /** The bookkeeping and the queues of open calls. */
   CALLS: 3 / 4,
 } as const;
-/**
- * All clients together get lasting memory only up to this part of the pool. However many watches are admitted, the rest is left
- * for the events and calls of those that run.
- */
-const LASTING_POOL_FRACTION = 15 / 16;
 /** Responses also wait for a reservation once a client's calls and queues hold this part of the memory open to them. */
 const QUEUED_FRACTION = 1 / 4;
 /** Requests that have not moved for so long are taken to be blocked behind those that wait. */
@@ -64,6 +59,9 @@ export const CLIENT_WAIT_MS = 1000;
 /** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
 
+/** All clients together, the client's share of them, or the operator's limit for each client. */
+export type LastingLimit = "server" | "share" | "client";
+
 /** Bytes held for one client, against a limit. */
 export interface MemoryBudget {
   /** False, and nothing is taken, where `size` more bytes would exceed the limit. */
@@ -71,6 +69,8 @@ export interface MemoryBudget {
   release(size: number): void;
   /** The client holds so much that responses have to wait for a reservation before they are made. */
   readonly isTight?: boolean;
+  /** What keeps the client from `size` more bytes of lasting memory; undefined: nothing. */
+  lastingLimit?(size: number): LastingLimit | undefined;
   /** Counts and logs that the client did not get memory, or lost it. */
   noteRefusal?(): void;
   /** The scheduler's account for the same client. Undefined: work for it is background work. */
@@ -116,6 +116,8 @@ export class BudgetShare implements MemoryBudget {
   /** Includes `#borrowed`, which counts in the same pool. */
   #lasting = 0;
   #borrowed = 0;
+  /** The part of `#lasting` that does not count against the client's share: see `#isAmongFirst`. */
+  #firstLasting = 0;
   #transit = 0;
   #overdraft = 0;
   #callCount = 0;
@@ -228,10 +230,10 @@ export class BudgetShare implements MemoryBudget {
     return size <= SMALL_SIZE_MAX;
   }
 
-  hasLastingRoom(size: number): boolean {
-    const { furtherPool, transitPool } = this.#budget;
-    if (furtherPool.used - transitPool.used + size > LASTING_POOL_FRACTION * furtherPool.limit) return false;
-    return this.#clientHasRoom(size, Fraction.LASTING) || this.#isAmongFirst(this.#lasting, size);
+  lastingLimit(size: number): LastingLimit | undefined {
+    if (size + LASTING_LEFT_FRACTION * this.#ofClient(lastingOf) > this.#budget.lastingLeftSize) return "server";
+    if (this.#clientHasRoom(size, Fraction.LASTING) || this.#isAmongFirst(this.#lasting, size)) return undefined;
+    return this.#isWithinClientLimit(size, Fraction.LASTING) ? "share" : "client";
   }
 
   /** `total`: what the reservation will hold with `size` more. */
@@ -268,6 +270,11 @@ export class BudgetShare implements MemoryBudget {
   addLasting(size: number): void {
     this.#lasting += size;
     assert(this.#lasting >= this.#borrowed, "a connection releases only the lasting memory that it holds");
+    const moreFirst = Math.min(this.#lasting - this.#borrowed, this.#budget.firstSize) - this.#firstLasting;
+    this.#firstLasting += moreFirst;
+    this.#address.firstLasting.add(moreFirst);
+    if (this.#client !== this.#address) this.#client.firstLasting.add(moreFirst);
+    this.#tenant?.firstLasting.add(moreFirst);
     this.#count(0, size, size, 0);
     if (size > 0) this.#assertGrantFits();
   }
@@ -413,10 +420,13 @@ export class BudgetShare implements MemoryBudget {
   }
 
   #clientHasRoom(more: number, fraction: number): boolean {
-    const { furtherPool, limits } = this.#budget;
-    const held = this.#ofClient(furtherOf);
+    const { furtherPool } = this.#budget, held = this.#ofClient(sharedOf);
     return held + more <= fraction * (furtherPool.limit - furtherPool.used + held) &&
-      (this.#client.further.used + more) * Fraction.CALLS <= fraction * limits.clientBytesMax;
+      this.#isWithinClientLimit(more, fraction);
+  }
+
+  #isWithinClientLimit(more: number, fraction: number): boolean {
+    return (sharedOf(this.#client) + more) * Fraction.CALLS <= fraction * this.#budget.limits.clientBytesMax;
   }
 
   /** A connection's first bytes of each kind are granted however much its client holds. */
@@ -429,6 +439,7 @@ export class BudgetShare implements MemoryBudget {
     const first = Math.min(this.#used, this.#budget.firstSize);
     const further = this.#used - first + this.#lasting + this.#transit;
     account.shareCount += sign;
+    account.firstLasting.add(sign * this.#firstLasting);
     addTo(account, sign * first, sign * further, sign * this.#lasting, sign * this.#transit);
   }
 

@@ -23,6 +23,8 @@ export class ClientAccount {
   /** The parts of `further` that are lasting, and in transit. */
   readonly lasting: Amount;
   readonly transit: Amount;
+  /** The part of `lasting` that is among the first bytes of its connections. */
+  readonly firstLasting: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
   /** The part of its time for connections that have no share yet. */
@@ -36,6 +38,7 @@ export class ClientAccount {
     this.first = new Amount(tally, `first bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.further = new Amount(tally, `further bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.lasting = new Amount(tally, `lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.firstLasting = new Amount(tally, `first lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.transit = new Amount(tally, `bytes in transit of ${kind} ${name}`, TALLY_UNIT_SIZE);
   }
 
@@ -109,7 +112,9 @@ export function clientAddress(remoteAddress: string): string {
 }
 
 export const firstOf = (account: ClientAccount): number => account.first.used;
-export const furtherOf = (account: ClientAccount): number => account.further.used;
+/** What counts against a client's share. The watches of a proxy's many connections would otherwise leave it none. */
+export const sharedOf = (account: ClientAccount): number => account.further.used - account.firstLasting.used;
+export const lastingOf = (account: ClientAccount): number => account.lasting.used;
 export const callsOf = (account: ClientAccount): number =>
   account.further.used - account.lasting.used - account.transit.used;
 export const transitOf = (account: ClientAccount): number => account.transit.used;

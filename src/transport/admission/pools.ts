@@ -19,6 +19,15 @@ const BUDGET_FIRST_SIZE_FRACTION = 1 / 64;
 const BUDGET_FIRST_POOL_FRACTION = 1 / 4;
 /** The part of the further pool, and of a client's own limit, that may be in transit. */
 export const TRANSIT_FRACTION = 1 / 2;
+/**
+ * All clients together get lasting memory only up to this part of the further pool. However many watches are admitted, the rest
+ * is left for the events and calls of those that run.
+ */
+const LASTING_POOL_FRACTION = 15 / 16;
+/** For each byte of lasting memory that it holds, a client leaves so much for the watches of others. */
+export const LASTING_LEFT_FRACTION = 1 / 32;
+/** An address leaves half as many connections as it has for the others, but no more than these: it may be a proxy. */
+const CONNECTIONS_LEFT_MAX = 2048;
 /** A transfer has stalled if its client has read or sent fewer bytes than this for so long. */
 export const STALL_PROGRESS_MIN = 16 * 1024;
 export const STALL_MS = 10_000;
@@ -126,6 +135,18 @@ export class Pools {
     return this.firstPool.used + this.furtherPool.used + this.overdrafts.used;
   }
 
+  /** What all clients together may still take as lasting memory. */
+  get lastingLeftSize(): number {
+    return LASTING_POOL_FRACTION * this.furtherPool.limit - this.furtherPool.used + this.transitPool.used;
+  }
+
+  /** Whether so little is left that a client which holds all the rest would be refused a new watch, or a new connection. */
+  get isShortOf(): { readonly bytes: boolean; readonly connections: boolean } {
+    const { furtherPool, firstSize, connections: { used, limit } } = this;
+    const bytes = firstSize + LASTING_LEFT_FRACTION * furtherPool.used > this.lastingLeftSize;
+    return { bytes, connections: !mayConnect(used, limit - used) };
+  }
+
   /** Calls that wait for memory. */
   get waitingCount(): number {
     return this.queues.reduce((sum, { count }) => sum + count.used, 0);
@@ -190,8 +211,7 @@ export class Pools {
     // Counted first: otherwise two threads could both take the last connection.
     address.connections.add(1);
     connections.add(1);
-    // As in `hasRoom`: two thirds of all connections for one address, however many it asks for.
-    if (Math.floor((address.connections.used - 1) / 2) <= connections.limit - connections.used) return true;
+    if (mayConnect(address.connections.used - 1, connections.limit - connections.used + 1)) return true;
     this.noteRefusal("connections");
     this.disconnect(remoteAddress);
     return false;
@@ -239,4 +259,9 @@ export class Pools {
     this.#addresses.prune(nowMs);
     this.#users.prune(nowMs);
   }
+}
+
+/** Whether an address that has `heldCount` connections gets one of the `leftCount`. As in `hasRoom`, that allows it two thirds. */
+function mayConnect(heldCount: number, leftCount: number): boolean {
+  return Math.min(Math.floor(heldCount / 2), CONNECTIONS_LEFT_MAX) < leftCount;
 }

@@ -161,7 +161,7 @@ export class Reservation implements Waiter {
     if (share === undefined) {
       if (!this.#budget.tryReserve(size)) return false;
     } else if (this.#use === Use.LASTING) {
-      if (!share.hasLastingRoom(size)) return false;
+      if (share.lastingLimit(size) !== undefined) return false;
       share.addLasting(size);
     } else if (this.#isOverdrawn) {
       if (this.#held + size > this.sizeMax) return false;

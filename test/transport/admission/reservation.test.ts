@@ -102,6 +102,28 @@ test("small calls have room beside waiting large ones, and beside 200,000 watche
   expect(ask(share, 10_000).isGranted).toBe(true);
 });
 
+test("15,000 browsers of one address and one user keep their calls and copied events, and leave space for others", () => {
+  const budget = new Budget(undefined, { connectionsMax: 17_500 }), size = 11 * 1024;
+  const watch = (port: number) => {
+    const share = budget.share(`proxy:${port}`), held = new Reservation(share, Use.LASTING);
+    if (port % 2 === 0) share.setUser("page");
+    const isAdmitted = held.tryHold(size);
+    share.setUser("page");
+    return { share, held, isAdmitted };
+  };
+  const browsers = Array.from({ length: 15_000 }, (_, port) => watch(port)), [{ share }] = browsers;
+  expect(browsers.every(({ isAdmitted }) => isAdmitted && budget.tryConnect("proxy:1"))).toBe(true);
+  expect(budget.isShortOf).toEqual({ bytes: false, connections: false });
+  do browsers.push(watch(browsers.length)); while (browsers.at(-1)!.isAdmitted);
+  while (budget.tryConnect("proxy:1"));
+  expect([budget.isShortOf, budget.connections.used]).toEqual([{ bytes: true, connections: true }, 17_500 - 2048]);
+  expect([share.lastingLimit(size), share.isTight, share.hasRoomFor(MIB)]).toEqual(["server", false, true]);
+  expect(budget.share("other:1").lastingLimit(MIB)).toBeUndefined();
+  for (const { held } of browsers) held.end();
+  expect([budget.used, share.lastingLimit(129 * MIB), share.lastingLimit(127 * MIB)]).toEqual([0, "share", undefined]);
+  expect(new Budget(undefined, { clientBytesMax: MIB }).share("a:1").lastingLimit(MIB)).toBe("client");
+});
+
 test("a waiter that leaves holds nothing, and blocks no other", async () => {
   const budget = new Budget(16 * MIB), share = budget.share("a:1");
   const [first, second, third] = [1, 2, 3].map(() => ask(share, 10 * MIB));

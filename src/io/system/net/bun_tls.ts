@@ -78,7 +78,7 @@ class ServerHandshake implements SocketOwner {
   readonly #acceptor: StreamAcceptor;
   readonly #tls: TlsServer;
   readonly #remoteAddress: string;
-  #timer: Timer;
+  #timer: Timer | undefined;
   /** What has come, until TLS begins. */
   #head = EMPTY_BYTES;
   #isQueued = false;
@@ -103,7 +103,7 @@ class ServerHandshake implements SocketOwner {
     // Bun shows the encrypted bytes here as well.
     if (this.#hasBegun || this.#isOver) return;
     if (this.#head.length > 0) return this.#gather(bytes);
-    this.#timer.cancel();
+    this.#timer?.cancel();
     if (this.#tls.allowsCleartext && bytes[0] !== HANDSHAKE_RECORD) {
       const stream = new BunStream(this.#socket, this.#acceptor, undefined, this.#remoteAddress);
       this.#socket.data = stream;
@@ -126,12 +126,12 @@ class ServerHandshake implements SocketOwner {
     if (!hasWholeRecord(this.#head)) return;
     this.#isQueued = true;
     // The wait for its turn is not the client's fault, and a client that was dropped for it would only queue again.
-    this.#timer.cancel();
+    this.#timer?.cancel();
     const begin = () => {
       if (this.#isOver) return;
       this.#timer = this.#limit(TLS_HANDSHAKE_TIMEOUT_MS);
       this.#hasBegun = true;
-      this.#begin(this.#head);
+      this.#begin();
       this.#head = EMPTY_BYTES;
     };
     if (this.#acceptor.scheduleHandshake === undefined) begin();
@@ -154,11 +154,13 @@ class ServerHandshake implements SocketOwner {
     return systemClock.after(ms, late);
   }
 
-  #begin(head: Uint8Array): void {
-    const { requiresCertificate, acceptsCertificate = false, protocols } = this.#tls;
+  /** The handlers live as long as the connection, so they must not capture its first record. */
+  #begin(): void {
+    const { requiresCertificate, acceptsCertificate = false } = this.#tls;
+    const protocols = this.#acceptor.protocolsOf?.(this.#remoteAddress) ?? this.#tls.protocols;
     const upgrade = (settings: TlsSettings): ServerUpgrade => ({
       isServer: true,
-      initialData: head,
+      initialData: this.#head,
       data: NO_OWNER,
       tls: {
         secureContext: contextOf(settings),
@@ -219,14 +221,15 @@ class ServerHandshake implements SocketOwner {
   readonly #admitted = (stream: ByteStream): void => {
     this.#secret = undefined;
     this.#isOver = true;
-    this.#timer.cancel();
+    this.#timer?.cancel();
+    this.#timer = undefined;
     this.#acceptor.onStream(stream);
   };
 
   #refuse(serverName: string, reason: TlsError, when: AlertTime = "in the handshake"): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#timer.cancel();
+    this.#timer?.cancel();
     const socket = this.#secured ?? this.#socket;
     if (reason.alert !== undefined && this.#secret !== undefined) {
       linger(socket);

@@ -5,7 +5,15 @@ import { AdmittedCall } from "./admitted_call.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX } from "./limits.ts";
 import { WireError } from "../../../base/varint.ts";
 import { EtcdError, type TransportCall } from "../../../client/mod.ts";
-import { CANCELED, type Method, NO_BUFFER_SPACE, ownError, type RpcError, type StreamCall, type UnaryCall } from "../../../transport/rpc/call/mod.ts";
+import {
+  CANCELED,
+  type Method,
+  NO_BUFFER_SPACE,
+  ownError,
+  type RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";

@@ -3,7 +3,16 @@
 import { decode } from "../../../api/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Method, UnaryCall } from "../../../transport/rpc/call/mod.ts";
-import { decodeCompactionRequest, decodeDeleteRangeRequest, decodePutRequest, decodeRangeRequest, decodeTxnRequest, type RequestOp, responseRevision, type TxnRequest } from "../../../transport/wire/mod.ts";
+import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  type RequestOp,
+  responseRevision,
+  type TxnRequest,
+} from "../../../transport/wire/mod.ts";
 import { forwardCall, type ForwardOptions, streamingMethod, type Translation, tryReply } from "./forward.ts";
 import type { Leasing } from "./leasing.ts";
 import { headersKey, passedHeaders } from "./passed_on.ts";

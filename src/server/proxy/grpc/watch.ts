@@ -24,7 +24,7 @@ import { eventsFrom, idField, SharedResponse, type WatchMessage } from "./watch_
 /** etcd's texts, and one of ours. */
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
-const NO_ROOM = ownError("TOO_MANY_WATCHERS").message;
+const NO_ROOM = ownError("TOO_MANY_WATCHERS", { detail: "of this client; cancel some of them first" }).message;
 const RESPONSE_TOO_LARGE = ownError("PROXY_BUFFER_LIMIT_EXCEEDED");
 
 const REAUTHENTICATE = asUpstreamError(ownError("WATCH_CREDENTIALS_EXPIRED"));

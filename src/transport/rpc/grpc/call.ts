@@ -1,7 +1,17 @@
 import { AssertionError } from "../../../base/assert.ts";
 import { type MemoryBudget, Reservation, Use } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type Call, CALL_EVICTED, CANCELED, Code, type MessageBody, NO_BUFFER_SPACE, OUT_OF_TIME, RpcError, statusOf } from "../call/mod.ts";
+import {
+  type Call,
+  CALL_EVICTED,
+  CANCELED,
+  Code,
+  type MessageBody,
+  NO_BUFFER_SPACE,
+  OUT_OF_TIME,
+  RpcError,
+  statusOf,
+} from "../call/mod.ts";
 import {
   type AbortCause,
   ErrorCode,

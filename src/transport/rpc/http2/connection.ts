@@ -39,11 +39,17 @@ const FINISHING = 2;
 /** Nothing is read any more; the last output is on its way. */
 const ENDED = 3;
 
+export interface ConnectionOwner {
+  /** The connection needs every tick, until `tryRest` succeeds. */
+  onActive(connection: Http2Connection): void;
+  onClosed(connection: Http2Connection): void;
+}
+
 /** The life of one connection, from its first byte to its last: when it is read, flushed, pinged, drained and dropped. */
 export class Http2Connection implements ByteStreamListener {
   readonly #shared: Shared;
   readonly #socket: ByteStream;
-  readonly #onClosed: (connection: Http2Connection) => void;
+  readonly #owner: ConnectionOwner;
   readonly #budget: BudgetShare;
   readonly #writer: FrameWriter;
   readonly #turns: SendTurns;
@@ -60,14 +66,15 @@ export class Http2Connection implements ByteStreamListener {
   /** Whether reading from the client has stopped because the client does not read. */
   #isBacklogged = false;
   #isSendQueued = false;
+  #isActive = false;
   /** What the streams had sent at the last search for stalls. */
   #sweptSize = 0;
 
-  constructor(shared: Shared, socket: ByteStream, share: BudgetShare, onClosed: (connection: Http2Connection) => void) {
+  constructor(shared: Shared, socket: ByteStream, share: BudgetShare, owner: ConnectionOwner) {
     const { clock } = shared;
     this.#shared = shared;
     this.#socket = socket;
-    this.#onClosed = onClosed;
+    this.#owner = owner;
     this.#budget = share;
     const credit = new CreditBucket(
       HTTP2_CONTROL_CREDIT_MAX,
@@ -93,6 +100,7 @@ export class Http2Connection implements ByteStreamListener {
     if (concurrentStreamsMax < 0xffff_ffff) settings.push([Setting.MAX_CONCURRENT_STREAMS, concurrentStreamsMax]);
     this.#writer.settings(settings);
     this.#writer.windowUpdate(0, this.#shared.connectionWindow - DEFAULT_WINDOW_SIZE);
+    this.#activate();
     this.#socket.listen(this);
     if (initialBytes.length > 0) this.onData(initialBytes);
   }
@@ -106,6 +114,7 @@ export class Http2Connection implements ByteStreamListener {
   onData(bytes: Uint8Array): void {
     if (this.#state === ENDED) return;
     this.#pings.hasRead = true;
+    this.#activate();
     const reader = this.#reader, wasDeferred = reader.isDeferred;
     if (!wasDeferred && this.#shared.scheduler.tryRead(this.#budget.time)) this.#read(bytes);
     else {
@@ -137,7 +146,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#loseStreams();
     this.#writer.close();
     this.#budget.close();
-    this.#onClosed(this);
+    this.#owner.onClosed(this);
   }
 
   /** Reads `bytes`, or the rest of the last turn if there are none. */
@@ -167,6 +176,7 @@ export class Http2Connection implements ByteStreamListener {
       if (this.#socket.isHeldUntil?.(() => this.#readLater())) return "waiting";
       // The response to a keepalive ping may be behind the input that waits.
       this.#pings.hasRead = true;
+      this.#activate();
       this.#read(undefined);
       if (this.#reader.isDeferred) return "running";
       if (this.#isEndDeferred) this.onEnd();
@@ -224,7 +234,22 @@ export class Http2Connection implements ByteStreamListener {
 
   // --- Life and death.
 
-  /** Once a second. `isStuck`: see `Budget.isStuck`. */
+  /** After a tick. True: unless it becomes active, the connection needs no other one before `untilMs`. */
+  tryRest(untilMs: number): boolean {
+    const isQuiet = this.#state === OPEN && this.#handler.hasSettings && !this.#writer.isBlocked &&
+      !this.#streams.isNarrow && this.#pings.isQuietUntil(untilMs);
+    if (isQuiet) this.#isActive = false;
+    else this.#activate();
+    return isQuiet;
+  }
+
+  #activate(): void {
+    if (this.#isActive || !this.#isConnected) return;
+    this.#isActive = true;
+    this.#owner.onActive(this);
+  }
+
+  /** Once a second, unless it rests. `isStuck`: see `Budget.isStuck`. */
   tick(nowMs: number, sweepsStalls: boolean, isStuck: boolean): void {
     const inStateMs = nowMs - this.#stateSinceMs;
     if (this.#state === ENDED) {
@@ -319,6 +344,7 @@ export class Http2Connection implements ByteStreamListener {
 
   #enter(state: number): void {
     this.#state = state;
+    this.#activate();
     this.#stateSinceMs = this.#shared.clock.monotonicMs();
     if (state >= FINISHING) this.#streams.isFinal = true;
     if (state !== ENDED) return;

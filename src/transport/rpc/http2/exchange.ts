@@ -89,6 +89,11 @@ export class Http2Exchange implements HttpExchange {
     return this.isEnded || this.#stream.isClosed;
   }
 
+  /** As `Http2Stream.isAlone`. */
+  get isAlone(): boolean {
+    return this.#stream.isAlone;
+  }
+
   /** The application takes this much only once it has space for the announced length. Without one, it may pause at any byte. */
   take(chunk: Uint8Array): void {
     const wasSmall = this.#takenSize <= HTTP2_STREAM_WINDOW_SIZE;

@@ -4,7 +4,7 @@
  *   1xxxxxxx  indexed field                     001xxxxx  table size update
  *   01xxxxxx  literal, added to the table       000xxxxx  literal, not added (bit 4: never to be)
  */
-import { fieldNamed, HeaderField, HeaderList, isValidName, isValidValue } from "./field.ts";
+import { fieldNamed, HeaderField, HeaderList, isValidName, isValidValue, sharedField } from "./field.ts";
 import { huffmanDecode, huffmanDecodedSizeMax } from "./huffman.ts";
 import { STATIC_TABLE } from "./static_table.ts";
 
@@ -54,7 +54,7 @@ export class HpackDecoder {
   #tableSizeMax: number;
   #tableSize = 0;
   /** Ring of entries, a power of two long; the newest is at #head. */
-  #entries: (HeaderField | undefined)[] = new Array(64).fill(undefined);
+  #entries: (HeaderField | undefined)[] = new Array(16).fill(undefined);
   #head = 0;
   #count = 0;
   /** Blocks that did not change the table, by hash of their bytes; forgotten as soon as the table changes. */
@@ -96,6 +96,8 @@ export class HpackDecoder {
     this.#position = start;
     this.#end = end;
     const leftTableAlone = this.#decodeInto(list);
+    // An idle connection would keep its last read in memory.
+    this.#source = scratch;
     if (!leftTableAlone) {
       if (this.#cache.size > 0) this.#clearCache();
     } else if (isCacheable) {
@@ -126,7 +128,7 @@ export class HpackDecoder {
         list.add(this.#entry(this.#readInteger(0x7f)), listSizeMax);
       } else if (byte & 0x40) {
         mayResize = false;
-        const field = this.#readLiteral(this.#readInteger(0x3f));
+        const field = sharedField(this.#readLiteral(this.#readInteger(0x3f)));
         this.#insert(field);
         leftTableAlone = false;
         list.add(field, listSizeMax);

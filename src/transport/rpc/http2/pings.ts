@@ -124,6 +124,12 @@ export class Pings {
     return true;
   }
 
+  /** Whether `keepAlive` has nothing to do before `untilMs`, unless something is read. */
+  isQuietUntil(untilMs: number): boolean {
+    const { keepaliveIntervalMs } = this.#options;
+    return keepaliveIntervalMs <= 0 || untilMs - this.#lastReadMs < keepaliveIntervalMs;
+  }
+
   /** The connection has ended. */
   close(): void {
     this.#isProbeHeld = false;

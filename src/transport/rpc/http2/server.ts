@@ -2,18 +2,19 @@ import type { Budget, BudgetShare } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { ByteStream } from "../../../io/net.ts";
-import { Http2Connection } from "./connection.ts";
+import { type ConnectionOwner, Http2Connection } from "./connection.ts";
 import { type Http2ServerOptions, Shared } from "./shared.ts";
 
 const TICK_MS = 1000;
-/** Ticks from one search for stalled streams to the next, unless calls wait for memory. */
+/** Ticks from one visit of all connections, with a search for stalled streams, to the next, unless calls wait for memory. */
 const STALL_SWEEP_TICKS = 15;
 
 /** Serves HTTP/2 on byte streams that were accepted, and sniffed, elsewhere. */
-export class Http2Server {
+export class Http2Server implements ConnectionOwner {
   readonly #shared: Shared;
   readonly #connections = new Set<Http2Connection>();
-  readonly #forget: (connection: Http2Connection) => void;
+  /** Those that need the next tick. Visiting 15,000 silent ones each second would take a hundredth of a core. */
+  readonly #active = new Set<Http2Connection>();
   #ticker: Timer | undefined;
   #tickCount = 0;
   #isDraining = false;
@@ -21,13 +22,19 @@ export class Http2Server {
 
   constructor(options: Http2ServerOptions) {
     this.#shared = new Shared(options);
-    this.#forget = (connection) => {
-      this.#connections.delete(connection);
-      if (this.#connections.size > 0) return;
-      this.#ticker?.cancel();
-      this.#ticker = undefined;
-      this.#checkEmpty();
-    };
+  }
+
+  onActive(connection: Http2Connection): void {
+    this.#active.add(connection);
+  }
+
+  onClosed(connection: Http2Connection): void {
+    this.#connections.delete(connection);
+    this.#active.delete(connection);
+    if (this.#connections.size > 0) return;
+    this.#ticker?.cancel();
+    this.#ticker = undefined;
+    this.#checkEmpty();
   }
 
   get budget(): Budget {
@@ -56,7 +63,7 @@ export class Http2Server {
       stream.destroy();
       return;
     }
-    const connection = new Http2Connection(this.#shared, stream, share, this.#forget);
+    const connection = new Http2Connection(this.#shared, stream, share, this);
     this.#connections.add(connection);
     this.#ticker ??= this.#shared.clock.every(TICK_MS, () => this.#tick());
     connection.start(initialBytes);
@@ -96,7 +103,10 @@ export class Http2Server {
     const nowMs = this.#shared.clock.monotonicMs();
     const sweepsStalls = ++this.#tickCount % STALL_SWEEP_TICKS === 0 || this.budget.waitingCount > 0;
     const isStuck = this.budget.isStuck(nowMs);
-    for (const connection of [...this.#connections]) connection.tick(nowMs, sweepsStalls, isStuck);
+    for (const connection of sweepsStalls ? this.#connections : this.#active) {
+      connection.tick(nowMs, sweepsStalls, isStuck);
+      if (connection.tryRest(nowMs + STALL_SWEEP_TICKS * TICK_MS)) this.#active.delete(connection);
+    }
   }
 
   #checkEmpty(): void {

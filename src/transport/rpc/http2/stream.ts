@@ -129,6 +129,11 @@ export class Http2Stream extends SendQueue {
     return this.#table.security;
   }
 
+  /** Its connection has no other open stream. */
+  get isAlone(): boolean {
+    return this.#table.size === 1;
+  }
+
   // Sending.
 
   /** The interim response for which a client with `expect: 100-continue` waits before it sends the body. */
@@ -374,7 +379,7 @@ export class StreamTable {
   #heldSize = 0;
   readonly #open = new IdMap<Http2Stream>();
   /** Ids of closed streams, negative where the client may not have known yet that it is closed. */
-  readonly #closedIds = new Int32Array(HTTP2_CLOSED_STREAMS_KEPT);
+  readonly #closedIds: number[] = [];
   #closedNext = 0;
 
   constructor(
@@ -397,6 +402,10 @@ export class StreamTable {
     return this.#open.size;
   }
 
+  get isNarrow(): boolean {
+    return this.initialWindow === HTTP2_NARROW_WINDOW_SIZE;
+  }
+
   get(id: number): Http2Stream | undefined {
     return this.#open.get(id);
   }
@@ -412,14 +421,14 @@ export class StreamTable {
   /** Thousands of requests may wait on one connection. With the usual window, their first bytes alone would fill the budget. */
   countHeld(size: number): void {
     this.#heldSize += size;
-    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.initialWindow === HTTP2_NARROW_WINDOW_SIZE) return;
+    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow) return;
     this.windowSlack = HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE;
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
   }
 
   /** Once a second. */
   restoreWindows(): void {
-    if (this.#heldSize > 0 || this.initialWindow === HTTP2_STREAM_WINDOW_SIZE) return;
+    if (this.#heldSize > 0 || !this.isNarrow) return;
     this.#setInitialWindow(HTTP2_STREAM_WINDOW_SIZE);
   }
 
@@ -448,7 +457,7 @@ export class StreamTable {
 
   rememberClosed(id: number, isAhead: boolean): void {
     this.#closedIds[this.#closedNext] = isAhead ? -id : id;
-    this.#closedNext = (this.#closedNext + 1) % this.#closedIds.length;
+    this.#closedNext = (this.#closedNext + 1) % HTTP2_CLOSED_STREAMS_KEPT;
   }
 
   endOf(id: number): StreamEnd {

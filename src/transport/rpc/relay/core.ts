@@ -6,7 +6,15 @@ import { RELAY_PIECES_SIZE, RELAY_REQUESTS_SIZE_MAX, RELAY_SLICE_SIZE } from "./
 import { assert } from "../../../base/assert.ts";
 import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Clock } from "../../../io/clock.ts";
-import { CANCELED, type MessageBody, metadataFromPairs, type Method, NO_BUFFER_SPACE, NO_METADATA, RpcError } from "../call/mod.ts";
+import {
+  CANCELED,
+  type MessageBody,
+  metadataFromPairs,
+  type Method,
+  NO_BUFFER_SPACE,
+  NO_METADATA,
+  RpcError,
+} from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
 import { type CallLane, type CoreCall, CoreStreamCall, CoreUnaryCall, statusOfFault } from "./core_calls.ts";
 import { Lane } from "./lane.ts";

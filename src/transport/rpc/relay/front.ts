@@ -4,7 +4,17 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
 import { RELAY_REQUESTS_SIZE_MAX } from "./limits.ts";
 import type { Clock } from "../../../io/clock.ts";
-import { type Call, CANCELED, type Metadata, type Method, NO_BUFFER_SPACE, NO_METADATA, RpcError, type StreamCall, type UnaryCall } from "../call/mod.ts";
+import {
+  type Call,
+  CANCELED,
+  type Metadata,
+  type Method,
+  NO_BUFFER_SPACE,
+  NO_METADATA,
+  RpcError,
+  type StreamCall,
+  type UnaryCall,
+} from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
 import { FrontBody } from "./front_body.ts";
 import { type FrontCall, FrontStream, FrontUnary } from "./front_calls.ts";

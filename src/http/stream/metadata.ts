@@ -1,0 +1,27 @@
+import type { Metadata } from "../../transport/rpc/call/mod.ts";
+
+/** What browsers add to every request, and no method reads. Cookies alone may take more than the rest of a stream. */
+const UNUSED_NAME = /^(?:grpcgateway-)?(?:accept-|sec-|content-|(?:user-agent|cookie|referer|origin|host)$)/;
+
+/** The part of a request's metadata that its stream keeps for as long as it lasts. */
+export class KeptMetadata implements Metadata {
+  /** Bytes of its names and values. */
+  readonly size: number = 0;
+  readonly #pairs: (readonly [name: string, value: string])[] = [];
+
+  constructor(metadata: Metadata) {
+    for (const pair of metadata.entries()) {
+      if (UNUSED_NAME.test(pair[0])) continue;
+      this.#pairs.push(pair);
+      this.size += pair[0].length + pair[1].length;
+    }
+  }
+
+  get(name: string): string | undefined {
+    return this.#pairs.find((pair) => pair[0] === name)?.[1];
+  }
+
+  entries(): Iterable<readonly [name: string, value: string]> {
+    return this.#pairs;
+  }
+}
