@@ -3,8 +3,8 @@
  * gateway, so it gets the same load through that, on a WebSocket where the row has one. Rows share the runs of etcd and of the
  * bare server that are the same for them.
  *
- * Each run has a new server. It idles while the next one is given its connections, since only CPU time is measured in both phases.
- * Fan-outs have the machine alone.
+ * Each run has a new server. Opening and idling take most of the time, and only their CPU time is measured. So a batch of servers
+ * gets its connections at once, while the batch before it idles. Fan-outs run one after the other, beside no such work.
  */
 import { mkdtempSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -17,10 +17,11 @@ import { writeCertificates } from "./certificates.ts";
 import { atMost, bound, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, memory, perSecond } from "./measure.ts";
 
-/** One for each watcher of a connection. */
-const PUTS = 7;
-/** The idle phase begins so long after the last event, and lasts for one interval between heartbeats, so it has exactly one. */
-const SETTLE_MS = 1500;
+const BATCH_SIZE = 3;
+/** With the two that another client disturbs, each watcher gets one. */
+const PUTS = 5;
+/** After the last event, for the collection that follows a load. The idle phase then lasts one interval between heartbeats. */
+const SETTLE_SECONDS = 11;
 const IDLE_SECONDS = 13;
 const TIMEOUT_MS = 20 * 60_000;
 
@@ -77,19 +78,24 @@ export const BROWSER_GROUPS: Group[] = [{
     const loadOf = (load: typeof rows[0][1]): Load => isEtcd ? OF_ETCD[load.ofEtcd] : load;
     const bareOf = ({ isTls }: Load): Load => isTls ? BARE_TLS : BARE;
     const loads = rows.map(([, load]) => loadOf(load)), bares = isEtcd ? [] : loads.map(bareOf);
-    // A bare server has no idle phase, and the one with TLS takes long to open.
-    const order = new Set([...bares.filter((bare) => bare === BARE), ...loads, ...bares]);
-    const results = new Map<Load, Promise<Figures>>();
-    for (const load of order) {
-      const isBare = bares.includes(load), slot = results.size % 2, port = first.port + 3 * slot;
-      const start = isBare ? startBare : startMember.bind(undefined, first, load);
-      const idling = Promise.withResolvers<void>(), earlier = Promise.allSettled(results.values());
-      const run = { load, port, source: `127.0.0.${2 + slot}`, earlier, onIdle: idling.resolve };
-      const result = start(port, directory).then(({ pid, stop }) =>
-        measure(pid, run, isBare ? { ...scale, idleSeconds: 0 } : scale).finally(stop)
-      );
-      results.set(load, result);
-      await Promise.race([idling.promise, result.catch(() => earlier)]);
+    const members = [...new Set(loads)], results = new Map<Load, Promise<Figures>>();
+    while (members.length + bares.length > 0) {
+      const isBare = members.length === 0, earlier = Promise.allSettled(results.values());
+      const batch = (isBare ? [...new Set(bares.splice(0))] : members.splice(0, BATCH_SIZE)).map((load) => {
+        return { load, opened: Promise.withResolvers<void>(), idling: Promise.withResolvers<void>() };
+      });
+      for (const [at, { load, opened, idling }] of batch.entries()) {
+        const turn = Promise.all([earlier, batch[at - 1]?.idling.promise, ...batch.map((one) => one.opened.promise)]);
+        const port = first.port + 3 * results.size, source = `127.${1 + results.size}.0.1`;
+        const run = { load, port, source, onOpened: () => (opened.resolve(), turn), onIdle: idling.resolve };
+        const started = isBare ? startBare(port, directory) : startMember(first, load, port, directory);
+        const result = started.then(({ pid, stop }) =>
+          measure(pid, run, isBare ? { ...scale, idleSeconds: 0 } : scale).finally(stop)
+        );
+        result.catch(() => run.onOpened().then(() => run.onIdle()));
+        results.set(load, result);
+      }
+      await batch.at(-1)!.idling.promise;
     }
     await Promise.allSettled(results.values());
     const figures: Record<string, Figures> = {};
@@ -106,20 +112,21 @@ interface Run {
   /** With TLS the server listens on this port plus 2. */
   readonly port: number;
   readonly source: string;
-  /** The end of the earlier runs. */
-  readonly earlier: Promise<unknown>;
+  /** Resolves when the fan-outs may begin. */
+  onOpened(): Promise<unknown>;
   onIdle(): void;
 }
 
-async function measure(pid: number, { load, port, source, earlier, onIdle }: Run, scale: Scale): Promise<Figures> {
+async function measure(pid: number, { load, port, source, onOpened, onIdle }: Run, scale: Scale): Promise<Figures> {
   const figures: Figures = {};
-  const startMegabytes = memory(pid).anonymousMegabytes, idleMs = 1000 * Math.min(IDLE_SECONDS, scale.idleSeconds);
+  const startMegabytes = memory(pid).anonymousMegabytes;
+  const wait = (seconds: number) => delay(1000 * seconds * Math.min(1, scale.idleSeconds / (2 * IDLE_SECONDS)));
   let lastCpu = 0;
   const phases: Record<string, (figure: number, usedCpu: number) => unknown> = {
     ready() {},
     opened(count, usedCpu) {
       figures.open = usedCpu / count;
-      return earlier;
+      return onOpened();
     },
     delivered(medianMs, usedCpu) {
       figures.event = usedCpu / (PUTS * scale.browsers);
@@ -129,14 +136,14 @@ async function measure(pid: number, { load, port, source, earlier, onIdle }: Run
       figures.otherPut = p99Ms;
       figures.memory = 1024 * (memory(pid).anonymousMegabytes - startMegabytes) / scale.browsers;
       onIdle();
-      await delay(Math.min(SETTLE_MS, idleMs));
-      figures.idle = await perSecond(() => cpuMicroseconds(pid), () => delay(idleMs)) / 1000;
+      await wait(SETTLE_SECONDS);
+      figures.idle = await perSecond(() => cpuMicroseconds(pid), () => wait(IDLE_SECONDS)) / 1000;
     },
   };
   await executeOrThrow(programPath("browsers"), [
     ...["-endpoint", `127.0.0.1:${port}`, "-protocol", load.protocol, "-connections", String(scale.browsers)],
     ...["-puts", String(PUTS), ...load.isTls ? ["-tls-endpoint", `127.0.0.1:${port + 2}`] : []],
-    ...load.isDirect ? [] : ["-source", source],
+    ...["-source", source, `-direct=${load.isDirect === true}`],
   ], {
     timeoutMs: TIMEOUT_MS,
     async onLine(line) {

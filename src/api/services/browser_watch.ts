@@ -77,7 +77,7 @@ const PROGRESS_REQUEST = toBinary(
 );
 
 /** One buffer for all small responses: a call copies a message before the next one is written. */
-const scratch = new WireWriter(4096);
+const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
 const reader = new WireReader(EMPTY_BYTES);
 
 /** The one timer of all streams. It runs while there are any. */
@@ -293,7 +293,7 @@ class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
 
   /** etcd responds to a progress request only if all watchers have caught up: that response is the heartbeat with a revision. */
   #heartbeat(revision: number): boolean {
-    const heartbeat = new WireWriter(16);
+    heartbeat.reset();
     heartbeat.integerField(1, revision);
     scratch.reset();
     scratch.messageField(2, heartbeat.view());

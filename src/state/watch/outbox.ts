@@ -65,6 +65,9 @@ export class Output {
   /** Events given to transports so far, and events that wait in the outboxes. */
   sentEventCount = 0;
   queuedEventCount = 0;
+  /** The progress notifications for whole streams, and the last one, which the heartbeats of all streams share. */
+  readonly progressMessages = new WeakSet<Uint8Array>();
+  #progress: { readonly header: Uint8Array; readonly message: Uint8Array } | undefined = undefined;
   readonly #ready = new RingBuffer<{ readonly owner: WatchOwner; isReady: boolean }>();
   #scratch = new Uint8Array(SCRATCH_SIZE);
   // Of the scratch buffer, by size.
@@ -98,6 +101,14 @@ export class Output {
       outbox.owner.drain();
     }
     return this.hasReady;
+  }
+
+  progressMessage(header: Uint8Array): Uint8Array {
+    if (this.#progress?.header !== header) {
+      this.#progress = { header, message: controlResponse(header, NO_WATCH_ID, {}) };
+      this.progressMessages.add(this.#progress.message);
+    }
+    return this.#progress.message;
   }
 
   /** Puts a watcher's message together in the buffer that the transport reads. */
@@ -141,9 +152,8 @@ export class Outbox<R extends Recipient> {
   #isLoading = false;
   /** Its client has made space for watchers that found it full. */
   #isWide = false;
-  #withheldCount = 0;
-  /** Queued progress notifications for the whole stream, each with `#withheldCount` as it was then. */
-  #progress: Map<Uint8Array, number> | undefined = undefined;
+  /** The items that were queued when events were last withheld. Progress notifications among them are untrue. */
+  #staleCount = 0;
 
   constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {
     this.owner = options.owner;
@@ -202,9 +212,7 @@ export class Outbox<R extends Recipient> {
 
   /** Queues the notification that all watchers have every event up to `revision`. It is dropped if that becomes untrue. */
   progress(revision: number): void {
-    const message = this.controlMessage(NO_WATCH_ID, revision, {});
-    if (!this.#isClosed) (this.#progress ??= new Map()).set(message, this.#withheldCount);
-    this.push(message, undefined);
+    this.push(this.#output.progressMessage(this.#options.header(revision)), undefined);
   }
 
   /** Takes the oldest response: a message, valid until the next call on any outbox, or the body of a large one. */
@@ -251,16 +259,15 @@ export class Outbox<R extends Recipient> {
       return this.#output.assemble(this.#options.header(item.revision), recipient!.id, item.events);
     }
     if (item instanceof LargeResponse) return this.#giveLarge(item, recipient!);
+    const isUntrue = this.#staleCount > 0 && this.#output.progressMessages.has(item);
     this.#take();
-    const withheldCount = this.#progress?.get(item) ?? this.#withheldCount;
-    this.#progress?.delete(item);
-    return withheldCount === this.#withheldCount ? item : undefined;
+    return isUntrue ? undefined : item;
   }
 
   #withhold(item: Block | LargeResponse | Uint8Array, recipient: R): undefined {
     this.#take();
     if (item instanceof Uint8Array) return;
-    this.#withheldCount++;
+    this.#staleCount = this.#items.size;
     this.#events.onWithheld(recipient, item.firstRevision);
   }
 
@@ -292,6 +299,7 @@ export class Outbox<R extends Recipient> {
   #take(): undefined {
     this.#recipients.shift();
     const item = this.#items.shift()!;
+    if (this.#staleCount > 0) this.#staleCount--;
     const size = sizeOf(item);
     this.#countEvents(item, -1);
     this.#size -= size;

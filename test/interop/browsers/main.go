@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"encoding/base64"
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"io"
@@ -26,7 +27,9 @@ import (
 
 const (
 	openersCount = 64
-	valueSize    = 200
+	// Connections choose their ports. The kernel takes seconds to find the last ones of an address.
+	firstPort, portCount = 33000, 28000
+	valueSize            = 200
 	// Fan-outs during which another client puts. Its puts would distort the CPU time of the earlier ones.
 	disturbedPuts = 2
 	phaseTimeout  = 3 * time.Minute
@@ -36,10 +39,11 @@ var (
 	endpoint    = flag.String("endpoint", "127.0.0.1:2379", "the server on loopback, for puts")
 	tlsEndpoint = flag.String("tls-endpoint", "", "if set, the watchers connect here with TLS")
 	name        = flag.String("protocol", "gateway", "see protocols.go")
-	source      = flag.String("source", "", "the address of all watchers, as of a proxy; default: each has its own")
+	source      = flag.String("source", "127.1.0.1", "the address of the first connection")
+	isDirect    = flag.Bool("direct", false, "each connection has its own address; otherwise all have one, as behind a proxy")
 	count       = flag.Int("connections", 1000, "connections")
 	watchers    = flag.Int("watchers", 7, "watchers of each connection, each on another prefix")
-	rounds      = flag.Int("puts", 7, "puts; every connection gets one event for each")
+	rounds      = flag.Int("puts", 5, "puts; every connection gets one event for each")
 )
 
 var (
@@ -124,11 +128,11 @@ func openAll(protocol protocol) {
 }
 
 func dial(i int64, alpn string) net.Conn {
-	address := net.IPv4(127, byte(1+i>>16), byte(i>>8), byte(i))
-	if *source != "" {
-		address = net.ParseIP(*source)
+	address := net.ParseIP(*source).To4()
+	if *isDirect {
+		binary.BigEndian.PutUint32(address, binary.BigEndian.Uint32(address)+uint32(i))
 	}
-	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: address}, KeepAlive: -1}
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: address, Port: firstPort + int(i%portCount)}, KeepAlive: -1}
 	conn := must(dialer.Dial("tcp", cmp.Or(*tlsEndpoint, *endpoint)))
 	// Ports in TIME_WAIT would be missing in the next run.
 	conn.(*net.TCPConn).SetLinger(0)

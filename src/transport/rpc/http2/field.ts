@@ -102,14 +102,16 @@ export function fieldNamed(name: string, isValid: boolean): HeaderField {
 }
 
 /** Fields that are no secret and that thousands of browsers have in common, and the limits of their table. */
-const COMMON_NAME = /^(?:sec-|accept|user-agent$|origin$|priority$|connect-protocol-version$)/;
+const COMMON_NAME = /^(?:sec-|accept|(?:user-agent|origin|priority|connect-protocol-version)$)/;
 const COMMON_FIELDS_MAX = 512, COMMON_FIELD_SIZE_MAX = 256;
 const commonFields = new Map<string, HeaderField>();
 
 /** An equal field for a connection's table. Each browser would otherwise keep 2 KB of the same texts. */
 export function sharedField(field: HeaderField): HeaderField {
-  if (field.kind !== OTHER_FIELD || field.size > COMMON_FIELD_SIZE_MAX || !COMMON_NAME.test(field.name)) return field;
-  const key = `${field.name}:${field.value}`;
+  const { kind, name, value, size } = field;
+  const isCommon = kind === OTHER_FIELD ? COMMON_NAME.test(name) : kind === AUTHORITY || kind === CONTENT_TYPE;
+  if (!isCommon || size > COMMON_FIELD_SIZE_MAX) return field;
+  const key = `${name}:${value}`;
   if (commonFields.size === COMMON_FIELDS_MAX) commonFields.clear();
   if (!commonFields.has(key)) commonFields.set(key, field);
   return commonFields.get(key)!;
