@@ -13,7 +13,10 @@ import { endText, isKeysTarget, problemOf } from "./keys/mod.ts";
 const TOO_MANY_CONNECTIONS = tryLater("TOO_MANY_CONNECTIONS");
 export const TOO_MANY_REQUESTS: RpcError = tryLater("TOO_MANY_HTTP_REQUESTS");
 
-export interface RefusedRequest {
+/** In the place of the status that the error has elsewhere: a proxy may then try another member. */
+const UNAVAILABLE = { title: STATUS_CODES[503], status: 503 };
+
+interface RefusedRequest {
   readonly method: string;
   readonly rawPath: string;
   readonly isSecure: boolean;
@@ -56,10 +59,8 @@ function contentOf(
     return enveloped ? [200, ...enveloped] : [503, "application/json", utf8(connectErrorJson(error))];
   }
   if (headers.get("accept")?.includes("text/event-stream")) return [200, "text/event-stream", utf8(endText(error))];
-  return [503, "application/problem+json", utf8(JSON.stringify({ ...problemOf(error, method), ...UNAVAILABLE }))];
+  return [503, "application/problem+json", utf8(JSON.stringify({ ...problemOf(error), ...UNAVAILABLE }))];
 }
-
-const UNAVAILABLE = { title: STATUS_CODES[503], status: 503 };
 
 /** The last bytes of an HTTP/1.1 connection. */
 export function lastResponse({ status, headers, body }: Refusal): Uint8Array {

@@ -21,7 +21,13 @@ import {
   type StreamMethod,
 } from "../../transport/rpc/call/mod.ts";
 import type { LocalServices } from "./local_client.ts";
-import { countWatchCreates, Parts, responseRevision, watchCreatesIn, watchStreamIdIn } from "../../transport/wire/mod.ts";
+import {
+  countWatchCreates,
+  Parts,
+  responseRevision,
+  watchCreatesIn,
+  watchStreamIdIn,
+} from "../../transport/wire/mod.ts";
 import { decodeStreamed } from "../request.ts";
 import type { ServiceMethod } from "../service.ts";
 import type { Member } from "../../member/mod.ts";

@@ -5,7 +5,16 @@ import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { PAGE_METADATA } from "../../base/range_request.ts";
 import { type Clock, sleep } from "../../io/clock.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
-import { type Call, CANCELED, gatherMessage, type Method, retryAfterMs, startUnary, statusOf, type UnaryMethod } from "../../transport/rpc/call/mod.ts";
+import {
+  type Call,
+  CANCELED,
+  gatherMessage,
+  type Method,
+  retryAfterMs,
+  startUnary,
+  statusOf,
+  type UnaryMethod,
+} from "../../transport/rpc/call/mod.ts";
 import { awaitResponse } from "../calls.ts";
 import { responseStream } from "../connect/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
