@@ -8,11 +8,11 @@
 import { concatBytes, utf8, utf8Text } from "../base/bytes.ts";
 import { gatherMessage, type Method, startUnary, type UnaryCall, type UnaryMethod } from "../transport/rpc/call/mod.ts";
 import type { FrontRelay, MethodShape } from "../transport/rpc/relay/mod.ts";
-import { awaitResponse } from "./calls.ts";
 import type { Central, CentralClient, Credentials } from "./central.ts";
 import type { ConsoleOptions } from "./console/mod.ts";
 import { withLane } from "./held_stream.ts";
 import type { ClientServerOptions } from "./server.ts";
+import { awaitResponse } from "./stream/mod.ts";
 
 /** Can be sent to another thread. */
 export interface FrontPlan {

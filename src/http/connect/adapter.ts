@@ -15,8 +15,7 @@ import {
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
 import { binaryResponse, type CallInput, jsonResponse } from "./raw_messages.ts";
-import { awaitResponse, callOptions } from "../calls.ts";
-import type { ConversionRoom, RequestRoom } from "../stream/mod.ts";
+import { awaitResponse, callOptions, type ConversionRoom, type RequestRoom } from "../stream/mod.ts";
 
 /** Responses of Connect and the gateway above this are converted and sent piece by piece, below it whole. */
 export const WHOLE_RESPONSE_SIZE_MAX = 256 * 1024;

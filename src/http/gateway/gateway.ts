@@ -10,9 +10,15 @@ import {
   responseStream,
   WHOLE_RESPONSE_SIZE_MAX,
 } from "../connect/mod.ts";
-import { awaitResponse, callOptions } from "../calls.ts";
 import { STREAMED_JSON_SIZE_MAX } from "../limits.ts";
-import { ConversionRoom, RequestRoom, type StreamFormat, StreamResponse } from "../stream/mod.ts";
+import {
+  awaitResponse,
+  callOptions,
+  ConversionRoom,
+  RequestRoom,
+  type StreamFormat,
+  StreamResponse,
+} from "../stream/mod.ts";
 import { type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import {

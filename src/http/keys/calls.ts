@@ -15,10 +15,9 @@ import {
   statusOf,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
-import { awaitResponse } from "../calls.ts";
 import { responseStream } from "../connect/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
-import { ConversionRoom } from "../stream/mod.ts";
+import { awaitResponse, ConversionRoom } from "../stream/mod.ts";
 import { SAFE_HEADERS } from "./responses.ts";
 
 /** The request headers that a method sees. */

@@ -10,9 +10,10 @@
  * 4. A stream is admitted or refused when it begins. No later stream can take its memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *
- * Read: outlet, format, room, metadata, stream.
+ * Read: outlet, format, room, calls, metadata, stream.
  */
 
+export { awaitResponse, callOptions } from "./calls.ts";
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";
 export { type Outlet, type OutletListener } from "./outlet.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";

@@ -16,7 +16,7 @@ import {
   type StreamReceiver,
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
-import { type CallContext, callOptions, cancelAtDeadline } from "../calls.ts";
+import { type CallContext, callOptions, cancelAtDeadline } from "./calls.ts";
 import { sharedEncoding, STREAMED_PIECE_SIZE, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";

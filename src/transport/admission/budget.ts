@@ -23,7 +23,8 @@
  */
 import { assert } from "../../base/assert.ts";
 import { addTo, callsOf, type ClientAccount, firstOf, lastingOf, sharedOf, transitOf } from "./client_account.ts";
-import { type ClientLimit, LASTING_LEFT_FRACTION, type Pool, Pools, STALL_MS, TRANSIT_FRACTION } from "./pools.ts";
+import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, STALL_MS, TRANSIT_FRACTION } from "./pools.ts";
+import type { LastingLimit } from "./pools.ts";
 import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
@@ -58,9 +59,6 @@ const UNSEEN_SIZE = 2 * 1024 * 1024;
 export const CLIENT_WAIT_MS = 1000;
 /** ... and the fewest for one that asks too often: it would else come back while its requests are still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
-
-/** All clients together, the client's share of them, or the operator's limit for each client. */
-export type LastingLimit = "server" | "share" | "client";
 
 /** Bytes held for one client, against a limit. */
 export interface MemoryBudget {
@@ -497,14 +495,4 @@ export class BudgetShare implements MemoryBudget {
     if (further < 0) budget.reviewQueues();
     if (this.#isClosed) this.#forgetUnusedAccounts();
   }
-}
-
-/**
- * Whether a connection may hold `held` of a pool, `more` of that new, while its client holds `clientHeld` so far: what it
- * holds, and half of what its client holds, must not exceed what is left for the others. One connection thus gets two
- * fifths of a pool, and all connections of one client get two thirds. A fixed share would be smaller, as it has to be
- * divided by the greatest number of clients, and most of the time there are few.
- */
-function hasRoom(pool: Pick<Pool, "limit" | "used">, held: number, clientHeld: number, more: number): boolean {
-  return held + (clientHeld + more) / 2 <= pool.limit - pool.used - more;
 }

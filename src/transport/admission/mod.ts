@@ -20,10 +20,11 @@
  * Read: client_account (rate_meter), tenancy, wait_queue, pools, budget, reservation, login_attempts, scheduler (time_account).
  */
 
-export { Budget, BudgetShare, CLIENT_WAIT_MS, type LastingLimit, type MemoryBudget, type Wait } from "./budget.ts";
+export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
 export {
   BUFFERED_BYTES_MIN,
   type ClientLimits,
+  type LastingLimit,
   RPC_BUFFERED_BYTES_MAX,
   STALL_MS,
   STALL_PROGRESS_MIN,

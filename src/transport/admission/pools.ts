@@ -55,6 +55,9 @@ export interface ClientLimits {
 const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
 export type ClientLimit = typeof CLIENT_LIMITS[number];
 
+/** All clients together, the client's share of them, or the operator's limit for each client. */
+export type LastingLimit = "server" | "share" | "client";
+
 /** The counters of a budget: the refusals for each limit, then this one, then those of the queues. */
 const PEAK_COUNTER = CLIENT_LIMITS.length;
 const STAGE_COUNT = 4;
@@ -264,4 +267,14 @@ export class Pools {
 /** Whether an address that has `heldCount` connections gets one of the `leftCount`. As in `hasRoom`, that allows it two thirds. */
 function mayConnect(heldCount: number, leftCount: number): boolean {
   return Math.min(Math.floor(heldCount / 2), CONNECTIONS_LEFT_MAX) < leftCount;
+}
+
+/**
+ * Whether a connection may hold `held` of a pool, `more` of that new, while its client holds `clientHeld` so far: what it
+ * holds, and half of what its client holds, must not exceed what is left for the others. One connection thus gets two
+ * fifths of a pool, and all connections of one client get two thirds. A fixed share would be smaller, as it has to be
+ * divided by the greatest number of clients, and most of the time there are few.
+ */
+export function hasRoom(pool: Pick<Pool, "limit" | "used">, held: number, clientHeld: number, more: number): boolean {
+  return held + (clientHeld + more) / 2 <= pool.limit - pool.used - more;
 }

@@ -761,6 +761,20 @@ test("progress is asked for on the whole stream, and answered only while all of 
   expect(client.take()).toEqual(["0@1 created", "-1@2", "1@2 created", "1@2 b=v:2", "-1@2"]);
 });
 
+test("progress that is queued behind a withheld event is dropped, and later progress is not", () => {
+  const { world, client } = start();
+  client.watch("a");
+  client.room = 0;
+  world.put("a");
+  client.requestProgress();
+  Array.from(client.stream.review(() => "suspend", 0));
+  client.resume();
+  Array.from(client.stream.review(() => "allow", 0));
+  world.settle();
+  client.requestProgress();
+  expect(client.take()).toEqual(["0@1 created", "0@2 a=v:2", "-1@2"]);
+});
+
 test("progress counts revisions from before the first watcher, which were never published", () => {
   const { world, client } = start();
   const transaction = world.store.beginWrite();

@@ -1,6 +1,6 @@
 /** What every protocol does for a call on behalf of an HTTP request. */
 
-import type { Clock, Timer } from "../io/clock.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
 import {
   type Call,
   CANCELED,
@@ -10,7 +10,7 @@ import {
   type LocalUnaryCall,
   type Metadata,
   OUT_OF_TIME,
-} from "../transport/rpc/call/mod.ts";
+} from "../../transport/rpc/call/mod.ts";
 
 /** What the headers of a request say about its call. */
 export interface CallContext {
