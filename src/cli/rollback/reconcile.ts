@@ -172,6 +172,8 @@ async function isConfirmed({ invocation: { console }, signal }: Run, { changeCou
 async function execute({ invocation, session, task, files, signal, line, say }: Run, plan: Plan): Promise<Outcome> {
   const overrides = overrideWords(invocation, files);
   const resume = commandLine(invocation, [...continueWords(files), ...overrides, "--yes"]);
+  // The file is whole before a command that names it is printed. Conflicts are reported with one, too.
+  if (plan.changeCount > 0 || (plan.summary.conflicts > 0 && task.overwriteWords === undefined)) await files.keep();
   if (plan.changeCount > 0) {
     // The keys that the user has put on a lease are held afterwards.
     const leases = plan.summary.leaseKept > 0 ? ["--held-keys", "remove"] : [];
@@ -180,8 +182,6 @@ async function execute({ invocation, session, task, files, signal, line, say }: 
     say(`To continue if this is interrupted:\n  ${resume}\nTo undo it:\n  ${undo}\n`);
     say("That file has the old and the new values. Delete it when you need neither.\n");
   }
-  // Conflicts are reported with a command that names the file.
-  if (plan.changeCount > 0 || (plan.summary.conflicts > 0 && task.overwriteWords === undefined)) await files.keep();
   const beganMs = performance.now();
   let progress: Outcome | undefined;
   try {

@@ -80,8 +80,7 @@ async function rollBack(scene: Scene): Promise<void> {
   episode.afterwards.push(async () => {
     if (!episode.isWhole) return;
     if (code === 0) await expect("a rollback", wanted);
-    else if (!`${stdout}${stderr}`.includes(plan)) return await expect("a rollback that printed no plan", mistaken);
-    if (site.laptop.volume.peek(plan) === undefined) return;
+    if (!`${stdout}${stderr}`.includes(plan)) return await expect("a rollback that printed no plan", mistaken);
     const isUndone = code === 0 || random.chance(0.5), flag = isUndone ? "--undo" : "--continue";
     const result = await site.run(["rollback", flag, plan, "--yes", "--overwrite", ...site.endpoints]);
     if (result.code !== 0) site.fail("command", `rollback ${flag} fails in a whole cluster: ${result.stderr}`);
