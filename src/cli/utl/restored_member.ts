@@ -2,6 +2,7 @@
 
 import { dirname, join } from "node:path";
 import { EMPTY_BYTES, uint64Bytes, utf8, utf8Text } from "../../base/bytes.ts";
+import { REVISION_MAX } from "../../base/limits.ts";
 import { AlarmMember } from "../../client/messages/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";
@@ -269,8 +270,8 @@ function dropSpaceAlarms(buckets: Buckets, memberCount: number, log: CommandLog)
   log.info("cleared a former member's NOSPACE alarm", {});
 }
 
-/** It leaves seven trillion writes until REVISION_MAX. */
-const BUMPED_REVISION_MAX = 9n * 10n ** 15n;
+/** A round number, which leaves trillions of writes. */
+const BUMPED_REVISION_MAX = BigInt(REVISION_MAX - REVISION_MAX % 1e15);
 
 /** A row without a value at the raised revision, and a compaction scheduled there. */
 export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): Promise<void> {

@@ -58,11 +58,11 @@ export class Requests {
     call?: Patience,
   ): void => {
     const { clock, raft, replica, proposals, capacity, wake } = this.#parts;
-    const refusal = capacity.admitWrite(operation, body);
-    if (refusal !== undefined) return settle(undefined, refusal);
     if (replica.keyspace.store.revision >= REVISION_MAX && KEY_WRITES.includes(operation)) {
       return settle(undefined, "revisions_exhausted");
     }
+    const refusal = capacity.admitWrite(operation, body);
+    if (refusal !== undefined) return settle(undefined, refusal);
     const unapplied = raft.commitIndex - replica.appliedIndex;
     proposals.add(operation, body, unapplied, clock.monotonicMs(), settle, reservation, requester, call);
     wake();
