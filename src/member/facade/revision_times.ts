@@ -26,6 +26,9 @@ export interface RevisionTime {
   readonly ms: number;
 }
 
+/** `steadyMs` is the same time on the monotonic clock, or a later one. It is not stored. */
+type Note = RevisionTime & { readonly steadyMs: number };
+
 /** The notes on both sides of a time. */
 export interface RevisionsAround {
   /** Undefined: the notes begin later. */
@@ -55,13 +58,13 @@ const UNKNOWN = 0;
 export class RevisionTimes {
   readonly #parts: RevisionTimesParts;
   /** In the order of their revisions. */
-  #notes: RevisionTime[] = [];
+  #notes: Note[] = [];
   /** Notes at the beginning that the file holds; 0: it has to be rewritten. */
   #savedCount = 0;
   readonly #tasks: TaskGroup;
   #saving: Promise<void> = Promise.resolve();
   /** The state when this process began to take notes. */
-  #started: RevisionTime | undefined;
+  #started: Note | undefined;
   #canSave = true;
 
   constructor(parts: RevisionTimesParts) {
@@ -70,13 +73,14 @@ export class RevisionTimes {
   }
 
   async start(): Promise<void> {
-    const { clock, revision } = this.#parts;
-    const current = revision();
+    const current = this.#parts.revision();
     await this.#keepingOn(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
     if (this.#tasks.isStopped) return;
     // Changes that the file has no note of happened before this start, and it is unknown when.
-    if (current > (this.#notes.at(-1)?.revision ?? 0)) this.#notes.push({ revision: current, ms: UNKNOWN });
-    this.#started = { revision: revision(), ms: Math.round(clock.wallMs()) };
+    if (current > (this.#notes.at(-1)?.revision ?? 0)) {
+      this.#notes.push({ revision: current, ms: UNKNOWN, steadyMs: Infinity });
+    }
+    this.#started = this.#now();
     this.#tasks.every(REVISION_TIMES_NOTE_MS, () => this.#note());
     this.#tasks.every(REVISION_TIMES_SAVE_MS, () => void this.#save());
   }
@@ -94,9 +98,15 @@ export class RevisionTimes {
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
   }
 
+  /** The newest revision that is known to be at least this old; 0: none. No step of the clock since the start changes it. */
+  revisionBefore(ageMs: number): number {
+    const ms = this.#parts.clock.monotonicMs() - ageMs,
+      isOld = (note?: Note) => note !== undefined && note.steadyMs <= ms;
+    return Math.max(this.#notes.findLast(isOld)?.revision ?? 0, isOld(this.#started) ? this.#started!.revision : 0);
+  }
+
   around(ms: number): RevisionsAround {
-    const { clock, revision, countMax = REVISION_TIMES_MAX } = this.#parts;
-    const now = { revision: revision(), ms: Math.round(clock.wallMs()) };
+    const { countMax = REVISION_TIMES_MAX } = this.#parts, now = this.#now();
     if (ms >= now.ms) return { before: now, after: undefined, isExact: true };
     const started = this.#started !== undefined && this.#started.ms <= ms ? this.#started : undefined;
     let before = this.#notes.findLast((note) => note.ms !== UNKNOWN && note.ms <= ms);
@@ -110,9 +120,13 @@ export class RevisionTimes {
     return { before, after, isExact: started !== undefined && after.ms - spreadMs > ms };
   }
 
-  #note(): void {
+  #now(): Note {
     const { clock, revision } = this.#parts;
-    const current = revision();
+    return { revision: revision(), ms: Math.round(clock.wallMs()), steadyMs: clock.monotonicMs() };
+  }
+
+  #note(): void {
+    const current = this.#parts.revision();
     const last = this.#notes.at(-1)?.revision ?? 0;
     if (current === last) return;
     // A snapshot of an older state has taken the place of this one.
@@ -120,7 +134,7 @@ export class RevisionTimes {
       this.#notes = this.#notes.filter((note) => note.revision < current);
       this.#savedCount = 0;
     }
-    this.#notes.push({ revision: current, ms: Math.round(clock.wallMs()) });
+    this.#notes.push(this.#now());
     const { countMax = REVISION_TIMES_MAX } = this.#parts;
     if (this.#notes.length < countMax) return;
     this.#notes = thinned(this.#notes, countMax / THINNING_DIVISOR);
@@ -150,11 +164,17 @@ export class RevisionTimes {
     if (from === 0) await disk.rename(written, path);
   }
 
-  async #load(): Promise<RevisionTime[]> {
-    const { disk, path } = this.#parts;
+  async #load(): Promise<Note[]> {
+    const { clock, disk, path } = this.#parts;
     const { notes, isWhole } = await readNotes(disk, path);
     this.#savedCount = isWhole ? notes.length : 0;
-    return notes;
+    // A revision is no older than those before it, also where the clock was set back between them.
+    const offsetMs = clock.monotonicMs() - clock.wallMs();
+    let latestMs = 0;
+    return notes.map((note) => {
+      latestMs = Math.max(latestMs, note.ms);
+      return { ...note, steadyMs: note.ms === UNKNOWN ? Infinity : latestMs + offsetMs };
+    });
   }
 
   /** What goes wrong with the file is said once. */
@@ -196,7 +216,7 @@ async function readNotes(disk: Disk, path: string): Promise<{ notes: RevisionTim
  * Without notes that lie so close together that this hardly matters any more: the step between two grows to a part of their
  * age, one in `precision`. The number of notes then grows with the logarithm of the time that they reach back.
  */
-function thinned(notes: readonly RevisionTime[], precision: number): RevisionTime[] {
+function thinned(notes: readonly Note[], precision: number): Note[] {
   const nowMs = notes.at(-1)!.ms;
   let keptMs = -Infinity;
   return notes.filter(({ ms }, index) => {

@@ -75,6 +75,25 @@ test("a file that holds something else, or breaks off, is no harm", async () => 
   expect((await startTimes(here)).timeOf(5)).toBeGreaterThan(0);
 });
 
+test.each([3_600_000, -3_600_000])("a step of the clock by %i ms makes no revision older", async (stepMs) => {
+  const here = world(), { clock } = here, wallMs = clock.wallMs.bind(clock);
+  /** A revision every 10 s. */
+  const write = async (...revisions: number[]) => {
+    for (here.revision of revisions) await clock.advance(10_000);
+  };
+  const first = await startTimes(here);
+  await write(2, 3);
+  await clock.run(first.stop());
+  const times = await startTimes(here);
+  clock.wallMs = () => wallMs() + stepMs;
+  await write(4, 5);
+  expect([5, 15, 25, 35, 45].map((seconds) => times.revisionBefore(seconds * 1000))).toEqual([5, 4, 3, 2, 0]);
+  await clock.run(times.stop());
+  // The step back is in the file too.
+  if (stepMs < 0) clock.wallMs = wallMs;
+  expect((await startTimes(here)).revisionBefore(35_000)).toBe(stepMs < 0 ? 2 : 3);
+});
+
 test("a time gives the last revision noted by then, and is exact only where the notes prove it", async () => {
   const here = world();
   const times = await startTimes(here);
