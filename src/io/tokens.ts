@@ -26,7 +26,7 @@ export interface ProviderTokens {
 
 /** A caller whom the provider knows. */
 export interface Person {
-  /** Users that this person may be here: the first of them that exists counts. */
+  /** The person's own user, and then those of its groups, which count only if that does not exist. */
   readonly usernames: readonly string[];
   /** Wall-clock milliseconds. */
   readonly untilMs: number;

@@ -158,6 +158,16 @@ test("usage is shown, and a lease is charged, by all groups of a caller", async 
   ]]);
 });
 
+test("callers are one client only if all their groups are the same", async () => {
+  server = await TestMember.start({ clock, member: { providerTokens: provider() }, limits: { clientRequestsMax: 20 } });
+  await enableAccess(server, { "oidc-group:all": ["r a"], "oidc-group:blue": [], "oidc-group:red": [] });
+  const read = (token: string) => server.errorOf(KV.method.range, A, withToken(token));
+  let error;
+  do error = await read("x.bob.all red"); while (error === "no error");
+  expect([error, await read("x.eve.all red")]).toEqual(Array(2).fill(expect.stringContaining("rate limit")));
+  expect(await read("x.ann.all blue")).toBe("no error");
+});
+
 test("somebody of several groups keeps every watcher that one of them permits, whatever else changes", async () => {
   server = await TestMember.start({ clock, member: { providerTokens: provider() } });
   await enableAccess(server, { "oidc-group:a": ["r a"], "oidc-group:b": ["r b"] });

@@ -3,7 +3,7 @@ import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { SlowCallSchema, SlowCallsRequestSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Call, StreamCall } from "../../transport/rpc/call/mod.ts";
-import type { Caller, StateFacade } from "../../member/mod.ts";
+import { type Caller, clientNameOf, type StateFacade } from "../../member/mod.ts";
 import { fromApply } from "../errors.ts";
 import { decodeStreamMessage, fail } from "../request.ts";
 import { keysIn, type NamedKeys, RequestHeads } from "./request_heads.ts";
@@ -81,8 +81,7 @@ export class SlowCalls {
 
   async #userOf(call: Call): Promise<string> {
     const caller = await this.#facade.callerOf(call);
-    const requester = typeof caller === "string" ? caller : caller.identify();
-    return typeof requester === "string" ? "" : requester.username;
+    return typeof caller === "string" ? "" : clientNameOf(caller);
   }
 
   /** To administrators all; to others their own, and what is about keys that they may read. */
@@ -93,9 +92,8 @@ export class SlowCalls {
       this.#watching.delete(stream);
       return fail(stream, fromApply(denied));
     }
-    const requester = caller.identify();
     // Anonymous calls differ from those with a certificate that has no name.
-    const isOwn = typeof requester !== "string" && user !== "" && requester.username === user;
+    const isOwn = user !== "" && clientNameOf(caller) === user;
     const isVisible = isOwn || access.checkAdmin(caller) === undefined ||
       keys !== undefined && access.checkRead(caller, keys.key, keys.rangeEnd) === undefined;
     // A client that does not read misses some.

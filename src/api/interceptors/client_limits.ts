@@ -10,7 +10,7 @@ import {
   tryLater,
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
-import type { Caller } from "../../member/mod.ts";
+import { type Caller, clientNameOf } from "../../member/mod.ts";
 import type { ServiceMethod } from "../service.ts";
 
 /** Bytes that a request moves, either way, for which it counts as one more request of its client. */
@@ -84,9 +84,8 @@ function admit({ budget }: Call, caller: Caller, clock: MonotonicClock): BudgetS
   if (!(budget instanceof BudgetShare)) return undefined;
   const { credential } = caller;
   if (credential !== undefined && credential !== budget.credential) {
-    const requester = caller.identify();
     budget.credential = credential;
-    budget.setUser(typeof requester === "string" || requester.username === "" ? undefined : requester.username);
+    budget.setUser(clientNameOf(caller) || undefined);
   }
   const wait = budget.whyWait(clock);
   if (wait !== undefined) throw refusal(wait);

@@ -17,11 +17,24 @@ export interface Caller {
   identify(may?: (requester: Requester) => boolean): Requester | AuthError;
 }
 
-/** The keys that any of the caller's users may access, in no order. For showing and charging; a request needs one user. */
-export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "write"): KeySpan[] | AuthError {
+/** Every user that the caller may act as. For showing and charging; a request needs one user. */
+function usersOf(caller: Caller): Requester[] | AuthError {
   const users: Requester[] = [], first = caller.identify((user) => (users.push(user), false));
   if (typeof first === "string") return first;
-  const found = (users.length > 0 ? users : [first]).map((user) => auth.permittedKeys(user, kind));
+  return users.length > 0 ? users : [first];
+}
+
+/** The same for all callers that act as the same users; empty for none. Callers that only share a group differ in it. */
+export function clientNameOf(caller: Caller): string {
+  const users = usersOf(caller);
+  return typeof users === "string" ? "" : users.map(({ username }) => username).join(", ");
+}
+
+/** The keys that any of the caller's users may access, in no order. */
+export function permittedSpans(auth: AuthStore, caller: Caller, kind: "read" | "write"): KeySpan[] | AuthError {
+  const users = usersOf(caller);
+  if (typeof users === "string") return users;
+  const found = users.map((user) => auth.permittedKeys(user, kind));
   const lists = found.filter((spans) => typeof spans !== "string");
   return lists.length > 0 ? lists.flat() : found[0] as AuthError;
 }

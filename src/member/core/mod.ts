@@ -14,6 +14,7 @@ export { AppliedWaits } from "./applied_waits.ts";
 export {
   ANONYMOUS,
   type Caller,
+  clientNameOf,
   isPatient,
   NO_DEADLINE,
   type Patience,
