@@ -173,6 +173,11 @@ export function logMemorySizeMax(options: MemberOptions): number {
   return Math.max(LOG_MEMORY.sizeMin, Math.min(LOG_MEMORY.sizeMax, LOG_MEMORY.share * memoryLimitOf(options)));
 }
 
+/** Entries that stay in memory for the receiver of a snapshot, like a backlog. Beyond its size, another one is cheaper. */
+export function heldLogSizeMax(options: MemberOptions, snapshotSize: number): number {
+  return Math.min(Math.max(BACKLOG_SIZE, snapshotSize), memoryLimitOf(options) * BACKLOG_SHARE_MAX);
+}
+
 // --- rewrites
 
 export function withMargin(size: number): number {

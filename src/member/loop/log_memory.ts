@@ -1,15 +1,10 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { LogHold } from "../cluster/mod.ts";
-import { logMemorySizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
+import { heldLogSizeMax, logMemorySizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 
 /** The log in memory is cut back once per this many entries. */
 const LOG_COMPACTION_SLACK = 100;
-/**
- * Bytes of entries that are held for the receiver of a snapshot, or the size of that snapshot if it is larger. Beyond that,
- * another snapshot is cheaper than the entries.
- */
-const LOG_HELD_SIZE_MAX = 256 * 1024 * 1024;
 
 export interface LogMemoryParts {
   readonly options: MemberOptions;
@@ -41,13 +36,13 @@ export class LogMemory {
 
   /** Lets go of applied entries beyond those that followers may still ask for. */
   compact(): void {
-    const { raft: { log, progress }, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
-    const sizeMax = logMemorySizeMax(this.#parts.options), isLarge = log.size > sizeMax;
+    const { options, raft: { log, progress }, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
+    const sizeMax = logMemorySizeMax(options), isLarge = log.size > sizeMax;
     // A member that is alone keeps none. A member that joins later begins with a snapshot, as it would with a longer log.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;
     const hold = logHold();
-    const isHeld = hold !== undefined && log.size < Math.max(LOG_HELD_SIZE_MAX, hold.snapshotSize);
+    const isHeld = hold !== undefined && log.size < heldLogSizeMax(options, hold.snapshotSize);
     const indexMax = isHeld ? Math.min(hold.index, replica.appliedIndex) : replica.appliedIndex;
     if (indexMax <= log.offset) return;
     this.offerSnapshot();

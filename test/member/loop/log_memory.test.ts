@@ -48,3 +48,8 @@ test("they stay until they are larger than their snapshot", () => {
   expect(keptBy([1n, 2n, 3n], { index: 0, snapshotSize: 1.5e9 }, entrySize)).toBe(ENTRIES);
   expect(keptBy([1n, 2n, 3n], { index: 0, snapshotSize: 0.4e9 }, entrySize) * entrySize).toBeLessThan(0.4e9);
 });
+
+test("they take at most an eighth of the memory limit", () => {
+  const sizeOf = (snapshotSize: number) => keptBy([1n, 2n], { index: 0, snapshotSize }, 20_000, 256 << 20) * 20_000;
+  expect(Math.max(sizeOf(0), sizeOf(1.5e9))).toBeLessThan(32 << 20);
+});
