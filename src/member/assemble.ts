@@ -89,8 +89,8 @@ export function assemble({ bootstrapped, applier, onFatal, onOutOfService, ...st
     isActive: (id) => peers.isActiveSince(id, Infinity),
     ask: (to, report) => peerClient.capacity(to, report),
     handOver: () => void leading.handOverToMostCurrent(),
-    tenants: () => facade.namespaces.claims,
-    revisionBefore: (ageMs) => serving.revisionTimes.around(core.clock.wallMs() - ageMs).before?.revision ?? 0,
+    tenantsCost: () => facade.namespaces.pendingCost,
+    revisionBefore: (ageMs) => serving.revisionTimes.revisionBefore(ageMs),
   });
   const { capacity } = space;
 

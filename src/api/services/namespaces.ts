@@ -127,12 +127,13 @@ export function namespacesService(facade: StateFacade): ServiceMethod[] {
       NamespaceUsageResponseSchema,
       async ({ prefix, after }, { caller }) => {
         const visible = await namespaces.visibleTo(caller, prefix);
-        const measures = namespaces.measures(), [tenants, hasMore] = pageOf(visible, measures, after, 0);
+        const [tenants, hasMore] = pageOf(visible, namespaces.measures(), after, 0);
+        const { quotaLimit, quotaUsed } = facade.usage;
         return {
           tenants,
           hasMore,
-          quotaBytes: BigInt(Math.max(0, facade.usage.quotaLimit)),
-          quotaUsedBytes: BigInt(measures.usedSize),
+          quotaBytes: BigInt(Math.max(0, quotaLimit)),
+          quotaUsedBytes: BigInt(quotaUsed),
           mayMaintain: facade.access.checkAdmin(caller) === undefined,
         };
       },

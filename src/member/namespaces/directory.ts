@@ -5,6 +5,7 @@ import type { Job, JobState } from "../../base/steps.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import { NO_ROW, RecordView, type RowObserver, type Store, ValueWindow } from "../../state/mvcc/mod.ts";
+import type { MemberOptions } from "../core/mod.ts";
 import {
   decodeDefinition,
   DEFINITIONS_END,
@@ -25,6 +26,7 @@ export interface DirectoryParts {
   readonly log: Logger;
   readonly entropy: Entropy;
   readonly runJob: (job: Job) => void;
+  readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
 /** One key under the reserved prefix. */
@@ -44,7 +46,9 @@ export class Directory implements RowObserver {
   readonly store: Store;
   /** A definition was written since the last `reload`. */
   isStale = false;
-  /** What deleting the keys of all tenants would add to the cluster's quota. */
+  /** Shares keep space for future tombstones, unless a compaction makes that space when it is needed. */
+  readonly countsTombstones: boolean;
+  /** The sum over all tenants. */
   tombstonesSize = 0;
   readonly #parts: DirectoryParts;
   readonly #record = new RecordView();
@@ -68,6 +72,7 @@ export class Directory implements RowObserver {
     this.#onLoaded = onLoaded;
     this.store = store;
     this.#parts = parts;
+    this.countsTombstones = parts.options.quotaAutoCompaction !== true;
     store.observe(this);
   }
 
@@ -229,7 +234,7 @@ export class Directory implements RowObserver {
       if (previous.redefine(definition)) return previous;
     }
     const seed = new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getInt32(0);
-    return new Namespace(definition, this.store.walkRows(definition.prefix), seed);
+    return new Namespace(definition, this.store.walkRows(definition.prefix), seed, this.countsTombstones);
   }
 
   // --- usage

@@ -9,6 +9,7 @@ import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 
 /** What a row takes of the cluster's quota besides its key and value, about. */
 const ROW_OVERHEAD = 64;
+const TOMBSTONE_OVERHEAD = storedTombstoneSize(1) - 1;
 
 /** The totals of some changes to keys: see keelson.v1.PlanPart. */
 export const NO_LOAD = {
@@ -42,17 +43,17 @@ export function putCountOf({ creates, updates }: Load): number {
 
 /** Bytes of the cluster's quota that its rows take. A delete adds a tombstone. */
 export function rowsSizeOf(load: Load): number {
-  return load.putBytes + load.deletedKeyBytes + ROW_OVERHEAD * (putCountOf(load) + load.deletes);
+  return load.putBytes + ROW_OVERHEAD * putCountOf(load) + load.deletedKeyBytes + TOMBSTONE_OVERHEAD * load.deletes;
 }
 
 export function withoutDeletes(load: Load): Load {
   return { ...load, deletes: 0, deletedBytes: 0, deletedKeyBytes: 0 };
 }
 
-/** The same as shares count it: a new key brings its tombstone, and a delete adds nothing. */
-function chargedSizeOf(load: Load): number {
-  const keySize = Math.ceil(load.putKeyBytes / Math.max(1, putCountOf(load)));
-  return rowsSizeOf(withoutDeletes(load)) + load.creates * storedTombstoneSize(keySize);
+/** By how much it changes the future tombstones. */
+function tombstonesSizeOf(load: Load): number {
+  const createdKeyBytes = load.putKeyBytes * load.creates / Math.max(1, putCountOf(load));
+  return createdKeyBytes - load.deletedKeyBytes + TOMBSTONE_OVERHEAD * (load.creates - load.deletes);
 }
 
 /** A tombstone counts as history too. */
@@ -85,8 +86,8 @@ export class TenantForecast {
   readonly #shares: Shares;
   readonly #nowMs: number;
   readonly #loads = new Map<Tenant, Load>();
-  /** What the writes add to `Shares.usedSize`. */
-  readonly #addedSize: number = 0;
+  /** The loads of no tenant. */
+  readonly #outside: Load[] = [];
 
   constructor(directory: Directory, shares: Shares, nowMs: number, loads: readonly KeyedLoad[]) {
     this.#directory = directory;
@@ -94,10 +95,9 @@ export class TenantForecast {
     this.#nowMs = nowMs;
     for (const load of loads) {
       const tenant = directory.find(load.key)?.obtain(load.key);
-      this.#addedSize += tenant === undefined ? rowsSizeOf(load) : chargedSizeOf(load);
-      if (tenant === undefined) continue;
-      this.#loads.set(tenant, sumOf([this.#loads.get(tenant) ?? NO_LOAD, load]));
-      tenant.owner.release(tenant);
+      if (tenant === undefined) this.#outside.push(load);
+      else this.#loads.set(tenant, sumOf([this.#loads.get(tenant) ?? NO_LOAD, load]));
+      tenant?.owner.release(tenant);
     }
   }
 
@@ -153,16 +153,20 @@ export class TenantForecast {
   }
 
   #outlook(compactedSize: number | undefined, loads: ReadonlyMap<Tenant, Load>): Outlook {
-    const { deletes, deletedBytes, deletedKeyBytes } = sumOf([...loads.values()]);
-    const deletedSize = deletedBytes + deletedKeyBytes + ROW_OVERHEAD * deletes;
-    const usedSize = this.#addedSize - (compactedSize === undefined ? 0 : compactedSize + deletedSize);
+    const { namespaces, countsTombstones } = this.#directory, total = sumOf([...this.#outside, ...loads.values()]);
+    const usedSize = compactedSize === undefined
+      ? rowsSizeOf(total)
+      : rowsSizeOf(withoutDeletes(total)) - compactedSize;
+    const futureSizeOf = (load: Load): number => countsTombstones ? tombstonesSizeOf(load) : 0;
     return {
       usedSize,
-      survey: this.#shares.survey(this.#directory.namespaces, this.#nowMs, usedSize),
+      tombstonesSize: futureSizeOf(sumOf([...loads.values()])),
+      survey: this.#shares.survey(namespaces, this.#nowMs, usedSize),
       changeOf: (tenant) => {
-        const load = loads.get(tenant) ?? NO_LOAD, history = historySizeOf(load);
+        const load = loads.get(tenant) ?? NO_LOAD, history = historySizeOf(load), tombstonesSize = futureSizeOf(load);
         const compacted = compactedSize === undefined ? 0 : tenant.historySize + history;
-        return { storedSize: chargedSizeOf(load) - compacted, transientSize: history - compacted };
+        const storedSize = rowsSizeOf(load) + tombstonesSize - compacted;
+        return { storedSize, transientSize: history - compacted, tombstonesSize };
       },
     };
   }

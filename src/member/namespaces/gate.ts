@@ -2,10 +2,11 @@ import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
+import { putCost } from "../../state/apply/mod.ts";
 import { type Keyspace, LEASE_COST } from "../../state/keyspace/mod.ts";
 import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport/wire/mod.ts";
-import type { Caller, MemberOptions, Replica, WaitingCall } from "../core/mod.ts";
+import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
 import { LeaseOwners } from "./holdings.ts";
@@ -15,19 +16,16 @@ import { type NamespaceRefusal, refuse, RESERVED, tenantText } from "./refusal.t
 import { type NamespaceReport, reportOf } from "./report.ts";
 import { Shares } from "./shares.ts";
 import { type Growth, NO_GROWTH, Tenant } from "./tenant.ts";
-import { creationCost, deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
+import { deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
 
 export interface NamespaceGateParts extends DirectoryParts {
   readonly clock: Clock;
   readonly replica: Replica;
-  readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
 /** What a tenant's usage needs besides its own counts. */
 export interface Measures {
   readonly nowMs: number;
-  /** See Shares.usedSize. */
-  readonly usedSize: number;
   readonly shareOf: (tenant: Tenant) => number;
   readonly isShareExceeded: (tenant: Tenant) => boolean;
 }
@@ -105,10 +103,9 @@ export class NamespaceGate {
     return directory?.store === this.#keyspace.store ? directory : this.#open();
   }
 
-  /** What the tenants' writes in flight and their deletes may take of the cluster's quota; undefined without namespaces. */
-  get claims(): { readonly pendingCost: number; readonly tombstonesSize: number } | undefined {
-    if (!this.#directory?.namespaces.length) return undefined;
-    return { pendingCost: this.#shares.pendingCost, tombstonesSize: this.#directory.tombstonesSize };
+  /** What the tenants' writes in flight may take of the cluster's quota; undefined if there is no namespace. */
+  get pendingCost(): number | undefined {
+    return this.#directory?.namespaces.length ? this.#shares.pendingCost : undefined;
   }
 
   report(): NamespaceReport {
@@ -120,7 +117,6 @@ export class NamespaceGate {
     const survey = this.#shares.survey(namespaces, nowMs);
     return {
       nowMs,
-      usedSize: this.#shares.usedSize,
       shareOf: (tenant) => survey.shareOf(tenant),
       isShareExceeded: (tenant) => this.#shares.isExceeded(namespaces, tenant, nowMs),
     };
@@ -325,7 +321,7 @@ export class NamespaceGate {
     const isFar = historyBytes === 0 && (bytes === 0 || (pendingSize + size) * FAR_FACTOR <= bytes - liveSize) &&
       (keys === 0 || (pendingKeyCount + 1) * FAR_FACTOR <= keys - keyCount);
     return isFar && !this.#shares.compactsFor(0) && !put.ignoreValue && tenant.waitMs(nowMs) === 0
-      ? { size, keyCount: 1, grossSize: size, grossKeyCount: 1, historySize: 0, cost: creationCost(put) }
+      ? { size, keyCount: 1, grossSize: size, grossKeyCount: 1, historySize: 0, cost: putCost(put) }
       : growthOfPut(this.#keyspace.store, put);
   }
 

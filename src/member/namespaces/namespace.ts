@@ -17,6 +17,7 @@ export class Namespace implements TenantOwner {
   readonly rest: Tenant;
   /** The sum over its tenants. */
   tombstonesSize = 0;
+  readonly #countsTombstones: boolean;
   /** Counts the rows that existed before this object. Undefined once it has. */
   #walk: RowWalk | undefined;
   #definition: NamespaceDefinition;
@@ -29,7 +30,8 @@ export class Namespace implements TenantOwner {
    */
   #overflowSize = 0;
 
-  constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number) {
+  constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number, countsTombstones: boolean) {
+    this.#countsTombstones = countsTombstones;
     this.#definition = definition;
     this.prefix = definition.prefix;
     this.rest = new Tenant(this, this.prefix, definition.limits);
@@ -153,7 +155,7 @@ export class Namespace implements TenantOwner {
     tenant.keyCount += keyCount;
     tenant.historySize += historySize;
     tenant.rowsSize += rowsSize;
-    const tombstonesSize = keyCount * storedTombstoneSize(keyEnd - keyStart);
+    const tombstonesSize = this.#countsTombstones ? keyCount * storedTombstoneSize(keyEnd - keyStart) : 0;
     tenant.tombstonesSize += tombstonesSize;
     this.tombstonesSize += tombstonesSize;
     assert(tenant.liveSize >= tenant.keyCount && tenant.keyCount >= 0, "a tenant loses only keys that it has counted");

@@ -5,8 +5,10 @@
  *     | nobody | see below           | the largest excess,  | every tenant       | every tenant    | NOSPACE
  *     |        |                     | then smaller ones    | beyond its share   |                 |
  *
- * No quota refuses a delete, yet each adds a tombstone. So a key's tombstone counts as used from its put on, for its tenant
- * and for the cluster. Otherwise one tenant's cleanup could take the cluster past the end.
+ * No quota refuses a delete, yet each adds a tombstone. So a key's future tombstone counts in its tenant's share, and towards
+ * the start. Otherwise one tenant's cleanup could take the cluster past the end. Tombstones that do not exist must not stop
+ * every tenant, as they would where keys were written without this rule. So the end counts only what is stored, and if no
+ * tenant is within its share, each is refused only for its own tombstones.
  *
  * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
  *
@@ -37,6 +39,7 @@ const SURVEY_MS_MAX = 1000;
 export class Division {
   /** The most by which a tenant exceeds its share. */
   readonly excessMax: number = 0;
+  readonly isAnyWithinShare: boolean = false;
   /** What tenants will add within their shares, at their recent rates, until they hold `historyMs` of history. */
   readonly reservedSize: number = 0;
   /** The part of its share up to which a tenant may add history and leases. Infinity if there is space for all needs. */
@@ -46,7 +49,7 @@ export class Division {
   readonly #claimFactor: number;
   readonly #equalPart: number;
 
-  /** `addedSize`: counts as used, but for no tenant's share. */
+  /** `used` has no future tombstones. `addedSize`: counts as used, but for no tenant's share. */
   constructor(
     namespaces: readonly Namespace[],
     used: number,
@@ -57,7 +60,7 @@ export class Division {
   ) {
     const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()].filter((one) => one.storedSize > 0));
     const sum = (valueOf: (tenant: Tenant) => number): number => tenants.reduce((sum, one) => sum + valueOf(one), 0);
-    this.#space = tenantsSpace(limit, Math.max(0, used - sum(({ storedSize }) => storedSize)));
+    this.#space = tenantsSpace(limit, Math.max(0, used - sum((one) => one.storedSize - one.tombstonesSize)));
     this.#count = Math.max(1, tenants.length);
     const claimed = sum((tenant) => this.#claimOf(tenant));
     this.#claimFactor = claimed === 0 ? 1 : Math.min(1, claimableSize(this.#space) / claimed);
@@ -70,6 +73,7 @@ export class Division {
       const history = isCounting ? 0 : tenant.growthRate.sample(stored, nowMs) * historyMs;
       const size = Math.min(share - stored, history - transientSize);
       this.excessMax = Math.max(this.excessMax, stored - share);
+      this.isAnyWithinShare ||= stored <= share;
       if (size <= 0) continue;
       needs.push({ stored, share, size });
       this.reservedSize += size;
@@ -112,8 +116,9 @@ function levelOf(needs: readonly Need[], free: number): number {
 /** The cluster after writes that have not been made. Sizes are changes, and may be negative. */
 export interface Outlook {
   readonly usedSize: number;
+  readonly tombstonesSize: number;
   readonly survey: Division;
-  readonly changeOf: (tenant: Tenant) => { readonly storedSize: number; readonly transientSize: number };
+  readonly changeOf: (tenant: Tenant) => Pick<Tenant, "storedSize" | "transientSize" | "tombstonesSize">;
 }
 
 export class Shares {
@@ -132,11 +137,6 @@ export class Shares {
     this.#keyspace = keyspace;
   }
 
-  /** Of the cluster's quota, with the tombstones that the tenants' keys will leave. */
-  get usedSize(): number {
-    return this.#keyspace.quota.used + this.#tombstonesSize();
-  }
-
   /** Whether a write of this cost has to be refused. Under the alarm none is: its client gets etcd's error. */
   refuses(namespaces: readonly Namespace[], tenant: Tenant, cost: number, nowMs: number, outlook?: Outlook): boolean {
     const { quota, alarms, store } = this.#keyspace;
@@ -144,7 +144,9 @@ export class Shares {
     this.#pace.observe(store.compactRevision, nowMs);
     const ahead = outlook?.usedSize ?? 0, isPastEnd = this.#isPast(SHARE_END_RATIO, ahead + cost);
     const startRatio = this.#compactsForSpace ? SHARE_START_RATIO : SHARE_RESERVE_RATIO;
-    if (!(isPastEnd || this.#isPast(startRatio, ahead)) || alarms.isRaised(AlarmType.NOSPACE)) return false;
+    const tombstonesSize = this.#tombstonesSize() + (outlook?.tombstonesSize ?? 0);
+    if (!(isPastEnd || this.#isPast(startRatio, ahead + tombstonesSize))) return false;
+    if (alarms.isRaised(AlarmType.NOSPACE)) return false;
     if (isPastEnd) return true;
     const survey = outlook?.survey ?? this.#recentSurvey(namespaces, nowMs), share = survey.shareOf(tenant);
     const change = outlook?.changeOf(tenant), transientSize = tenant.transientSize + (change?.transientSize ?? 0);
@@ -152,9 +154,10 @@ export class Shares {
     const compactedSize = this.#compactsForSpace ? tenant.historySize + (change?.transientSize ?? 0) : 0;
     const excess = tenant.storedSize + (change?.storedSize ?? 0) + tenant.pendingCost - compactedSize - share;
     const reserved = !this.#compactsForSpace && transientSize > share ? survey.reservedSize : 0;
-    if (excess <= 0 || !this.#isPast(SHARE_START_RATIO, ahead + reserved)) return false;
-    const usedRatio = (this.usedSize + this.pendingCost + ahead + reserved) / quota.limit;
-    return excess >= refusedExcess(survey.excessMax, usedRatio);
+    const ownSize = tenant.tombstonesSize + (change?.tombstonesSize ?? 0);
+    const futureSize = ahead + reserved + (survey.isAnyWithinShare ? tombstonesSize : ownSize);
+    if (excess <= 0 || !this.#isPast(SHARE_START_RATIO, futureSize)) return false;
+    return excess >= refusedExcess(survey.excessMax, (quota.used + this.pendingCost + futureSize) / quota.limit);
   }
 
   /** Whether shares are enforced now, but a write of this cost passes if it adds only history: a compaction will free that. */
@@ -169,18 +172,18 @@ export class Shares {
 
   /** It takes a pass over all tenants. */
   survey(namespaces: readonly Namespace[], nowMs: number, addedSize = 0): Division {
-    const { limit } = this.#keyspace.quota;
-    return new Division(namespaces, this.usedSize, limit, nowMs, this.#pace.historyMs(nowMs), addedSize);
+    const { used, limit } = this.#keyspace.quota;
+    return new Division(namespaces, used, limit, nowMs, this.#pace.historyMs(nowMs), addedSize);
   }
 
   /** Unlike `quota.used`, this never counts rows that a running compaction is about to remove. */
   #isPast(ratio: number, cost: number): boolean {
     const { quota } = this.#keyspace;
-    return !quota.hasRoomFor(this.#tombstonesSize() + this.pendingCost + cost + (1 - ratio) * quota.limit);
+    return !quota.hasRoomFor(this.pendingCost + cost + (1 - ratio) * quota.limit);
   }
 
   #recentSurvey(namespaces: readonly Namespace[], nowMs: number): Division {
-    const { quota } = this.#keyspace, last = this.#last, used = this.usedSize;
+    const { quota } = this.#keyspace, last = this.#last, used = quota.used;
     const isRecent = last?.namespaces === namespaces && nowMs - last.atMs < SURVEY_MS_MAX &&
       Math.abs(used - last.used) < SURVEY_CHANGE_RATIO * quota.limit;
     if (isRecent) return last.survey;

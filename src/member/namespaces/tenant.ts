@@ -60,7 +60,7 @@ export class Tenant {
   keyCount = 0;
   /** Its rows, as the cluster's quota counts them. */
   rowsSize = 0;
-  /** What deleting its keys would add to that. */
+  /** What deleting its keys would add to that; 0 unless `Directory.countsTombstones`. */
   tombstonesSize = 0;
   /** Those created through this member since it loaded its state. */
   leaseCount = 0;
@@ -108,7 +108,7 @@ export class Tenant {
     return this.storedSize + this.watcherCount + this.pendingCount === 0 && this.ownLimits === undefined;
   }
 
-  /** What counts against its share of the cluster's quota. A delete never raises it. */
+  /** What counts against its share of the cluster's quota. */
   get storedSize(): number {
     return this.rowsSize + this.tombstonesSize + this.leaseCount * LEASE_COST;
   }

@@ -2,7 +2,7 @@
 import { putCost, StepBudget } from "../../state/apply/mod.ts";
 import { compareBytes, EMPTY_BYTES, latin1, startsWith } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
-import { NO_ROW, RecordView, type Store, storedTombstoneSize } from "../../state/mvcc/mod.ts";
+import { NO_ROW, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
 import { DEFINITIONS_PREFIX } from "./definition.ts";
 import { type Directory, sizeOf } from "./directory.ts";
@@ -25,11 +25,6 @@ type Touches = Map<string, Touch>;
 
 const record = new RecordView();
 
-/** etcd's estimate of a put covers the tombstone of a short key, but not that of a long one. */
-export function creationCost(put: PutRequest): number {
-  return Math.max(putCost(put), 2 * storedTombstoneSize(put.key.length) + put.value.length);
-}
-
 export function growthOfPut(store: Store, put: PutRequest): Growth {
   return growthOver(store, store.getRow(put.key, 0), put);
 }
@@ -40,7 +35,7 @@ function growthOver(store: Store, row: number, put: PutRequest): Growth {
   const historySize = row === NO_ROW ? 0 : sizeOf(record);
   // With `ignoreValue` a put keeps its size and stores the old value again, or fails.
   const size = ignoreValue ? 0 : key.length + value.length - historySize;
-  const cost = row === NO_ROW ? creationCost(put) : putCost(put) + (ignoreValue ? historySize : 0);
+  const cost = putCost(put) + (ignoreValue ? historySize : 0);
   const keyCount = row === NO_ROW && !ignoreValue ? 1 : 0;
   return { size, keyCount, grossSize: Math.max(0, size), grossKeyCount: keyCount, historySize, cost };
 }

@@ -69,8 +69,8 @@ export interface CapacityLinks
   readonly onAwaited: () => void;
   /** A repair waits until this member has applied what a peer's database holds, and no checkpoint may succeed before it. */
   readonly isRepairing: () => boolean;
-  /** What tenants' writes in flight and their deletes may take of the quota; undefined without namespaces. */
-  readonly tenants: () => { readonly pendingCost: number; readonly tombstonesSize: number } | undefined;
+  /** What tenants' writes in flight may cost; undefined without namespaces. */
+  readonly tenantsCost: () => number | undefined;
   readonly handOver: () => void;
   /** This member has begun to fall behind. */
   readonly onOutOfService: () => void;
@@ -328,10 +328,9 @@ export class Capacity {
 
   /** Bytes that may not be left in the quota for a write to pass: those in flight, and the part that tenants leave to root. */
   get #reservedSize(): number {
-    const { keyspace: { quota }, proposals } = this.#parts, tenants = this.#parts.tenants();
-    if (tenants === undefined) return proposals.pendingSize;
-    return Math.max(proposals.pendingSize, tenants.pendingCost) + tenants.tombstonesSize +
-      (1 - SHARE_END_RATIO) * quota.limit;
+    const { keyspace: { quota }, proposals, tenantsCost } = this.#parts, cost = tenantsCost();
+    if (cost === undefined) return proposals.pendingSize;
+    return Math.max(proposals.pendingSize, cost) + (1 - SHARE_END_RATIO) * quota.limit;
   }
 
   #lacksQuota(call: Call, cost: number): boolean {
@@ -348,11 +347,10 @@ export class Capacity {
   }
 
   #needs(): Need[] {
-    const { keyspace: { store, quota, alarms } } = this.#parts, { file, memory } = this.#view.sizes;
+    const { keyspace: { store, quota, alarms }, tenantsCost } = this.#parts, { file, memory } = this.#view.sizes;
     const cost = this.#awaitedCost, isAwaited = cost > 0 || alarms.isRaised(AlarmType.NOSPACE);
-    const tenants = this.#parts.tenants(), usedSize = quota.used + (tenants?.tombstonesSize ?? 0) + cost;
     const needs: Need[] = [
-      { resource: "quota", ...quotaUse(usedSize, quota.limit, tenants !== undefined), isAwaited },
+      { resource: "quota", ...quotaUse(quota.used + cost, quota.limit, tenantsCost() !== undefined), isAwaited },
       { resource: "disk", ...diskUse(file), isAwaited: false },
       { resource: "memory", ...memoryUse(memory), isAwaited: false },
     ];

@@ -169,12 +169,12 @@ test("leaked leases count for their user's tenant, as the cluster's quota counts
     await logIn(member, "root"),
   ];
   const stored = async () => (await usage(root)).reduce((sum, { usage }) => sum + Number(usage!.storedBytes), 0);
-  const outside = facade.usage.quotaUsed;
+  const charged = () => facade.usage.quotaUsed + facade.namespaces.directory.tombstonesSize, outside = charged();
   expect(await untilRefused(() => grant(leaky))).toStartWith(SHARE);
   expect([await put("/t/quiet/key", 100, quiet), await grant(quiet)]).toEqual([OK, OK]);
-  expect(await stored()).toBe(facade.namespaces.measures().usedSize - outside);
+  expect(await stored()).toBe(charged() - outside);
   await member.clock.advance(65_000);
-  expect(await stored()).toBe(facade.namespaces.measures().usedSize - outside);
+  expect(await stored()).toBe(charged() - outside);
   expect(await grant(leaky)).toBe(OK);
 });
 

@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, Lease, Maintenance, Namespaces } from "../../../src/client/messages/mod.ts";
-import { EtcdError, prefixRange } from "../../../src/client/mod.ts";
+import { EtcdError } from "../../../src/client/mod.ts";
 import {
   applyPlan,
   checkPlan,
@@ -84,27 +84,6 @@ test.each([
   expect([await obstaclesOf(user, plan), await failureOf(user, plan)]).toEqual(["", ""]);
   expect(await world.state(RED)).toEqual({ config: "good" });
 });
-
-test.each([10, 1000])(
-  "a tenant's deletes raise no usage, and stop no other tenant (keys of %i bytes)",
-  async (size) => {
-    await start({ quotaBackendBytes: 60_000 });
-    await world.set("/teams/blue/", { key: "" });
-    const put = (cluster: Cluster, key: string) =>
-      world.run(cluster.call(KV.put, { key: utf8(key) }).then(() => "", (error) => error.message));
-    const usage = async () => {
-      const { tenants, quota_used_bytes } = await world.call(Namespaces.usage, {});
-      return [quota_used_bytes, ...tenants.map(({ usage }) => usage!.stored_bytes)];
-    };
-    let refusal = "";
-    for (let i = 0; refusal === ""; i++) refusal = await put(world.ann, RED + String(i).padEnd(size, "k"));
-    expect(refusal).toContain("share exceeded");
-    const before = await usage();
-    await world.run(world.ann.call(KV.deleteRange, prefixRange(utf8(RED))));
-    expect(await usage()).toEqual(before);
-    expect(await put(world.root, "/teams/blue/key")).toBe("");
-  },
-);
 
 test("it knows the quota of a tenant that the user sees only in part, and tells nothing without permission", async () => {
   await start();

@@ -20,6 +20,7 @@ class World {
     log: this.log,
     entropy: seededEntropy(1),
     runJob: (job) => this.jobs.push(job),
+    options: {},
   }, () => {});
 
   put(key: Uint8Array, value: Uint8Array): void {

@@ -69,6 +69,58 @@ describe("compacted rows do not count", () => {
   });
 });
 
+describe("tenants' future tombstones", () => {
+  async function started(quotaAutoCompaction: boolean) {
+    const server = await TestMember.start({ member: { quotaBackendBytes: QUOTA, quotaAutoCompaction } });
+    let count = 0;
+    /** Resolves to whether a new key was accepted. */
+    const put = (name: string, keySize = 100) =>
+      server.call(KV.method.put, { key: utf8(`/${name}/${count++}`.padEnd(keySize)), value: VALUE.subarray(0, 100) })
+        .then(() => true, ({ message }) => (expect(message).toContain("share exceeded"), false));
+    const define = () => server.call(Namespaces.method.create, { name: utf8("teams"), prefix: utf8("/"), each: true });
+    const { quota, store, alarms } = server.member.keyspace;
+    return { server, put, define, quota, store, alarms };
+  }
+
+  test.each([
+    [["red"], 100, false],
+    [["red"], 1000, false],
+    [["red", "green", "white"], 100, false],
+    [["red"], 100, true],
+  ])("leave space for others when %j delete keys of %i bytes (flag: %p)", async (names, keySize, compacts) => {
+    const { server, put, define, alarms } = await started(compacts);
+    await define();
+    if (names.length > 1) await put("blue");
+    for (let left = names; left.length > 0;) {
+      for (const name of left) if (!await put(name, keySize)) left = left.filter((one) => one !== name);
+    }
+    for (const name of names) {
+      await server.call(KV.method.deleteRange, { key: utf8(`/${name}/`), rangeEnd: utf8(`/${name}0`) });
+    }
+    await server.call(KV.method.put, { key: utf8("outside") });
+    expect([await put("blue"), alarms.isEmpty]).toEqual([true, true]);
+    await server.stop();
+  });
+
+  test.each([
+    ["equal tenants", "abcd", false, "abcd"],
+    ["a tenant beyond its share", "aaab", false, "b"],
+    ["automatic compaction", "aaab", true, "ab"],
+  ])("of keys that were written without shares stop few: %s", async (_, names, compacts, expected) => {
+    const { server, put, define, quota, store } = await started(compacts);
+    while (quota.usedRatio < 0.7) for (const name of names) await put(name);
+    await define();
+    await server.clock.advance(1000);
+    let writing = "";
+    for (const name of new Set(names)) if (await put(name)) writing += name;
+    expect(writing).toBe(expected);
+    // Updates take the quota many times over.
+    if (compacts) await write(server, 1, 300, "/b/");
+    expect(store.compactRevision > 0).toBe(compacts);
+    await server.stop();
+  });
+});
+
 describe("--quota-auto-compaction", () => {
   async function started(options: Partial<MemberOptions> = {}) {
     const log = new RecordingLog();
@@ -187,7 +239,7 @@ describe("--quota-auto-compaction", () => {
     await server.call(Namespaces.method.create, { name: utf8("teams"), prefix: utf8("/"), each: true });
     await write(server, 5, 5, "/small/");
     await expect(write(server, 100, 100, "/large/")).rejects.toThrow("share exceeded");
-    expect(server.member.facade.namespaces.measures().usedSize / quota.limit).toBeGreaterThan(0.85);
+    expect(quota.usedRatio).toBeGreaterThan(0.85);
     await write(server, 10, 100, "/large/");
     const value = new Uint8Array(950);
     const burst = Array.from({ length: 40 }, () => server.startCall(KV.method.put, { key: utf8("/small/0"), value }));

@@ -573,7 +573,7 @@ export type NamespaceUsageResponse = Message<"keelson.v1.NamespaceUsageResponse"
   mayMaintain: boolean;
 
   /**
-   * The cluster's quota on the member that responds, 0 for none, and what shares count as used of it.
+   * The cluster's quota on the member that responds, 0 for none, and what counts against it.
    *
    * @generated from field: uint64 quota_bytes = 5;
    */
