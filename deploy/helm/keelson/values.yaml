@@ -105,7 +105,7 @@ topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# An existing ServiceAccount for the members and all Jobs, for example with access to the object store or a pull secret.
+# An existing ServiceAccount for the members and the Jobs, for example with access to the object store or a pull secret.
 serviceAccountName: ""
 podAnnotations: {}
 podLabels: {}

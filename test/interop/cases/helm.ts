@@ -86,11 +86,29 @@ async function expectValuesToApply(release: Release): Promise<void> {
   }
 }
 
+async function jobPodsOf(release: Release, component: string, values: object, ...flags: string[]) {
+  return (await release.render<Rendered>(values, CHART, ...flags))
+    .filter(({ kind, metadata }) => kind === "Job" && metadata.labels["app.kubernetes.io/component"] === component)
+    .map(({ spec }) => spec.template.spec);
+}
+
+/** A Job gets the members' pull secret, and a hook waits for no ServiceAccount. The members run as "backup". */
+async function expectPullSecrets(release: Release): Promise<void> {
+  const podOf = async (component: string, values: object) =>
+    (await jobPodsOf(release, component, values, "--dry-run=server", "--is-upgrade"))[0];
+  const imagePullSecrets = [{ name: "registry" }];
+  for (const name of ["default", "existing"]) {
+    await release.send("POST", `${CORE}/serviceaccounts`, { metadata: { name }, imagePullSecrets });
+  }
+  for (const [wanted, used] of [["backup", "backup"], ["existing", "existing"], ["new", "backup"], ["", "default"]]) {
+    strictEqual((await podOf("pre-upgrade", { size: 5, serviceAccountName: wanted })).serviceAccountName, used);
+  }
+  const pod = await podOf("ca", { size: 5, publishCa: true });
+  deepStrictEqual([pod.serviceAccountName, pod.imagePullSecrets], [`${NAME}-ca`, imagePullSecrets]);
+}
+
 async function expectJobs(release: Release): Promise<void> {
-  const podsOf = async (component: string, values: object) =>
-    (await release.render<Rendered>(values))
-      .filter(({ kind, metadata }) => kind === "Job" && metadata.labels["app.kubernetes.io/component"] === component)
-      .map(({ spec }) => spec.template.spec);
+  const podsOf = (component: string, values: object) => jobPodsOf(release, component, values);
   const backup = { url: "s3://b", keySecret: "key" };
   const [key, data] = ["--backup-key-file=/etc/keelson/backup/key", "--data-dir=/data/keelson"];
   const offline: [given: string[], added: string[]][] = [
@@ -106,9 +124,9 @@ async function expectJobs(release: Release): Promise<void> {
     deepStrictEqual(pod.containers[0].args, [...args, ...added]);
   }
 
-  // The members' ServiceAccount may hold the pull secret.
-  for (const component of ["pre-upgrade", "ca"]) {
-    strictEqual((await podsOf(component, EVERY_OPTION))[0].serviceAccountName, "backup");
+  // Argo CD may create the ServiceAccount in the sync that follows the hook.
+  for (const [component, account] of [["pre-upgrade", "default"], ["ca", "backup"]]) {
+    strictEqual((await podsOf(component, EVERY_OPTION))[0].serviceAccountName, account);
   }
   const objects = await release.render<Rendered>(EVERY_OPTION);
   const textOf = (wanted: string) => JSON.stringify(objects.find(({ kind }) => kind === wanted));
@@ -177,6 +195,7 @@ export const helmChart: Case = {
     for (const kind of ["ServiceMonitor", "PrometheusRule"]) await defineWithoutSchema(release, kind);
     await release.apply(EVERY_OPTION);
     await expectAlerts(release);
+    await expectPullSecrets(release);
     const secret = await release.secret();
     await release.apply({ ...EVERY_OPTION, size: 7 });
     strictEqual((await release.helm("uninstall", "db")).code, 0);

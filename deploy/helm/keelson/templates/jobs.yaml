@@ -14,6 +14,10 @@
 {{- /* The members' ServiceAccount may hold the pull secret. */}}
 {{- $account := .Values.serviceAccountName | default $ca }}
 {{- $overrides := dict "restartPolicy" "OnFailure" "serviceAccountName" $account "automountServiceAccountToken" true }}
+{{- /* So may "default". But most pods of the namespace have its token, so it must not be permitted to change the CA. */}}
+{{- if not (or .Values.serviceAccountName (include "keelson.pod" . | fromYaml).spec.imagePullSecrets) }}
+  {{- with (lookup "v1" "ServiceAccount" .Release.Namespace "default").imagePullSecrets }}{{ $_ := set $overrides "imagePullSecrets" . }}{{ end }}
+{{- end }}
 {{- /* It runs at every upgrade, since the secret may have been rotated. */}}
 {{- include "keelson.job" (dict "root" . "role" "ca" "args" (list "pod" "publish-ca" $ca) "retries" 6 "overrides" $overrides "run" .Release.Revision) }}
 ---

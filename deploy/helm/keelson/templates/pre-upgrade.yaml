@@ -1,7 +1,7 @@
 {{- /*
 Asks the members whether they can spare one of them. Argo CD runs this hook before every sync, including the first, so its
-pod must need nothing that the sync creates: it has no variables of the user's, and only the secret, if that exists. It
-keeps the members' ServiceAccount, which the chart does not create, since that may hold the pull secret.
+pod must need nothing that the sync creates: it has no variables of the user's, and only the secret, if that exists. A
+ServiceAccount may hold the pull secret, so it has the members' new one if that is known to exist, or else their present one.
 */}}
 {{- $isWanted := ne (toString .Values.preUpgradeCheck) "false" }}
 {{- $hasCommand := not (regexMatch "^v?0\\.[12]\\.0$" (toString .Values.image.tag)) }}
@@ -20,7 +20,14 @@ keeps the members' ServiceAccount, which the chart does not create, since that m
   {{- $volumes = list (dict "name" "secret" "secret" (dict "secretName" (include "keelson.secretName" .) "defaultMode" 288 "optional" true)) }}
   {{- $mounts = list (dict "name" "secret" "mountPath" "/etc/keelson/secret" "readOnly" true) }}
 {{- end }}
-{{- $pod := include "keelson.jobPod" (dict "root" . "role" "pre-upgrade" "args" $args "overrides" (dict "volumes" $volumes)) | fromYaml }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "keelson.name" .) }}
+{{- $account := dig "spec" "template" "spec" "serviceAccountName" "default" $live }}
+{{- $wanted := .Values.serviceAccountName | default "default" }}
+{{- if and .Release.IsUpgrade (ne $wanted $account) }}
+  {{- if or (eq $wanted "default") (lookup "v1" "ServiceAccount" .Release.Namespace $wanted) }}{{ $account = $wanted }}{{ end }}
+{{- end }}
+{{- $overrides := dict "volumes" $volumes "serviceAccountName" $account }}
+{{- $pod := include "keelson.jobPod" (dict "root" . "role" "pre-upgrade" "args" $args "overrides" $overrides) | fromYaml }}
 {{- $container := omit (first $pod.spec.containers) "env" "envFrom" }}
 {{- $_ := set $container "volumeMounts" $mounts }}
 {{- /* A cluster with space for three large members need not have it for a fourth. */}}
