@@ -153,11 +153,14 @@ export function neededMemory(unevictableSize: number): number {
   return RESERVE_SIZE + 2 * unevictableSize;
 }
 
-/** What the value cache may take beside `otherSize` bytes of state. One delete can add all tombstones before it shrinks. */
+/**
+ * What the value cache may take beside `otherSize` bytes of state. One delete can add all tombstones before it shrinks.
+ * Half of a small limit is less than a busy leader needs besides its state, so there the cache leaves it two thirds.
+ */
 export function cacheSizeMax(options: MemberOptions, otherSize: number, tombstonesSize: number): number {
-  const sizeMax = stateSize(memoryLimitOf(options));
+  const limit = memoryLimitOf(options), sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
   const peakSize = Math.max(UNEVICTABLE_PEAK_FACTOR * otherSize, otherSize + tombstonesSize);
-  const freeSize = Math.max(sizeMax - peakSize, sizeMax * CACHE_SHARE_MIN);
+  const freeSize = Math.max(sizeMax - peakSize, stateSize(limit) * CACHE_SHARE_MIN);
   return Math.min(options.valueCacheSize ?? Infinity, freeSize);
 }
 

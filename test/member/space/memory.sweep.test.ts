@@ -108,7 +108,8 @@ test("a lowered limit shrinks the cache, and refuses nothing", async () => {
   await write(server, 10, 14_000);
   await server.clock.run(server.member.defragment());
   const cachedSize = () => server.member.keyspace.store.sizes().cached;
-  expect(cachedSize()).toBeGreaterThan(1.4e6);
+  // Two thirds of a small limit are left to the runtime.
+  expect(cachedSize() + server.member.keyspace.store.unevictableSize).toBeWithin(LIMIT / 4, LIMIT / 3);
   limit /= 2;
   await server.clock.advance(200);
   expect(cachedSize()).toBeLessThan(0.8e6);
