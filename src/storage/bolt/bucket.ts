@@ -153,7 +153,6 @@ function inlineNode(path: string, inline: Uint8Array): Node {
   return node;
 }
 
-/** Behind the last page of a walk. */
 const NO_PAGE = -1;
 
 /** Where the walk stands in one branch. */
@@ -170,8 +169,9 @@ export class Walk {
   readonly #reader: PageReader;
   readonly #pageSize: number;
   readonly #levels: Level[] = [];
-  #rootPage: number;
-  #inline: Node | undefined;
+  /** The page that is being opened. */
+  #page: number;
+  #isInline: boolean;
   /** Until the first leaf is reached: the walk begins with the leaf in which this key belongs. */
   #from: Uint8Array | undefined;
 
@@ -185,31 +185,45 @@ export class Walk {
     this.#from = from;
     this.#reader = new PageReader(source);
     this.#pageSize = source.pageSize;
-    this.#rootPage = rootPage;
-    this.#inline = inline;
+    this.#isInline = inline !== undefined;
+    this.#page = this.#isInline ? NO_PAGE : rootPage;
     this.node = inline ?? this.#reader.node;
   }
 
   /** Makes the next leaf the present node; false behind the last one. */
   async next(): Promise<boolean> {
-    if (this.#inline !== undefined) {
-      this.#inline = undefined;
-      this.#rootPage = NO_PAGE;
-      this.node.requireTree(true);
+    let hasNext: boolean | undefined;
+    while ((hasNext = this.tryNext()) === undefined) await this.#reader.open(this.#page);
+    return hasNext;
+  }
+
+  /** The same for tools: it blocks the thread. */
+  nextNow(): boolean {
+    let hasNext: boolean | undefined;
+    while ((hasNext = this.tryNext()) === undefined) this.#reader.openNow(this.#page);
+    return hasNext;
+  }
+
+  /** The same, but undefined where it would have to wait. It then continues with the next call. */
+  tryNext(): boolean | undefined {
+    const node = this.node;
+    if (this.#isInline) {
+      this.#isInline = false;
+      node.requireTree(true);
       return true;
     }
     this.#keepKey();
-    let page = this.#nextPage();
-    while (page !== NO_PAGE) {
-      if (!this.#reader.tryOpen(page)) await this.#reader.open(page);
-      const node = this.node;
+    if (this.#page === NO_PAGE) this.#page = this.#nextPage();
+    while (this.#page !== NO_PAGE) {
+      if (!this.#reader.tryOpen(this.#page)) return undefined;
       this.pages += (node.end - node.start) / this.#pageSize;
       node.requireTree(this.#levels.length === 0);
       if (node.isLeaf) {
         this.#from = undefined;
+        this.#page = NO_PAGE;
         return true;
       }
-      page = this.#descend();
+      this.#page = this.#descend();
     }
     return false;
   }
@@ -235,9 +249,6 @@ export class Walk {
   }
 
   #nextPage(): number {
-    const root = this.#rootPage;
-    this.#rootPage = NO_PAGE;
-    if (root !== NO_PAGE) return root;
     for (let level = this.#levels.at(-1); level !== undefined; level = this.#levels.at(-1)) {
       if (level.next < level.children.length) return level.children[level.next++];
       this.#levels.pop();
@@ -286,7 +297,7 @@ class Scan implements BoltScan {
     const walk = this.#walk;
     const node = walk.node;
     for (let size = 0; size < BOLT_SCAN_STEP_SIZE; size += node.end - node.start) {
-      if (!(await walk.next())) return false;
+      if (!(walk.tryNext() ?? await walk.next())) return false;
       this.#visitLeaf(visit);
     }
     return true;

@@ -109,7 +109,7 @@ export class BoltDatabase {
     const sources: BucketSource[] = [];
     for (const name of await this.bucketNames()) {
       const bucket = await this.bucket(name);
-      if (bucket !== undefined) sources.push({ name, open: () => new StoredRows(this, bucket) });
+      if (bucket !== undefined) sources.push({ name, open: () => new StoredRows(bucket.walk()) });
     }
     return sources;
   }

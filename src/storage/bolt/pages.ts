@@ -1,7 +1,8 @@
 /**
  * Reads nodes (a page and those it overflows into) of one state of a file. Our own files have their leaves in order, and
  * are read up to 1 MiB at a time, with the next part ahead. etcd reuses free pages, so the leaves of a long-used file are
- * scattered. Of those only their own pages are read, and the branch above them says which the disk should fetch meanwhile.
+ * scattered. Of those only their own pages are read. Once the page cache has missed one, the branch above them says which
+ * the disk should fetch meanwhile.
  * All bytes are compared with their checksums before they are returned.
  *
  * One reader serves one caller at a time. A node is valid until the next one is asked for.
@@ -35,7 +36,7 @@ export interface PageSource {
 }
 
 /** How long the leaves have followed one another in the file. A gap counts against that. */
-export class LeafOrder {
+class LeafOrder {
   #size = 0;
   #end = 0;
 
@@ -76,6 +77,7 @@ export class PageReader {
   readonly #pageChecksums = new Map<number, Uint32Array>();
   #scratch = NO_RUN;
   #cachedSize = 0;
+  #hasMissed = false;
 
   constructor(source: PageSource, runSizeMax = BOLT_READ_SIZE) {
     this.#source = source;
@@ -83,34 +85,44 @@ export class PageReader {
     this.node = new Node(source.file.path);
   }
 
-  /** Makes the node of this page the present one if that takes no reading. Throws BoltError. */
+  /** Makes the node of this page the present one if that takes no waiting. Throws BoltError. */
   tryOpen(page: number): boolean {
-    requirePage(this.#source, page);
-    const run = this.#run, position = page * this.#source.pageSize;
-    if (position < run.start || position + PAGE_HEADER_SIZE > run.end) return false;
-    const size = nodeSizeAt(this.#source, page, run.view, position - run.start);
-    if (position + size > run.end) return false;
-    this.#setNode(page, run, position - run.start, size);
-    return true;
+    const source = this.#source, run = this.#run, { pageSize } = source, position = page * pageSize;
+    requirePage(source, page);
+    if (page === this.node.page) return true;
+    if (position >= run.start && position + PAGE_HEADER_SIZE <= run.end) {
+      const size = nodeSizeAt(source, page, run.view, position - run.start);
+      return position + size <= run.end && this.#setNode(page, run, position - run.start, size);
+    }
+    if (source.compared !== undefined || !this.#isScattered(position) || this.#mustFetch(page)) return false;
+    if (!this.#readCached(this.#scratchAt(0, pageSize), position)) return false;
+    const size = nodeSizeAt(source, page, this.#scratch.view, 0);
+    if (size > pageSize && !this.#readCached(this.#scratchAt(pageSize, size), position + pageSize)) return false;
+    return this.#setNode(page, this.#scratch, 0, size);
   }
 
   /** Makes the node of this page the present one. Throws BoltError and DiskError. */
   async open(page: number): Promise<void> {
     if (this.tryOpen(page)) return;
-    const { pageSize } = this.#source, position = page * pageSize, aheadSize = this.#order.aheadSize(position);
-    const read = (start: number, end: number): Promise<void> => {
-      const kept = this.#scratch.bytes;
-      if (kept.length < end) (this.#scratch = runOf(0, end, EMPTY_BYTES)).bytes.set(kept);
-      const target = this.#scratch.bytes.subarray(start, end);
-      return aheadSize < CHUNK_SIZE
-        ? this.#readScattered(target, position + start)
-        : this.read(target, position + start, aheadSize);
-    };
-    if (aheadSize < CHUNK_SIZE && this.expected.includes(page)) await this.#fetchExpected(page);
+    const { pageSize } = this.#source, position = page * pageSize, isScattered = this.#isScattered(position);
+    const read = (start: number, end: number): Promise<void> =>
+      isScattered
+        ? this.#readScattered(this.#scratchAt(start, end), position + start)
+        : this.read(this.#scratchAt(start, end), position + start, this.#order.aheadSize(position));
+    if (isScattered && this.#mustFetch(page)) await this.#fetchExpected(page);
     await read(0, pageSize);
     const size = nodeSizeAt(this.#source, page, this.#scratch.view, 0);
     if (size > pageSize) await read(pageSize, size);
     this.#setNode(page, this.#scratch, 0, size);
+  }
+
+  /** The same for tools, where `tryOpen` has failed: it blocks the thread. */
+  openNow(page: number): void {
+    const position = page * this.#source.pageSize;
+    this.#cover(position, this.#source.pageSize);
+    const size = nodeSizeAt(this.#source, page, this.#run.view, position - this.#run.start);
+    this.#cover(position, size);
+    this.#setNode(page, this.#run, position - this.#run.start, size);
   }
 
   /** Copies bytes of the state for a caller that reads in order; not of the metas, which have no checksums. */
@@ -128,9 +140,41 @@ export class PageReader {
     while (this.#run.end < this.#source.size) await this.#advance(this.#run.end, Infinity);
   }
 
-  #setNode(page: number, { bytes, view }: Run, start: number, size: number): void {
+  #setNode(page: number, { bytes, view }: Run, start: number, size: number): true {
     this.node.set(page, bytes, view, start, start + size);
     if (this.node.isLeaf) this.#order.add(page * this.#source.pageSize, size);
+    return true;
+  }
+
+  #isScattered(position: number): boolean {
+    return this.#order.aheadSize(position) < CHUNK_SIZE;
+  }
+
+  #mustFetch(page: number): boolean {
+    return this.#hasMissed && this.expected.includes(page);
+  }
+
+  /** Space for the bytes [start, end) of the next node. */
+  #scratchAt(start: number, end: number): Uint8Array {
+    const kept = this.#scratch.bytes;
+    this.node.page = 0;
+    if (kept.length < end) (this.#scratch = runOf(0, end, EMPTY_BYTES)).bytes.set(kept);
+    return this.#scratch.bytes.subarray(start, end);
+  }
+
+  /** Has the present run hold these bytes. */
+  #cover(position: number, size: number): void {
+    if (position >= this.#run.start && position + size <= this.#run.end) return;
+    const source = this.#source, blockSize = source.compared === undefined ? source.pageSize : CHUNK_SIZE;
+    const start = position - position % blockSize;
+    const wantedEnd = position + Math.max(size, Math.min(this.#order.aheadSize(position), this.#runSizeMax));
+    const run = runOf(start, Math.min(source.size, Math.ceil(wantedEnd / blockSize) * blockSize), this.#run.bytes);
+    [this.#run, this.node.page, this.#cachedSize] = [NO_RUN, 0, 0];
+    for (let at = start; at < run.end;) {
+      at += this.#checked(source.file.readNow(run.bytes.subarray(at - start, run.end - start), at), at);
+    }
+    verifyChunks(source, run.bytes, start / CHUNK_SIZE, Math.ceil((run.end - start) / CHUNK_SIZE));
+    this.#run = run;
   }
 
   /** Replaces the present run by one that holds `position`. */
@@ -142,7 +186,7 @@ export class PageReader {
       await this.#readFile(run.bytes.subarray(0, run.end - start), start);
       return run;
     };
-    [this.#run, this.#ahead] = [NO_RUN, undefined];
+    [this.#run, this.#ahead, this.node.page] = [NO_RUN, undefined, 0];
     const ahead = await awaited,
       isRight = ahead !== undefined && !(ahead instanceof Error) &&
         ahead.start <= position && position < ahead.end;
@@ -204,23 +248,24 @@ export class PageReader {
   /** A read on another thread takes ten times the CPU time, but now and then one lets the event loop run. */
   #readCached(target: Uint8Array, position: number): boolean {
     this.#cachedSize += target.length;
-    return this.#cachedSize < BOLT_READ_SIZE && this.#source.file.readCached(target, position) === target.length;
+    if (this.#cachedSize >= BOLT_READ_SIZE) return false;
+    const isCached = this.#source.file.readCached(target, position) === target.length;
+    this.#hasMissed ||= !isCached;
+    return isCached;
   }
 
   async #readFile(target: Uint8Array, position: number): Promise<void> {
-    const { file } = this.#source;
     this.#cachedSize = 0;
     for (let done = 0; done < target.length;) {
-      const count = await file.read(target.subarray(done), position + done);
-      if (count === 0) {
-        throw new BoltError(
-          file.path,
-          undefined,
-          `the file ends at byte ${position + done}, in the middle of its pages`,
-        );
-      }
-      done += count;
+      done += this.#checked(await this.#source.file.read(target.subarray(done), position + done), position + done);
     }
+  }
+
+  /** `count` bytes were read at `position`. */
+  #checked(count: number, position: number): number {
+    if (count > 0) return count;
+    const { path } = this.#source.file;
+    throw new BoltError(path, undefined, `the file ends at byte ${position}, in the middle of its pages`);
   }
 }
 
@@ -238,13 +283,13 @@ function copyFrom({ start, end, bytes }: Run, position: number, target: Uint8Arr
 }
 
 /** Throws BoltError unless a node may begin at this page. */
-export function requirePage({ file, highWater }: PageSource, page: number): void {
+function requirePage({ file, highWater }: PageSource, page: number): void {
   if (page >= FIRST_PAGE && page < highWater) return;
   throw new BoltError(file.path, page, `there is no such page: the high-water mark is at ${highWater}`);
 }
 
 /** Checks the header of the node at `offset`; returns the node's size. Throws BoltError. */
-export function nodeSizeAt(source: PageSource, page: number, view: DataView, offset: number): number {
+function nodeSizeAt(source: PageSource, page: number, view: DataView, offset: number): number {
   const { file: { path }, pageSize, highWater } = source;
   const id = readUint64(view, offset);
   if (id !== page) throw new BoltError(path, page, `it says that it is page ${id}`);
@@ -258,7 +303,7 @@ export function nodeSizeAt(source: PageSource, page: number, view: DataView, off
 }
 
 /** Compares `count` chunks, which `bytes` holds from `first` on, with their checksums if there are any. Throws BoltError. */
-export function verifyChunks(source: PageSource, bytes: Uint8Array, first: number, count: number): void {
+function verifyChunks(source: PageSource, bytes: Uint8Array, first: number, count: number): void {
   const { file, compared, pageSize, size } = source;
   if (compared === undefined) return;
   for (let i = 0; i < count; i++) {

@@ -81,6 +81,14 @@ test.each(["scan", "check", "copy"] as const)("a %s reads scattered leaves about
   expect(size / ORDERED.length).toBeWithin(0.99, 1.3);
 });
 
+test.each([true, false])("the disk is told of the next leaves unless they are cached (%p)", async (isCached) => {
+  const { file } = await opened(await scattered());
+  let count = 0;
+  const readCached = (target: Uint8Array, position: number) => isCached ? file.readNow(target, position) : undefined;
+  await USES.scan(await BoltDatabase.open({ ...forwardedFile(file), readCached, advise: () => count++ }));
+  expect(isCached ? count === 0 : count > rows.length / 8).toBe(true);
+});
+
 test("with checksums, each chunk is read once more, and a second read is still compared", async () => {
   const bytes = await sealed(await scattered());
   let size = 0;
