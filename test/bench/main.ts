@@ -10,6 +10,7 @@
  *   --tenant-seconds N     length of the row namespace-tenants
  *   --services N           size of the row fleet-services
  *   --browsers N           connections of the rows browsers-*
+ *   --takeover-megabytes N size of the aged file of the rows takeover*
  *   --alone                measures only Keelson, so there are no ratios
  *   --reference "command"  takes the place of etcd, or of the last release: for example the previous commit's executable
  *
@@ -50,6 +51,7 @@ const { values: flags } = parseArgs({
     "tenant-seconds": { type: "string" },
     services: { type: "string" },
     browsers: { type: "string" },
+    "takeover-megabytes": { type: "string" },
     reference: { type: "string" },
   },
 });
@@ -59,6 +61,7 @@ const scale: Scale = {
   ...(flags["kubernetes-seconds"] && { kubernetesSeconds: positive("kubernetes-seconds") }),
   ...(flags["tenant-seconds"] && { tenantSeconds: positive("tenant-seconds") }),
   ...(flags.browsers && { browsers: positive("browsers") }),
+  ...(flags["takeover-megabytes"] && { takeoverMegabytes: positive("takeover-megabytes") }),
   ...(flags.services && { services: positive("services") }),
 };
 const wanted = (row: string) =>
@@ -89,7 +92,7 @@ const exitCode = await runSuite({
 });
 process.exitCode = exitCode || Number(missesRequiredBar);
 
-function positive(option: "rounds" | "kubernetes-seconds" | "tenant-seconds" | "services" | "browsers"): number {
+function positive(option: keyof typeof flags): number {
   const number = Number(flags[option]);
   if (!Number.isInteger(number) || number < 1) {
     throw new Error(`--${option} ${flags[option]} is not a positive integer`);

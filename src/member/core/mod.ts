@@ -46,7 +46,7 @@ export {
   NO_PROCESS_STATISTICS,
   type ProcessStatistics,
 } from "./process_statistics.ts";
-export { ProgressLog } from "./progress_log.ts";
+export { PROGRESS_INTERVAL_MS, ProgressLog } from "./progress_log.ts";
 export { ReplayedState } from "./replayed_state.ts";
 export { Replica, StateBroken, StateReplaced } from "./replica.ts";
 export { RequestIds } from "./request_ids.ts";

@@ -42,6 +42,7 @@ export async function restoreFromIndex(
   store: Store,
   log: Logger,
   sizeMax: number,
+  onBatch: () => void,
 ): Promise<IndexedRows | undefined> {
   const { path } = index;
   let rowCount = 0;
@@ -58,6 +59,7 @@ export async function restoreFromIndex(
         throw new IndexDamage("memory is too short for the rest");
       }
       rowCount += store.restoreBatch(payload);
+      onBatch();
     });
   } catch (error) {
     if (!(error instanceof IndexDamage || error instanceof DiskError || error instanceof WireError)) throw error;

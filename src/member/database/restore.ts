@@ -28,6 +28,7 @@ import { DataDirectoryError } from "../../storage/error.ts";
 import type { IndexFile } from "../../storage/index_file.ts";
 import { neededMemory, type ProgressLog } from "../core/mod.ts";
 import { Bucket, MetaKey } from "./buckets.ts";
+import { LARGE_FILE_SIZE } from "./checkpoint/file.ts";
 import { restoreFromIndex } from "./index_start.ts";
 import { ELEMENT_SIZE, needsOf } from "./needs.ts";
 
@@ -156,8 +157,17 @@ async function restoreRevisions(
   turn: Turn,
 ): Promise<{ lastMain: number; storedSize: number }> {
   if (valueFile !== undefined) store.addFile(valueFile, new ValueLocations(), -1);
+  // Filling the cache would be most of a first start on etcd's data. A start from an index file leaves it empty, too.
+  const fillsCache = database.checksums !== "absent" || database.size < LARGE_FILE_SIZE;
   const indexed = valueFile && index &&
-    await restoreFromIndex(index, { ...meta, database }, store, log, sizeMax);
+    await restoreFromIndex(
+      index,
+      { ...meta, database },
+      store,
+      log,
+      sizeMax,
+      () => progress?.update(store.storedSize, database.size),
+    );
   let { main: lastMain, sub: lastSub } = indexed?.last ?? { main: 0, sub: 0 };
   let storedSize = indexed?.storedSize ?? 0;
   const countedRevision = indexed?.revision ?? -1;
@@ -171,7 +181,7 @@ async function restoreRevisions(
     lastMain = main;
     lastSub = sub;
     if (main > countedRevision) storedSize += ELEMENT_SIZE + keySize + valueSize;
-    store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize, position);
+    store.restoreRow(main, sub, keySize === TOMBSTONE_KEY_SIZE, bytes, valueStart, valueSize, position, fillsCache);
   };
   let swept = { revision: meta.finishedCompactRevision, size: 0 };
   while (scan !== undefined && await scan.step(visit)) {

@@ -12,6 +12,7 @@ import {
   type InitialMember,
   logMemorySizeMax,
   type MemberOptions,
+  PROGRESS_INTERVAL_MS,
   ReplayedState,
 } from "../core/mod.ts";
 import { utf8 } from "../../base/bytes.ts";
@@ -373,6 +374,7 @@ class Replay {
   readonly #state: ReplayedState;
   /** Entries up to here are part of the state already. */
   readonly #appliedIndex: number;
+  #loggedMs: number;
 
   constructor(
     options: MemberOptions,
@@ -386,6 +388,7 @@ class Replay {
     const parts = { applier, keyspace, membership, log, nowMs: () => clock.monotonicMs() };
     this.#state = new ReplayedState(parts, compaction);
     this.#appliedIndex = checkpoint.index;
+    this.#loggedMs = clock.monotonicMs();
   }
 
   /** See ReplayedState. It continues when the member has started. */
@@ -394,6 +397,11 @@ class Replay {
   }
 
   entry(entry: Entry): void {
+    const { clock, log } = this.#options, nowMs = clock.monotonicMs();
+    if (nowMs - this.#loggedMs >= PROGRESS_INTERVAL_MS) {
+      this.#loggedMs = nowMs;
+      log.info("replaying the WAL", { "index": entry.index, "applied-entries": this.count });
+    }
     this.log.append(entry);
     // The entry at hand is applied before the next one comes: as far as memory goes it is already.
     if (this.log.size > logMemorySizeMax(this.#options)) this.log.compact(entry.index);

@@ -578,7 +578,8 @@ export class Store {
   /**
    * Appends a revision from a database, in revision order: `source[start, start + size)` is the KeyValue as etcd's key
    * bucket holds it. Throws WireError where it is not what etcd writes. Then `finishRestore`.
-   * `position`: where the newest value file has it, or 0. An evictable value that has one stays in memory only if the cache has space.
+   * `position`: where the newest value file has it, or 0. An evictable value that has one stays in memory only with
+   * `fillsCache`, and if the cache has space.
    */
   restoreRow(
     main: number,
@@ -588,9 +589,10 @@ export class Store {
     start = 0,
     size: number = source.length,
     position = 0,
+    fillsCache = true,
   ): number {
     assert(!this.#write.isOpen, "revisions are restored outside a transaction");
-    return this.#restore.addRow(main, sub, isTombstone, source, start, size, position);
+    return this.#restore.addRow(main, sub, isTombstone, source, start, size, position, fillsCache);
   }
 
   /**

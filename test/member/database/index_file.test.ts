@@ -3,6 +3,9 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { ROW_BATCH_FORMAT } from "../../../src/state/mvcc/mod.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { TestMember } from "../../harness/member.ts";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import {
   checkpoint,
@@ -33,6 +36,17 @@ describe("a start", () => {
     expect(indexedCount(again)).toBe(3 * ROWS);
     expect(again.server.member.keyspace.store.sizes().cached).toBe(0);
     expect(await stateOf(again.server)).toEqual(before);
+  });
+
+  test("logs its progress if it is slow", async () => {
+    const { server } = await filled(), log = new RecordingLog(), clock = new SimulatedClock();
+    for (let i = 0; i < 3; i++) await put(server, "in the WAL", "");
+    const disk = server.disk.kill({ seed: 1 }), message = "replaying the WAL";
+    let readingCount = 0;
+    const get = () => log.with(message).length === 0 && readingCount++ < 100 ? 5000 : 0;
+    Object.defineProperty(clock, "readingMs", { get });
+    await (await TestMember.start({ disk, clock, member: { log, indexedSizeMin: 1 } })).stop();
+    expect([log.with("loading the database").length > 0, log.with(message).length]).toEqual([true, 1]);
   });
 
   test("takes values of a few hundred bytes as stubs, too", async () => {

@@ -54,6 +54,7 @@ export class RowRestore {
     start: number,
     size: number,
     position: number,
+    fillsCache: boolean,
   ): number {
     assert(this.#links === undefined, "a bulk restore takes only batches");
     const { history, slabs } = this.#state;
@@ -64,7 +65,7 @@ export class RowRestore {
     const isEvictable = (flags & EVICTABLE) !== 0;
     const isPlaced = isEvictable && position !== 0 && history.files.newest !== undefined;
     const checksum = isPlaced ? updateCrc32c(0, source, start, start + size) : 0;
-    if (isPlaced && !history.cache.fits(framedSize(size))) {
+    if (isPlaced && !(fillsCache && history.cache.fits(framedSize(size)))) {
       const keptSize = framedSize(stubSize(view));
       slabs.reserve(keptSize, MOVED);
       writeStub(slabs.buffers[slabs.slab], slabs.offset, view, checksum);
