@@ -1,10 +1,8 @@
-# Runs the steps of .ci/run and .ci/nightly, which source this file.
+# Runs the steps of .ci/run, .ci/nightly and .ci/release, which source this file.
 #
 #   .ci/run                 all steps
 #   .ci/run lint interop    only these, without `install` unless it is named
 #   .ci/run --list          the names of the steps
-#   .ci/nightly             the steps that are outstanding at this commit: see record.sh
-#   .ci/nightly --status    what has passed at which commit, and what is outstanding
 #
 # A step is a function step_NAME, and passes if it exits with 0. No step runs twice. CI_SEED repeats an earlier run's
 # seed. The log of every step is kept in .cache/ci.
@@ -24,8 +22,7 @@ CASE_LINES='^(ok|FAIL|skip):? '
 
 passed=0
 failed=()
-skipped=()
-declare -A process_ids=() start_times=() seeds=()
+declare -A process_ids=() start_times=()
 
 # For a download or an installation, never for a test: runs it once more if it fails.
 set_up() {
@@ -41,12 +38,16 @@ lock_checkout() {
   exit 2
 }
 
-# record.sh replaces these.
-plan_run() { :; }
-seed_of() { echo "$CI_SEED"; }
-note_start() { :; }
-note_result() { :; }
-print_record() { :; }
+apt_install() { set_up apt-get update && set_up apt-get install -y --no-install-recommends "$@"; }
+
+interop() { npm run --silent test:interop -- --seed "$CI_SEED" --jobs 2 "$@"; }
+robustness() { npm run --silent test:robustness -- --seed "$CI_SEED" "$@"; }
+drill() { npm run --silent test:drill -- --jobs 2 "$@"; }
+sim() { npm run --silent sim -- "$@"; }
+on_deno() { interop --subject "$PWD/node_modules/.bin/deno run -A $PWD/src/main.ts" "$@"; }
+
+# prepare TIER: installs and builds the outside programs that the cases of this tier need.
+prepare() { interop --tier "$1" --prepare && robustness --tier "$1" --prepare; }
 
 step_install() { set_up npm ci; }
 
@@ -56,11 +57,7 @@ start() {
     list) echo "$1" ;;
     run)
       [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" $1 "* ]] || return 0
-      [[ " ${skipped[*]} " != *" $1 "* ]] || return 0
-      seeds[$1]=$(seed_of "$1")
-      note_start "$1"
-      CI_SEED=${seeds[$1]} timeout --kill-after 10 "$2m" \
-        bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
+      timeout --kill-after 10 "$2m" bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
       process_ids[$1]=$!
       start_times[$1]=$(date +%s)
       ;;
@@ -79,13 +76,11 @@ finish() {
   local seconds=$(($(date -r "$log" +%s) - start_times[$1]))
   if [ $status -eq 0 ]; then
     passed=$((passed + 1))
-    note_result "$1" passed
     { grep -aE "$CASE_LINES" "$log" || tail -n 4 "$log"; } | cut -c 1-200 | indent
     echo "ok   $1 ($seconds s)"
     return 0
   fi
   failed+=("$1")
-  note_result "$1" failed
   { tail -n $FAILURE_LINES "$log"; echo; grep -aE '^(FAIL|\(fail\))' "$log"; } | cut -c 1-1000 | indent
   [ $status -eq 124 ] && status="$status, timed out"
   echo "FAIL $1 ($seconds s, status $status)"
@@ -103,7 +98,7 @@ indent() { sed 's/^/    /'; }
 summarize() {
   echo "--- $((SECONDS / 60)) min $((SECONDS % 60)) s, seed $CI_SEED, logs in $logs"
   (cd "$logs" && grep -aH '^retried set-up: ' -- *.log) || echo "no retries"
-  for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=${seeds[$name]} .ci/${script##*/} $name"; done
+  for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=$CI_SEED .ci/${script##*/} $name"; done
   echo "$passed passed, ${#failed[@]} failed"
   [ ${#failed[@]} -eq 0 ]
 }
@@ -123,10 +118,6 @@ main() {
     echo "$names"
     exit
   fi
-  if [ "${1:-}" = --status ]; then
-    print_record $names
-    exit
-  fi
   chosen=("$@")
   for name in "${chosen[@]}"; do
     grep -qxF -- "$name" <<<"$names" && continue
@@ -134,7 +125,6 @@ main() {
     exit 2
   done
   lock_checkout
-  [ ${#chosen[@]} -gt 0 ] || plan_run $names
   export CI_SEED=${CI_SEED:-$(date +%s)}
   if [[ ! $CI_SEED =~ ^[1-9][0-9]*$ ]]; then
     echo "CI_SEED must be a positive integer, not \"$CI_SEED\"" >&2
@@ -146,8 +136,5 @@ main() {
   trap 'kill "${process_ids[@]}" 2>/dev/null; wait; exit 130' INT TERM HUP
   echo "seed $CI_SEED"
   steps
-  print_record $names
-  local outstanding=$?
-  # A run of all steps must also leave none outstanding.
-  summarize && [[ $mode == run ]] && [[ ${#chosen[@]} -gt 0 || $outstanding -eq 0 ]]
+  summarize
 }

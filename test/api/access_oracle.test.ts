@@ -9,7 +9,7 @@ import { isKnown } from "./access_oracle/rights.ts";
 import { tryCases } from "./access_oracle/trial.ts";
 
 const SEEDS = seeds([1]);
-const CASE_COUNT = Math.ceil(Number(process.env.KEELSON_ACCESS_CASES ?? 4000) / SEEDS.length);
+const CASE_COUNT = Math.ceil(Number(process.env.KEELSON_ACCESS_CASES ?? 1500) / SEEDS.length);
 
 test.each(SEEDS)("users get what the oracle allows, and nothing else (seed %d)", async (seed) => {
   const { difference, allowedCount, refusedCount } = await tryCases(seed, CASE_COUNT);

@@ -74,7 +74,7 @@ const exitCode = await runSuite({
     name: group.rows[0],
     aliases: group.rows,
     about: `rows: ${group.rows.join(", ")}`,
-    nightly: "needs a quiet machine",
+    release: "needs a quiet machine",
     needs: [
       ...group.needs?.map(goProgram) ?? [],
       ..."memoryLimit" in group ? [MEMORY_CGROUP] : [],

@@ -11,6 +11,8 @@ export interface CaseDescription {
   readonly aliases?: readonly string[];
   /** Moves the case from `.ci/run` to `.ci/nightly`. The value is the reason, such as "takes two minutes". */
   readonly nightly?: string;
+  /** Moves the case to `.ci/release`, because it is slow and seldom fails. The value is the reason. */
+  readonly release?: string;
   /** Checked, installed or built before the case starts. */
   readonly needs?: readonly Requirement[];
   /** It depends on elections, timeouts or disks, so no other case runs beside it. */

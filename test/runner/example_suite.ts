@@ -19,6 +19,7 @@ const pass = async () => {};
 const cases: Omit<Case, "about">[] = [
   { name: "passes", run: pass },
   { name: "slow", nightly: "takes long", run: pass },
+  { name: "slower", release: "takes longer", run: pass },
   {
     name: "loses",
     async run() {

@@ -4,7 +4,7 @@
  * Invariants:
  *  1. A case that has started is never run again. Only the set-up of its requirements is tried twice.
  *  2. A case passes only if its own process reports so. A crash or a hang is a failure, and the next case still runs.
- *  3. Every case exported from a suite's `cases` folder runs. It is in the CI tier unless it is marked `nightly`.
+ *  3. Every case exported from a suite's `cases` folder runs: in the CI tier, unless it is marked `nightly` or `release`.
  *  4. A case whose requirement is missing is reported as skipped. With KEELSON_NO_SKIP=1 it fails.
  *
  * Files: case.ts, requirement.ts, suite.ts (selection and totals), case_process.ts, executable.ts, packages.ts, cache.ts.

@@ -1,6 +1,4 @@
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /** The exit code, and the lines that follow the seed's, without their times. */
@@ -39,18 +37,6 @@ test("a missing requirement is a visible skip, and a failure where skips are for
   expect((await run(["--only", "lacks"], "1")).code).toBe(1);
 });
 
-test("--resume leaves out the cases that have passed, and no failed or skipped one", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "keelson-resume-"));
-  const args = ["--only", "passes,exits,lacks", "--resume", join(directory, "cases")];
-  try {
-    expect((await run(args)).lines.at(-1)).toBe("1 passed, 1 failed, 1 skipped");
-    const { lines } = await run(args);
-    expect([lines[0], lines.at(-1)]).toEqual(["passed earlier: 1", "0 passed, 1 failed, 1 skipped"]);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-});
-
 test("a set-up is tried twice, and the retry is named", async () => {
   expect(await run(["--only", "installs,cannot_install"])).toEqual({
     code: 1,
@@ -65,10 +51,11 @@ test("a set-up is tried twice, and the retry is named", async () => {
   });
 });
 
-test("a case is in the CI tier unless it is marked nightly", async () => {
-  const list = async (tier: string) => (await run(["--list", "--only", "pass*,slow", "--tier", tier])).lines;
+test("a case is in the CI tier unless it is marked for another", async () => {
+  const list = async (tier: string) => (await run(["--list", "--only", "pass*,slow*", "--tier", tier])).lines;
   expect(await list("ci")).toEqual(["passes an example"]);
   expect(await list("nightly")).toEqual(["slow an example [nightly: takes long]"]);
+  expect(await list("release")).toEqual(["slower an example [release: takes longer]"]);
 });
 
 test.each([["--only", "nothing"], ["--tier", "weekly"], ["--jobs", "0"]])("%s %s is refused", async (flag, value) => {

@@ -1,5 +1,4 @@
 /** Selects the cases of a suite, provides what they need, runs them, and prints a line for each and the totals. */
-import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import type { CaseDescription } from "./case.ts";
 import {
@@ -29,7 +28,6 @@ export const COMMON_OPTIONS = {
   seed: { type: "string" },
   port: { type: "string" },
   jobs: { type: "string" },
-  resume: { type: "string" },
   long: { type: "boolean" },
 } as const;
 
@@ -61,9 +59,12 @@ export async function runSuite<Case extends CaseDescription>(suite: Suite<Case>)
   }
   try {
     const chosen = select(suite.cases, suite.flags);
-    if (!suite.flags.list) return await runChosen(suite, withoutPassed(chosen, suite.flags.resume));
-    for (const { name, about, nightly } of chosen) {
-      console.log(`${name.padEnd(22)} ${about}${nightly === undefined ? "" : ` [nightly: ${nightly}]`}`);
+    if (!suite.flags.list) return await runChosen(suite, chosen);
+    for (const test of chosen) {
+      const reason = test.release ?? test.nightly;
+      console.log(
+        `${test.name.padEnd(22)} ${test.about}${reason === undefined ? "" : ` [${tierOf(test)}: ${reason}]`}`,
+      );
     }
     return 0;
   } catch (error) {
@@ -74,26 +75,23 @@ export async function runSuite<Case extends CaseDescription>(suite: Suite<Case>)
 }
 
 function select<Case extends CaseDescription>(cases: readonly Case[], { only, tier }: CommonFlags): Case[] {
-  if (tier !== undefined && tier !== "ci" && tier !== "nightly") throw new UsageError("--tier must be ci or nightly");
+  if (![undefined, "ci", "nightly", "release"].includes(tier)) {
+    throw new UsageError("--tier must be ci, nightly or release");
+  }
   const named = only?.split(",").flatMap((name) => {
     const pattern = new Bun.Glob(name);
     const found = cases.filter((test) => pattern.match(test.name) || test.aliases?.includes(name));
     if (found.length === 0) throw new UsageError(`no case is called "${name}"; --list shows all cases`);
     return found;
   });
-  const chosen = [...new Set(named ?? cases)].filter(({ nightly }) =>
-    tier === undefined || tier === (nightly === undefined ? "ci" : "nightly")
-  );
+  const chosen = [...new Set(named ?? cases)].filter((test) => tier === undefined || tier === tierOf(test));
   if (chosen.length === 0) throw new UsageError("no case is selected");
   return chosen;
 }
 
-/** `record` is a file with a line for each case that has passed. */
-function withoutPassed<Case extends CaseDescription>(cases: Case[], record: string | undefined): Case[] {
-  const passed = record !== undefined && existsSync(record) ? readFileSync(record, "utf8").split("\n") : [];
-  const left = cases.filter(({ name }) => !passed.includes(name));
-  if (left.length < cases.length) console.log(`passed earlier: ${cases.length - left.length}`);
-  return left;
+function tierOf({ nightly, release }: CaseDescription): string {
+  if (release !== undefined) return "release";
+  return nightly === undefined ? "ci" : "nightly";
 }
 
 function positiveInteger(flag: string, text: string | undefined, fallback: number): number {
@@ -137,7 +135,6 @@ async function runChosen<Case extends CaseDescription>(suite: Suite<Case>, chose
       const assignment = { name: test.name, subject, seed, port: firstPort + job * PORTS_PER_JOB };
       const outcome = await runInProcess(assignment, flags.long ? undefined : test.timeoutMs ?? CASE_TIMEOUT_MS);
       report.add(test.name, outcome, performance.now() - startMs);
-      if (flags.resume !== undefined && outcome.verdict === "ok") appendFileSync(flags.resume, `${test.name}\n`);
     }
   };
   const together = ready.filter(({ isTimed }) => !isTimed);

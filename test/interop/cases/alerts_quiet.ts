@@ -33,7 +33,7 @@ export const alertsQuiet: Case = {
   name: "alerts_quiet",
   isTimed: true,
   about: "a real Prometheus fires no rule beside a healthy cluster under load, nor through its rolling restart",
-  nightly: "needs Prometheus",
+  release: "needs Prometheus",
   needs: [PROMETHEUS, goProgram("traffic")],
   async run(context) {
     const speedup = context.settings.isLong ? 1 : SPEEDUP;

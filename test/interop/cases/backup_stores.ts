@@ -21,7 +21,7 @@ import { Server } from "../process.ts";
 
 const WEED = fromConda("seaweedfs=4.18", "weed");
 const RCLONE = fromConda("rclone=1.73.3", "rclone");
-const NIGHTLY = "installs an object store";
+const TIER_REASON = "installs an object store";
 const FOLDER = "some folder+more/prod";
 const WRITER = { AWS_ACCESS_KEY_ID: "writer", AWS_SECRET_ACCESS_KEY: "writer-secret" };
 const READER = { AWS_ACCESS_KEY_ID: "reader", AWS_SECRET_ACCESS_KEY: "reader-secret" };
@@ -34,7 +34,7 @@ type Environment = Record<string, string>;
 export const backupSeaweedfs: Case = {
   name: "backup_seaweedfs",
   about: "backup, read-only verify and restore with SeaweedFS",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [WEED],
   async run(context) {
     const [port, data, config] = [
@@ -78,7 +78,7 @@ export const backupSeaweedfs: Case = {
 export const backupRclone: Case = {
   name: "backup_rclone",
   about: "backup and restore with rclone behind a private CA, and a listing that outlasts its restart",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [RCLONE],
   async run(context) {
     const port = context.takePort();
@@ -109,7 +109,7 @@ export const backupRclone: Case = {
 export const backupAzurite: Case = {
   name: "backup_azurite",
   about: "backup and restore with Azurite behind a private CA, with every kind of credentials",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [AZURITE],
   async run(context) {
     const ca = await Authority.create("private CA"), identity = await ca.issue("store", { names: ["127.0.0.1"] });

@@ -32,7 +32,7 @@ function behind(name: string, proxy: ReverseProxy): Case {
   return {
     name: `behind_${name}`,
     about: `bursts of large requests, watches and keep-alives all succeed through ${name}; etcd runs for comparison`,
-    nightly: `installs ${name}, and writes 360 MB to each program`,
+    release: `installs ${name}, and writes 360 MB to each program`,
     needs: [proxy.program],
     async run(context) {
       const own = await serve(context, "subject", proxy);

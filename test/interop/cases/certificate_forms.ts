@@ -15,7 +15,7 @@ type Files = (name: string) => string;
 export const certificateForms: Case = {
   name: "certificate_forms",
   about: "CA bundles and chains get etcd's verdicts and TLS alerts, from clients and from peers",
-  nightly: "it takes half a minute; the unit tests hold the subject to the same table",
+  release: "it takes half a minute; the unit tests hold the subject to the same table",
   async run(context) {
     if (context.settings.subject.includes("deno run")) return "skipped: on Deno the runtime verifies certificates";
     const file: Files = (name) => join(context.directory, name);

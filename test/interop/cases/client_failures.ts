@@ -55,7 +55,7 @@ const FAILURES: readonly Failure[] = [
 export const clientFailures: Case = {
   name: "client_failures",
   about: "through silent members, restarts and outages, our client keeps each lease that Go's keeps, and is no later",
-  nightly: "takes two minutes, and compares times",
+  release: "takes two minutes, and compares times",
   isTimed: true,
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);

@@ -11,7 +11,7 @@ export const clusterMoved: Case = {
   name: "cluster_moved",
   isTimed: true,
   about: "a follower takes the first snapshot of a leader whose peer URL has changed while the follower was down",
-  nightly: "test/member/integrity has the same for a leader that does not respond",
+  release: "test/member/integrity has the same for a leader that does not respond",
   async run(context) {
     const told: string[] = [];
     for (const leader of ["subject", "etcd"] as const) told.push(await catchUp(context, leader, "subject"));

@@ -24,6 +24,7 @@ export const clusterSpoiled: Case = {
   about:
     "a member whose database was changed behind its back is found out by members of the other program, and among " +
     "its own puts that right by itself",
+  nightly: "waits for many elections and timeouts",
   async run(context) {
     const told: string[] = [];
     for (const [leader, victim] of PAIRS) told.push(await findOut(context, leader, victim));

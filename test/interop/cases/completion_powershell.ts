@@ -16,7 +16,7 @@ const COMPLETIONS = {
 export const completionPowerShell: Case = {
   name: "completion_powershell",
   about: "the completion script completes commands, flags and keys in PowerShell",
-  nightly: "needs PowerShell",
+  release: "needs PowerShell",
   needs: [POWERSHELL],
   async run(context) {
     const environment = { ETCDCTL_ENDPOINTS: (await context.start("subject")).endpoint };

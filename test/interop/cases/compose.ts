@@ -29,7 +29,7 @@ export const compose: Case = {
   name: "compose",
   about:
     "docker-compose accepts deploy/compose.yaml, and its commands, run in network namespaces, form a healthy cluster",
-  nightly: "installs docker-compose",
+  release: "installs docker-compose",
   needs: [COMPOSE, ROOT_USER],
   async run(context) {
     const [program, ...words] = entryPoint(context) as [string, ...string[]];

@@ -17,7 +17,7 @@ export const dashboards: Case = {
   name: "dashboards",
   isTimed: true,
   about: "every query of deploy/alerts.yml, deploy/dashboard.json and etcd's own has data in a real Prometheus",
-  nightly: "needs Prometheus",
+  release: "needs Prometheus",
   needs: [goProgram("prometheus")],
   async run(context) {
     const store = join(context.directory, "store");

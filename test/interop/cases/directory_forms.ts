@@ -120,7 +120,7 @@ export const directoryForms: Case = {
   name: "directory_forms",
   about:
     "slashes, links, mount points, read-only parents and prepared owners, for the server and the offline tools, beside etcd",
-  nightly: "takes over a minute",
+  release: "takes over a minute",
   needs: [ROOT_USER, onPath("setpriv"), onPath("mount")],
   async run(context) {
     const source = await context.start("etcd");

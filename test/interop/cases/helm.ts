@@ -12,7 +12,7 @@ import { keepWriting, startClient, WRITER } from "../helm/client.ts";
 import { type PodObject, serviceHost } from "../helm/kubelet.ts";
 import { blocksOf } from "../helm/manual.ts";
 import { entryPoint } from "../helm/pods.ts";
-import { CHART, CORE, HELM, NAME, NAMESPACE, NIGHTLY, Release, STATEFUL_SET } from "../helm/release.ts";
+import { CHART, CORE, HELM, NAME, NAMESPACE, Release, STATEFUL_SET, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
@@ -169,7 +169,7 @@ async function expectNoIdsAsSubchart({ directory }: Context, release: Release): 
 export const helmChart: Case = {
   name: "helm_chart",
   about: "helm lint and the API server accept the chart; bad values are refused; the Secret is never replaced",
-  nightly: NIGHTLY,
+  nightly: TIER_REASON,
   needs: [HELM, API_SERVER],
   async run(context) {
     const release = await Release.prepare(context);
@@ -238,7 +238,7 @@ export const helmLifecycle: Case = {
   name: "helm_lifecycle",
   about: "the chart's pods keep their quorum and every write through an upgrade, a lost volume and scaling both ways",
   timeoutMs: 1_800_000,
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
     const worker = await Worker.start(context);
@@ -303,7 +303,7 @@ export const helmLifecycle: Case = {
 export const helmOperations: Case = {
   name: "helm_operations",
   about: "the chart publishes ca.crt, and the documented steps grow the volumes and recover from a lost quorum",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
     const worker = await Worker.start(context);
@@ -340,7 +340,7 @@ export const helmOperations: Case = {
 export const helmInsecure: Case = {
   name: "helm_insecure",
   about: "with insecure=true, a client without credentials writes over plain HTTP, and an upgrade is checked",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
     const worker = await Worker.start(context);

@@ -6,14 +6,14 @@ import { ACCOUNT, AZURITE, startAzurite } from "../azurite.ts";
 import type { Case } from "../context.ts";
 import { startClient } from "../helm/client.ts";
 import { blocksOf } from "../helm/manual.ts";
-import { CORE, NAME, NIGHTLY } from "../helm/release.ts";
+import { CORE, NAME, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";
 
 export const helmBackup: Case = {
   name: "helm_backup",
   about: "the chart's backup is verified by its CronJob, completes a stale survivor, and restores an empty cluster",
   timeoutMs: 1_800_000,
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [...POD_NEEDS, AZURITE],
   async run(context) {
     const worker = await Worker.start(context);
@@ -78,7 +78,7 @@ export const helmApplications: Case = {
   name: "helm_applications",
   about: "with the manual's values, clients that authenticate as APISIX and Milvus do can read and write",
   timeoutMs: 1_800_000,
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
     const worker = await Worker.start(context);

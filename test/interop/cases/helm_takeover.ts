@@ -8,7 +8,7 @@ import { startClient } from "../helm/client.ts";
 import { claimPath, type Node, serviceHost } from "../helm/kubelet.ts";
 import { blocksOf } from "../helm/manual.ts";
 import { makeVolume } from "../helm/pods.ts";
-import { NAME, NIGHTLY } from "../helm/release.ts";
+import { NAME, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";
 import { SLOW } from "../kubernetes/api_server.ts";
 import { etcdCommand } from "../process.ts";
@@ -19,7 +19,7 @@ const BITNAMI_USER = 1001;
 export const helmTakeover: Case = {
   name: "helm_takeover",
   about: "the chart takes over the keys and users of three members in Bitnami's layout, although the first was removed",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [...POD_NEEDS, ETCD_TOOLS],
   async run(context) {
     const worker = await Worker.start(context);
@@ -34,7 +34,7 @@ export const helmTakeover: Case = {
 export const helmTakeoverInPlace: Case = {
   name: "helm_takeover_in_place",
   about: "`recover` and persistence.directory take over Bitnami's directory without a copy",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [...POD_NEEDS, ETCD_TOOLS],
   async run(context) {
     const worker = await Worker.start(context);
@@ -50,7 +50,7 @@ export const helmTakeoverInPlace: Case = {
 export const helmTakeoverSingle: Case = {
   name: "helm_takeover_single",
   about: "the chart starts on the directory of a single member in Bitnami's layout, and grows to three",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: [...POD_NEEDS, ETCD_TOOLS],
   async run(context) {
     const worker = await Worker.start(context);

@@ -3,7 +3,7 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { join } from "node:path";
 import { builtCheckoutOf } from "../../drill/site/programs.ts";
 import type { Case } from "../context.ts";
-import { CHART, CORE, JOBS, NAME, NAMESPACE, NIGHTLY } from "../helm/release.ts";
+import { CHART, CORE, JOBS, NAME, NAMESPACE, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";
 
 const RELEASE_WITH_HOOK = "39dba083";
@@ -30,7 +30,7 @@ export const helmRepair: Case = {
   name: "helm_repair",
   about: "with a member down, no upgrade takes a pod that the quorum needs, and one that repairs it is possible",
   timeoutMs: 1_800_000,
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
     const worker = await Worker.start(context);
@@ -81,7 +81,7 @@ export const helmFromRelease: Case = {
   about:
     "a release of the chart and image of 0.2.0 upgrades with --reuse-values; its hook also runs with the new image",
   timeoutMs: 1_800_000,
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
     const checkout = builtCheckoutOf(RELEASE_WITH_HOOK);

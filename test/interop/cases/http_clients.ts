@@ -44,7 +44,7 @@ function clients(python: string): Record<string, string[]> {
 export const httpClients: Case = {
   name: "http_clients",
   about: "the HTTP clients of seven languages, with their defaults, get etcd's responses from the JSON gateway",
-  nightly: "needs Java, Maven, PHP, Ruby and Python packages",
+  release: "needs Java, Maven, PHP, Ruby and Python packages",
   needs: [...["java", "curl", "go", "node"].map(onPath), OKHTTP, PHP, RUBY],
   async run(context) {
     const all = Object.entries(clients(await pythonWithClients()));

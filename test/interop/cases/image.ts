@@ -58,7 +58,7 @@ const INVOCATIONS: readonly Invocation[] = [
 export const image: Case = {
   name: "image",
   about: "containerd and Podman load the images under their names, and containerd runs them as etcd's image is run",
-  nightly: "installs containerd and Podman",
+  release: "installs containerd and Podman",
   needs: [...CONTAINER_NEEDS, PODMAN],
   async run(context) {
     const sandbox = await Sandbox.start(context);

@@ -36,7 +36,7 @@ export const installedPackage: Case = {
 export const installedFromGit: Case = {
   name: "installed_from_git",
   about: "the package from a git URL, by npm install -g and bun add",
-  nightly: "takes more than 30 s",
+  release: "takes more than 30 s",
   run: () =>
     outside(async (user) => {
       const url = await user.repository();
@@ -48,7 +48,7 @@ export const installedFromGit: Case = {
 export const installedEveryWay: Case = {
   name: "installed_every_way",
   about: "the other combinations of a tarball or git URL with npm install, -g, npx and bun add",
-  nightly: "npm builds the package again for each install from git",
+  release: "npm builds the package again for each install from git",
   run: () =>
     outside(async (user) => {
       const [file, url] = [await user.pack(), await user.repository()];

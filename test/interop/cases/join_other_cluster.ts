@@ -8,6 +8,7 @@ import { programPath } from "../tools.ts";
 export const joinOtherCluster: Case = {
   name: "join_other_cluster",
   about: "a member that has founded its own cluster refuses --join, also if the other cluster comes up later",
+  nightly: "test/server/join has the same rule",
   async run(context) {
     const other = await context.start("etcd", ["--initial-cluster-token", "other"]);
     const [client, peer] = [context.takePort(), context.takePort()].map((port) => `http://127.0.0.1:${port}`);

@@ -12,7 +12,7 @@ import { goProgram } from "../tools.ts";
 export const kubeadm: Case = {
   name: "kubeadm",
   about: "a kubeadm control plane moves from etcd 3.6 to the image and back by the page's commands, under writes",
-  nightly: "takes minutes, and installs Kubernetes and containerd",
+  release: "takes minutes, and installs Kubernetes and containerd",
   isTimed: true,
   needs: [...CONTAINER_NEEDS, KUBEADM, KUBECTL, API_SERVER, goProgram("etcd-3.6")],
   async run(context) {

@@ -21,7 +21,7 @@ export const kubernetes: Case = {
 export const kubernetesSmallCache: Case = {
   name: "kubernetes_small_cache",
   about: "the same with a value cache of a few objects; no read blocks the member",
-  nightly: "needs the API server of Kubernetes",
+  release: "needs the API server of Kubernetes",
   needs: [API_SERVER],
   run: (context) => compare(context, API_SERVER, true),
 };
@@ -29,7 +29,7 @@ export const kubernetesSmallCache: Case = {
 export const kubernetesRangeStream: Case = {
   name: "kubernetes_range_stream",
   about: "the same with the API server of Kubernetes 1.37, which lists through RangeStream",
-  nightly: "builds the API server of Kubernetes",
+  release: "builds the API server of Kubernetes",
   needs: [API_SERVER_1_37],
   run: (context) => compare(context, API_SERVER_1_37, false),
 };
@@ -37,7 +37,7 @@ export const kubernetesRangeStream: Case = {
 export const kubernetesRangeStreamSmallCache: Case = {
   name: "kubernetes_range_stream_small_cache",
   about: "the same with a value cache of a few objects",
-  nightly: "builds the API server of Kubernetes",
+  release: "builds the API server of Kubernetes",
   needs: [API_SERVER_1_37],
   run: (context) => compare(context, API_SERVER_1_37, true),
 };

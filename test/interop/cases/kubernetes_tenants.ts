@@ -16,7 +16,7 @@ const CALM_MS = 3_000;
 export const kubernetesTenants: Case = {
   name: "kubernetes_tenants",
   about: "of two API servers with --etcd-prefix, one hits its quota and is rolled back while the other notices nothing",
-  nightly: "needs the API server of Kubernetes",
+  release: "needs the API server of Kubernetes",
   needs: [API_SERVER],
   async run(context) {
     const { url, root, addTenant } = await startDatastore(context);

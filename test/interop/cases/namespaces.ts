@@ -13,6 +13,7 @@ const OVER_QUOTA = /ResourceExhausted.*namespace quota exceeded/;
 export const namespacesKamaji: Case = {
   name: "namespaces_kamaji",
   about: "Kamaji's calls, made with etcdctl, against --each: tenants are set up, limited, migrated and deleted",
+  nightly: "slow, and test/api has the same rules",
   async run(context) {
     const [{ root, addTenant }, former] = await Promise.all([startDatastore(context), context.start("etcd")]);
     const { commands: early } = await addTenant("early");

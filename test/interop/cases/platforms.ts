@@ -19,7 +19,7 @@ function platform(name: string, system: ForeignSystem): Case {
   return {
     name: `platform_${name.replaceAll("-", "_")}`,
     about: `the executable for ${name} does its main job, as the member and as the tools`,
-    nightly: "builds an executable, and needs the libraries of its system",
+    release: "builds an executable, and needs the libraries of its system",
     timeoutMs: 1_800_000,
     needs: [onPath("unshare"), onPath("apt-get"), system, download],
     async run(context) {

@@ -10,6 +10,7 @@ import { SECCOMP } from "../seccomp.ts";
 export const signalForms: Case = {
   name: "signal_forms",
   about: "SIGUSR1 and SIGUSR2 are ignored, and SIGTERM ends process 1 in every state, as in etcd",
+  nightly: "guards no data",
   needs: [ROOT_USER, onPath("unshare")],
   async run(context) {
     if ((await execute("unshare", ["--pid", "--fork", "true"])).code !== 0) {
@@ -81,6 +82,7 @@ os.execvp(sys.argv[2], sys.argv[2:])
 export const hardenedUnits: Case = {
   name: "hardened_units",
   about: "under the restrictions of hardened systemd units a member works, or names the setting in its way",
+  nightly: "its environment is rare",
   needs: [onPath("python3")],
   async run(context) {
     if (process.platform !== "linux" || process.arch !== "x64") return "skipped: the filters are written for x86-64";
@@ -108,6 +110,7 @@ export const hardenedUnits: Case = {
 export const diagnoses: Case = {
   name: "diagnoses",
   about: "logs and `status` name a missing quorum, its cause and a cluster ID mismatch; Status has every size",
+  nightly: "guards no data",
   async run(context) {
     const subject = commandOf(context, "subject");
     const absent = `127.0.0.1:${context.takePort()}`;

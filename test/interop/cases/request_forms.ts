@@ -31,7 +31,7 @@ export const requestForms: Case = {
 export const requestFormPairs: Case = {
   name: "request_form_pairs",
   about: "the same for every pair of forms",
-  nightly: "takes minutes",
+  release: "takes minutes",
   run: (context) => compare(context, "pairs"),
 };
 

@@ -35,7 +35,7 @@ export const rollback: Case = {
 export const rollbackEtcd: Case = {
   name: "rollback_etcd",
   about: "rollback, export and import against etcd: history, snapshot, backup, conflicts, kill -9, undo",
-  nightly: "repeats the case rollback",
+  release: "repeats the case rollback",
   run: (context) => tryAll(context, "etcd", STORIES),
 };
 

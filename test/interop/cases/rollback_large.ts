@@ -20,7 +20,7 @@ const LOADERS = 8;
 export const rollbackLarge: Case = {
   name: "rollback_large",
   about: "100 MB of a 2 GB cluster are rolled back from the history in under 10 s (KEELSON_ROLLBACK_MB: another size)",
-  nightly: "needs 2 GB of data",
+  release: "needs 2 GB of data",
   isTimed: true,
   async run(context) {
     const server = await context.start("subject", ["--quota-backend-bytes", `${8 * 1024 ** 3}`]);

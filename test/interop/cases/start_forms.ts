@@ -14,7 +14,7 @@ export const addressForms: Case = {
   name: "address_forms",
   about:
     "each form of a listen address serves the address families that it does in etcd, on every port and in the proxies",
-  nightly: "it starts eighteen servers; a unit test covers the wildcard",
+  release: "it starts eighteen servers; a unit test covers the wildcard",
   async run(context) {
     if (!Object.values(networkInterfaces()).flat().some((found) => found?.address === "::1")) {
       throw new MissingRequirement("this machine has no IPv6 on loopback");
@@ -106,7 +106,7 @@ const ENVIRONMENTS: readonly Record<string, string>[] = [
 export const configForms: Case = {
   name: "config_forms",
   about: "configuration files and variables start a member, or do not, as in etcd",
-  nightly: "it starts seventy servers; unit tests cover the same forms",
+  release: "it starts seventy servers; unit tests cover the same forms",
   async run(context) {
     return `${await expectAlike("configurations", (kind) => configOutcomes(context, kind))} forms`;
   },

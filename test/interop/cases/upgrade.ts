@@ -13,26 +13,26 @@ const PUT_PAUSE_MS = 10;
 /** That each member acknowledges between two steps. */
 const PUTS_PER_STEP = 20;
 
-const NIGHTLY = "builds a release from the repository's history";
+const TIER_REASON = "builds a release from the repository's history";
 
 export const upgrade: Case = {
   name: "upgrade",
   about: "a self-managing cluster of 0.1.0 with a backup upgrades member by member under load, and goes back",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   run: (context) => upgradeFrom(context, [join(builtCheckoutOf("e9063c1a"), "dist", "keelson")]),
 };
 
 export const upgradeFromSecondRelease: Case = {
   name: "upgrade_0_2",
   about: "the same from 0.2.0",
-  nightly: NIGHTLY,
+  release: TIER_REASON,
   run: (context) => upgradeFrom(context, [join(builtCheckoutOf("39dba083"), "dist", "keelson")]),
 };
 
 export const upgradeFromThirdRelease: Case = {
   name: "upgrade_0_3",
   about: "the same from 0.3.0",
-  nightly: NIGHTLY,
+  nightly: TIER_REASON,
   run: (context) => upgradeFrom(context, [join(builtCheckoutOf("0a9b5ff9"), "dist", "keelson")]),
 };
 

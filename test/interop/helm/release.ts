@@ -11,7 +11,7 @@ import { ApiServer } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
 
 export const HELM = fromConda("kubernetes-helm=4.2.0", "helm");
-export const NIGHTLY = "needs Helm and the API server of Kubernetes";
+export const TIER_REASON = "needs Helm and the API server of Kubernetes";
 export const CHART: string = join(PROJECT_DIRECTORY, "deploy/helm/keelson");
 export const NAMESPACE = "apps";
 /** The name of the release's StatefulSet, client Service, ConfigMap and Secret. */

@@ -32,7 +32,7 @@ const DOOMED = { key: bytes("doomed/"), rangeEnd: prefixEnd("doomed/") };
 export const bigDelete: Case = {
   name: "big_delete",
   about: "one DeleteRange of 200,000 keys: reads beside it go on, no turn is long; killed amid it, all or nothing",
-  nightly: "limits on latency or memory need a quiet machine",
+  release: "limits on latency or memory need a quiet machine",
   async run(context) {
     const keys = context.settings.isLong ? KEYS_LONG : KEYS;
     const server = context.server();

@@ -30,7 +30,7 @@ const FLAGS = ["--max-wals=1", "--quota-backend-bytes=-1"];
 export const clusterCatchUp: Case = {
   name: "cluster_catch_up",
   about: "a follower that was down for 60 s at 4 MB/s catches up from the leader's WAL, without a snapshot",
-  nightly: "takes two minutes",
+  release: "takes two minutes",
   isTimed: true,
   async run(context) {
     const keyCount = setting("KEELSON_CATCH_UP_MB", context.settings.isLong ? 1500 : 300, 100) * 1e6 / VALUE_SIZE;

@@ -25,7 +25,7 @@ export const clusterHandover: Case = {
   name: "cluster_handover",
   about:
     "SIGTERM to the leader under load: a new leader within 500 ms, the end within 1.5 s, nothing acknowledged lost",
-  nightly: "limits on latency or memory need a quiet machine",
+  release: "limits on latency or memory need a quiet machine",
   async run(context) {
     const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE));
     await cluster.start();

@@ -37,7 +37,7 @@ const FLAGS = ["--snapshot-count=10000", "--snapshot-catchup-entries=5000", `--q
 export const clusterRealSize: Case = {
   name: "cluster_real_size",
   about: "three members with 1.5 GB under 400 writes a second: a follower that was down and an empty member both serve",
-  nightly: "takes two to three minutes",
+  release: "takes two to three minutes",
   isTimed: true,
   async run(context) {
     const network = new LocalNetwork(context, CLUSTER_SIZE);

@@ -18,6 +18,7 @@ const NEWER_KEY_COUNT = 25;
 export const clusterRestores: Case = {
   name: "cluster_restores",
   about: "one member restored and two empty, or from an older snapshot: kept apart, CORRUPT is raised, no data is lost",
+  nightly: "test/member/integrity has the same rules",
   async run(context) {
     const { older, newer } = await saveSnapshots(context);
     await mistake(context, "one-restored", newer, undefined);

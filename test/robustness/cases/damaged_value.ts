@@ -33,6 +33,7 @@ export const damagedValue: Case = {
 export const damagedEntry: Case = {
   name: "damaged_entry",
   about: "a committed put keeps a value that is damaged on one member of three: that member repairs itself",
+  nightly: "test/member/integrity has the same rule",
   async run(context) {
     const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), {
       flags: [TINY_CACHE, "--scrub-interval=0"],

@@ -18,7 +18,7 @@ const FLAGS = [
 export const raisedLimits: Case = {
   name: "raised_limits",
   about: "transactions of 100,000 operations and values of 100 MB are served on every protocol, and replicated",
-  nightly: "needs 4 GB of memory",
+  release: "needs 4 GB of memory",
   async run(context) {
     const cluster = new Cluster(context, new LocalNetwork(context, CLUSTER_SIZE), { flags: FLAGS });
     await cluster.start();

@@ -24,7 +24,7 @@ export const toolsMemory: Case = {
   name: "tools_memory",
   about:
     "snapshot, hashkv, defrag, migrate, recover, backup, export and rollback work on 1 GiB of values in 512 MiB of memory",
-  nightly: "writes 1 GiB a dozen times",
+  release: "writes 1 GiB a dozen times",
   timeoutMs: 3_600_000,
   async run(context) {
     const path = (name: string): string => join(context.directory, name);

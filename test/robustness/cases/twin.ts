@@ -21,7 +21,7 @@ const STEP_MS_MAX = 300_000;
 export const twin: Case = {
   name: "twin",
   about: "whatever etcd serves near its quota, disk and memory limit, Keelson serves",
-  nightly: "takes minutes, and needs a memory cgroup",
+  release: "takes minutes, and needs a memory cgroup",
   needs: [MEMORY_CGROUP, goProgram("server")],
   async run(context) {
     requireNamespaces();

@@ -20,6 +20,7 @@ const ROW_SIZE = 200;
 export const valueCache: Case = {
   name: "value_cache",
   about: "80 MB behind a cache of 8 MiB: every value is served, a full list evicts no hot key, and no read blocks",
+  nightly: "slow, and guards no data",
   run: (context) => exercise(context, 20_000, 8 * MIB, Infinity),
 };
 
@@ -27,7 +28,7 @@ export const valueCacheMemory: Case = {
   name: "value_cache_memory",
   about:
     "1 GB behind a cache of 64 MiB (--long: 8 GB behind 256 MB) takes the anonymous memory that the sizing page says",
-  nightly: "limits on latency or memory need a quiet machine",
+  release: "limits on latency or memory need a quiet machine",
   run(context) {
     const [keyCount, cacheSize] = context.settings.isLong ? [2_000_000, 256e6] : [250_000, 64 * MIB];
     return exercise(context, keyCount, cacheSize, BASE_SIZE + cacheSize + keyCount * ROW_SIZE);

@@ -18,6 +18,7 @@ const SERVED_MS_MAX = 240_000;
 export const waitingClients: Case = {
   name: "waiting_clients",
   about: "bursts of large requests and responses exceed the buffer budget: they wait, and none is refused",
+  nightly: "slow, and guards no data",
   async run(context) {
     return `peak ${await burst(context, 0)} of ${megabytes(BUDGET)}, with front threads ${await burst(context, 2)}`;
   },

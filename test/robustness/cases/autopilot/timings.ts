@@ -20,7 +20,7 @@ const WRITE_MS_MAX = 5000;
 export const autopilotFirstPut: Case = {
   name: "autopilot_first_put",
   about: "three empty machines take a put over mTLS, with authentication, within 10 s",
-  nightly: "measures latency",
+  release: "measures latency",
   needs: [ROOT_USER],
   isTimed: true,
   async run(context) {
@@ -40,7 +40,7 @@ export const autopilotFirstPut: Case = {
 export const autopilotLargeWipe: Case = {
   name: "autopilot_large_wipe",
   about: "a wiped follower with 1 GB is a voter again within 30 s, and no write fails",
-  nightly: "measures latency",
+  release: "measures latency",
   needs: [ROOT_USER],
   isTimed: true,
   async run(context) {
