@@ -19,7 +19,7 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { readOptions } from "../harness/options.ts";
 import { etcdCommand, Server, type ServerKind } from "../interop/process.ts";
 import { ETCD_TOOLS, goProgram } from "../interop/tools.ts";
 import { type Assignment, CACHE_ROOT, COMMON_OPTIONS, runSuite } from "../runner/mod.ts";
@@ -41,19 +41,17 @@ interface Round {
   readonly figures: Record<string, Figures | Figures[]>;
 }
 
-const { values: flags } = parseArgs({
-  options: {
-    ...COMMON_OPTIONS,
-    smoke: { type: "boolean", default: false },
-    alone: { type: "boolean", default: false },
-    rounds: { type: "string" },
-    "kubernetes-seconds": { type: "string" },
-    "tenant-seconds": { type: "string" },
-    services: { type: "string" },
-    browsers: { type: "string" },
-    "takeover-megabytes": { type: "string" },
-    reference: { type: "string" },
-  },
+const flags = readOptions({
+  ...COMMON_OPTIONS,
+  smoke: { type: "boolean", default: false },
+  alone: { type: "boolean", default: false },
+  rounds: { type: "string" },
+  "kubernetes-seconds": { type: "string" },
+  "tenant-seconds": { type: "string" },
+  services: { type: "string" },
+  browsers: { type: "string" },
+  "takeover-megabytes": { type: "string" },
+  reference: { type: "string" },
 });
 const scale: Scale = {
   ...(flags.smoke ? SMOKE : FULL),

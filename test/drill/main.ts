@@ -23,7 +23,7 @@
  * shrink, pairs, coverage, kept, soak.
  */
 import { basename, join, resolve } from "node:path";
-import { parseArgs } from "node:util";
+import { readOptions, refuse } from "../harness/options.ts";
 import { programPath } from "../interop/tools.ts";
 import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER } from "../runner/mod.ts";
 import { Coverage } from "./coverage.ts";
@@ -37,22 +37,20 @@ import { commandOf } from "./site/programs.ts";
 import { hastenedClockLibrary } from "./soak.ts";
 import { INVARIANTS } from "./story.ts";
 
-const { values: flags } = parseArgs({
-  options: {
-    seed: { type: "string", default: String(Math.floor(Date.now() / 1000)) },
-    minutes: { type: "string" },
-    pairs: { type: "boolean" },
-    jobs: { type: "string", default: "1" },
-    seeds: { type: "string" },
-    tier: { type: "string" },
-    steps: { type: "string" },
-    without: { type: "string" },
-    subject: { type: "string" },
-    shrink: { type: "string", default: "10" },
-    soak: { type: "string" },
-    plan: { type: "boolean" },
-    prepare: { type: "boolean" },
-  },
+const flags = readOptions({
+  seed: { type: "string", default: String(Math.floor(Date.now() / 1000)) },
+  minutes: { type: "string" },
+  pairs: { type: "boolean" },
+  jobs: { type: "string", default: "1" },
+  seeds: { type: "string" },
+  tier: { type: "string" },
+  steps: { type: "string" },
+  without: { type: "string" },
+  subject: { type: "string" },
+  shrink: { type: "string", default: "10" },
+  soak: { type: "string" },
+  plan: { type: "boolean" },
+  prepare: { type: "boolean" },
 });
 
 const beganMs = Date.now(), jobCount = numberOf("jobs", flags.jobs);
@@ -90,11 +88,6 @@ process.exit(flags.soak === undefined ? await drill() : await runSoak(numberOf("
 
 function numberOf(flag: string, text: string): number {
   return /^\d+(\.\d+)?$/.test(text) ? Number(text) : refuse(`--${flag} takes numbers, not "${text}"`);
-}
-
-function refuse(text: string): never {
-  console.error(text);
-  process.exit(2);
 }
 
 function minutesSince(ms: number): number {

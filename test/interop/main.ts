@@ -5,12 +5,12 @@
  * etcd's flags are appended to the subject. Needs Go; Node.js and Python for the clients written in them.
  */
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { readOptions } from "../harness/options.ts";
 import { COMMON_OPTIONS, findCases, runSuite, withEvidence } from "../runner/mod.ts";
 import { type Case, Context } from "./context.ts";
 import { ETCD_TOOLS } from "./tools.ts";
 
-const { values: flags } = parseArgs({ options: { ...COMMON_OPTIONS, ops: { type: "string", default: "100000" } } });
+const flags = readOptions({ ...COMMON_OPTIONS, ops: { type: "string", default: "100000" } });
 
 process.exitCode = await runSuite({
   cases: await findCases<Case>(join(import.meta.dirname, "cases")),

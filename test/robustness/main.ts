@@ -10,17 +10,15 @@
  * linearizability checker needs Go.
  */
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { readOptions } from "../harness/options.ts";
 import { COMMON_OPTIONS, findCases, runSuite, withEvidence } from "../runner/mod.ts";
 import { type Case, Context } from "./context.ts";
 
-const { values: flags } = parseArgs({
-  options: {
-    ...COMMON_OPTIONS,
-    long: { type: "boolean", default: process.env["KEELSON_LONG"] === "1" },
-    rounds: { type: "string" },
-    guest: { type: "string" },
-  },
+const flags = readOptions({
+  ...COMMON_OPTIONS,
+  long: { type: "boolean", default: process.env["KEELSON_LONG"] === "1" },
+  rounds: { type: "string" },
+  guest: { type: "string" },
 });
 
 process.exitCode = await runSuite({

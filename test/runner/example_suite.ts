@@ -1,6 +1,6 @@
 /** A suite with one case for each way in which a case can end, for suite.test.ts. */
 import { spawn } from "node:child_process";
-import { parseArgs } from "node:util";
+import { readOptions } from "../harness/options.ts";
 import { type CaseDescription, COMMON_OPTIONS, onPath, runSuite, SetupFailure } from "./mod.ts";
 
 interface Case extends CaseDescription {
@@ -37,7 +37,7 @@ const cases: Omit<Case, "about">[] = [
 
 process.exitCode = await runSuite({
   cases: cases.map((test) => ({ ...test, about: "an example" })),
-  flags: parseArgs({ options: COMMON_OPTIONS }).values,
+  flags: readOptions(COMMON_OPTIONS),
   port: 1,
   run: (test) => test.run(),
 });

@@ -58,6 +58,14 @@ test("a case is in the CI tier unless it is marked for another", async () => {
   expect(await list("release")).toEqual(["slower an example [release: takes longer]"]);
 });
 
-test.each([["--only", "nothing"], ["--tier", "weekly"], ["--jobs", "0"]])("%s %s is refused", async (flag, value) => {
-  expect(await run([flag, value])).toEqual({ code: 2, lines: [] });
+test("--help prints the head of the main file, and the options", async () => {
+  const lines = [expect.stringMatching(/^A suite with one case/), expect.stringMatching(/^Options: --only --tier/)];
+  expect(await run(["--help"])).toEqual({ code: 0, lines });
 });
+
+test.each([["--onyl", "passes"], ["--only", "nothing"], ["--tier", "weekly"], ["--jobs", "0"]])(
+  "%s %s is refused",
+  async (flag, value) => {
+    expect(await run([flag, value])).toEqual({ code: 2, lines: [] });
+  },
+);

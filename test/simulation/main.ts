@@ -11,7 +11,7 @@
  */
 
 import { availableParallelism } from "node:os";
-import { parseArgs } from "node:util";
+import { readOptions, refuse } from "../harness/options.ts";
 import { type Feature, FEATURES } from "./deployment/setup.ts";
 import { runMutants, runSeededBugs } from "./mutants/run.ts";
 import { runMutations } from "./mutations/run.ts";
@@ -20,35 +20,33 @@ import { readSeedList } from "./seed_list.ts";
 import { runInProcesses } from "./workers.ts";
 import { WORLD_KINDS, type WorldChoice } from "./worlds.ts";
 
-const { values } = parseArgs({
-  options: {
-    "seed": { type: "string" },
-    "story": { type: "boolean" },
-    "seeds": { type: "string" },
-    "seed-start": { type: "string" },
-    "list": { type: "boolean" },
-    "world": { type: "string" },
-    "features": { type: "string" },
-    "without": { type: "string" },
-    "jobs": { type: "string" },
-    "until-failure": { type: "boolean" },
-    "mutations": { type: "boolean" },
-    "mutants": { type: "string" },
-    "only": { type: "string" },
-  },
+const values = readOptions({
+  "seed": { type: "string" },
+  "story": { type: "boolean" },
+  "seeds": { type: "string" },
+  "seed-start": { type: "string" },
+  "list": { type: "boolean" },
+  "world": { type: "string" },
+  "features": { type: "string" },
+  "without": { type: "string" },
+  "jobs": { type: "string" },
+  "until-failure": { type: "boolean" },
+  "mutations": { type: "boolean" },
+  "mutants": { type: "string" },
+  "only": { type: "string" },
 });
 
 function positive(option: "seed" | "seeds" | "seed-start" | "jobs" | "mutants", fallback: number): number {
   const text = values[option], number = Number(text);
   if (text === undefined) return fallback;
-  if (!Number.isSafeInteger(number) || number < 1) throw new Error(`--${option} ${text} is not a positive integer`);
+  if (!Number.isSafeInteger(number) || number < 1) refuse(`--${option} ${text} is not a positive integer`);
   return number;
 }
 
 function namesIn<Name extends string>(option: "world" | "features" | "without", known: readonly Name[]) {
   const names = values[option]?.split(",") as Name[] | undefined;
   const unknown = names?.find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new Error(`--${option} ${unknown} is not one of ${known.join(", ")}`);
+  if (unknown !== undefined) refuse(`--${option} ${unknown} is not one of ${known.join(", ")}`);
   return names;
 }
 
@@ -59,6 +57,9 @@ const worlds = (namesIn("world", WORLD_KINDS) ?? WORLD_KINDS)
   .map((kind): WorldChoice => kind === "deployments" ? { kind, features } : { kind });
 const jobs = positive("jobs", availableParallelism());
 const firstSeed = positive("seed-start", 1);
+if ((values.seed ?? values.seeds ?? values.list ?? values.mutations ?? values.mutants) === undefined) {
+  refuse("one of --seed, --seeds, --list, --mutations and --mutants is required");
+}
 
 async function runOne(world: WorldChoice, seed: number): Promise<boolean> {
   const [{ violations, story, coverage, simulatedMs }] = await Array.fromAsync(
