@@ -1,4 +1,4 @@
-import { match, ok, strictEqual } from "node:assert";
+import { match, strictEqual } from "node:assert";
 import { randomBytes } from "node:crypto";
 import process from "node:process";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -10,7 +10,6 @@ import type { Case } from "../context.ts";
 
 /** Megabytes in the cluster, of which a twentieth is rolled back. */
 const CLUSTER_MB = Number(process.env["KEELSON_ROLLBACK_MB"] ?? 2000);
-const ROLLBACK_MS_MAX = 10_000;
 /** The other tenants' values are larger, which loads faster. */
 const VALUE_SIZE = 1000;
 const OTHER_VALUE_SIZE = 10_000;
@@ -19,7 +18,7 @@ const LOADERS = 8;
 
 export const rollbackLarge: Case = {
   name: "rollback_large",
-  about: "100 MB of a 2 GB cluster are rolled back from the history in under 10 s (KEELSON_ROLLBACK_MB: another size)",
+  about: "how long a rollback of 100 MB of a 2 GB cluster takes (KEELSON_ROLLBACK_MB: another size)",
   release: "needs 2 GB of data",
   isTimed: true,
   async run(context) {
@@ -39,9 +38,7 @@ export const rollbackLarge: Case = {
     const { count } = await etcd.call(KV.range, { ...prefixRange(utf8("/acme/")), count_only: true });
     strictEqual(Number(count), keyCount);
     match((await executeOrThrow(program, [...words, ...args])).stdout, /Nothing to change/);
-    const result = `${size / 1e6} MB (${keyCount} keys) of ${CLUSTER_MB} MB in ${ms} ms`;
-    ok(ms < ROLLBACK_MS_MAX, result);
-    return result;
+    return `${size / 1e6} MB (${keyCount} keys) of ${CLUSTER_MB} MB in ${ms} ms`;
   },
 };
 

@@ -4,7 +4,8 @@
  * request rows of its own, which takes an hour, and KEELSON_ROWS selects rows by a regular expression.
  *
  * A member has 20,000 keys. The hostile connections share one address. The well-behaved client has another; it sends a put
- * and a linearizable read, and pauses for 5 ms. It and the member run at a higher priority than the hostile client.
+ * and a linearizable read, and pauses for 5 ms. It and the member run at a higher priority than the hostile client. The
+ * case fails if one of its calls does, or if a figure is far from that of the same members before the attack.
  */
 import process from "node:process";
 import { delay } from "../../harness/until.ts";
@@ -37,8 +38,8 @@ export const hostileTable: Case = {
     check(rows.length > 0, `no row matches KEELSON_ROWS=${filter}`);
     const quietMs = p99Of(quietCallsMs), table = tableOf(rows, quietMs);
     console.log(`\n${table}`);
-    const faults = rows.flatMap(faultsOf);
-    check(faults.length === 0, `${faults.length} limits are exceeded:\n${faults.join("\n")}`);
+    const faults = rows.flatMap((row) => faultsOf(row, quietMs));
+    check(faults.length === 0, `${faults.length} figures are far off:\n${faults.join("\n")}`);
     return summaryOf(rows, quietMs);
   },
 };

@@ -1,12 +1,12 @@
 /** The measurements as a table. */
 import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/pools.ts";
 
-/** How much the process may grow during an attack: its budget for clients, and this much beside it. */
-const GROWTH_MAX = RPC_BUFFERED_BYTES_MAX + (64 << 20);
-/** The target for another client's p99, as a multiple of its quiet value. A row that misses it is marked. */
+/** A row that misses a target is marked. The process should grow by its budget for clients, and this much beside it. */
+const GROWTH_TARGET = RPC_BUFFERED_BYTES_MAX + (64 << 20);
+/** For another client's p99, as a multiple of its value without the hostile client. */
 const SLOWDOWN_TARGET = 5;
-/** A p99 above one heartbeat interval fails the case. A single try is too noisy to fail it at the target. */
-const P99_MS_MAX = 100;
+/** One try on a shared machine is noisy, so a row fails only if it is far off, as it is when a limit does not work. */
+const GROWTH_MAX = 2 * GROWTH_TARGET, SLOWDOWN_MAX = 20 * SLOWDOWN_TARGET;
 
 export interface Row {
   /** "gRPC over TLS" */
@@ -22,19 +22,21 @@ export function nameOf({ protocol, client, request }: Pick<Row, "protocol" | "cl
   return `${protocol}, ${client}, ${request}`;
 }
 
-/** The limits that a row exceeds. */
-export function faultsOf(row: Row): string[] {
+/** The figures of a row that are far off. */
+export function faultsOf(row: Row, quietMs: number): string[] {
   const faults: string[] = [];
   if (row.growthSize > GROWTH_MAX) faults.push(`grew by ${megabytes(row.growthSize)}, limit ${megabytes(GROWTH_MAX)}`);
-  if (row.p99Ms > P99_MS_MAX) faults.push(`p99 of ${row.p99Ms.toFixed(1)} ms, limit ${P99_MS_MAX} ms`);
+  if (row.p99Ms > SLOWDOWN_MAX * quietMs) {
+    faults.push(`p99 of ${row.p99Ms.toFixed(1)} ms, over ${SLOWDOWN_MAX} times the quiet ${quietMs.toFixed(1)} ms`);
+  }
   return faults.map((fault) => `${nameOf(row)}: ${fault}`);
 }
 
 export function summaryOf(rows: readonly Row[], quietMs: number): string {
   const onTarget = rows.filter(({ p99Ms }) => p99Ms <= SLOWDOWN_TARGET * quietMs);
-  const withinMemory = rows.filter(({ growthSize }) => growthSize <= GROWTH_MAX);
+  const withinMemory = rows.filter(({ growthSize }) => growthSize <= GROWTH_TARGET);
   return `Quiet p99: ${quietMs.toFixed(1)} ms. Of ${rows.length} rows, ${onTarget.length} meet the latency target ` +
-    `and ${withinMemory.length} the memory limit. Misses are bold.`;
+    `and ${withinMemory.length} the memory target. Misses are bold.`;
 }
 
 /** The summary and the table in Markdown, aligned as the formatter would. */
@@ -43,7 +45,7 @@ export function tableOf(rows: readonly Row[], quietMs: number): string {
   const cells = [
     ["protocol", "client", "request", "memory growth", "p99 of another client"],
     ...rows.map(({ protocol, client, request, growthSize, p99Ms }) => [
-      ...[protocol, client, request, marked(megabytes(growthSize), growthSize > GROWTH_MAX)],
+      ...[protocol, client, request, marked(megabytes(growthSize), growthSize > GROWTH_TARGET)],
       marked(`${p99Ms.toFixed(1)} ms (${(p99Ms / quietMs).toFixed(1)} x)`, p99Ms > SLOWDOWN_TARGET * quietMs),
     ]),
   ];

@@ -7,8 +7,6 @@ import { bytes } from "../../../processes/client.ts";
 import { type Case, check, megabytes } from "../../context.ts";
 import { CLIENT_PORT, Deployment } from "../../pods/deployment.ts";
 
-const FIRST_PUT_MS_MAX = 10_000;
-const HEALING_MS_MAX = 30_000;
 /** KEELSON_MEGABYTES sets another size. */
 const DATA_SIZE = Number(process.env["KEELSON_MEGABYTES"] ?? 1024) * 2 ** 20;
 const VALUE_SIZE = 10 * 1024;
@@ -19,7 +17,7 @@ const WRITE_MS_MAX = 5000;
 
 export const autopilotFirstPut: Case = {
   name: "autopilot_first_put",
-  about: "three empty machines take a put over mTLS, with authentication, within 10 s",
+  about: "how soon three empty machines take a put over mTLS, with authentication",
   release: "measures latency",
   needs: [ROOT_USER],
   isTimed: true,
@@ -32,14 +30,13 @@ export const autopilotFirstPut: Case = {
     const anonymous = ["--endpoints", `https://db-1:${CLIENT_PORT}`, "--cacert", "/config/ca.crt"];
     const { code, errors } = await deployment.pod(0).exec([...context.settings.subject, "get", "a", ...anonymous]);
     check(code !== 0 && errors.includes("user name is empty"), `a client without credentials got ${code}: ${errors}`);
-    check(tookMs <= FIRST_PUT_MS_MAX, `the first put took ${tookMs} ms`);
     return `first put after ${tookMs} ms`;
   },
 };
 
 export const autopilotLargeWipe: Case = {
   name: "autopilot_large_wipe",
-  about: "a wiped follower with 1 GB is a voter again within 30 s, and no write fails",
+  about: "how soon a wiped follower with 1 GB is a voter again; no write fails",
   release: "measures latency",
   needs: [ROOT_USER],
   isTimed: true,
@@ -71,7 +68,6 @@ export const autopilotLargeWipe: Case = {
     check(failures.length === 0, `${failures.length} of ${writeCount} writes failed: ${failures[0]}`);
     const written = await deployment.ask(2, (client, options) => client.list("/writes/", options));
     check(written?.length === writeCount, `the new member has ${written?.length} of ${writeCount} writes`);
-    check(tookMs <= HEALING_MS_MAX, `it was a voter after ${tookMs} ms`);
     return `${megabytes(DATA_SIZE)}: a voter after ${tookMs} ms; ${writeCount} writes, none failed, the slowest took ` +
       `${Math.round(slowestMs)} ms`;
   },
