@@ -98,6 +98,11 @@ test.each<[number, string[], string]>([
   expect<string>(decideEmpty(viewOf(names.map((name) => empty(name, size)))).kind).toBe(kind);
 });
 
+test("empty members that disagree on the size found no cluster", () => {
+  const decision = decideEmpty(viewOf([empty("db-0", 3), empty("db-1", 3), empty("db-2", 1)]));
+  expect(decision).toMatchObject({ kind: "wait", reason: expect.stringContaining("db-2 has 1") });
+});
+
 test("empty members do not found a cluster beside a silent peer, a backup, or data that was set aside", () => {
   const reasonOf = (report: Partial<Report>, view: Partial<View> = {}) => {
     const { kind, conditions, reason } = decideEmpty(viewOf([empty("db", 1, report)], view));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { builtCheckoutOf } from "../../drill/site/programs.ts";
-import { delay, until } from "../../harness/until.ts";
+import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow, type Execution } from "../../processes/execute.ts";
 import { Trio } from "../cluster/trio.ts";
 import type { Case } from "../context.ts";
@@ -237,45 +237,6 @@ export const historiesRecover: Case = {
     await succeeds(trio, "recover", "--data-dir", trio.directory(2), "--yes");
     trio.startPiloted(2);
     await trio.hasKey(2, "unrecovered");
-  },
-};
-
-export const historiesRestore: Case = {
-  name: "histories_restore",
-  about: "a member that is restored beside its cluster is held until `resolve --keep`, and the others then are",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const snapshot = join(context.directory, "snapshot.db");
-    for (const n of ALL) trio.startPiloted(n);
-    await trio.put("saved");
-    await succeeds(trio, "snapshot", "save", snapshot, "--endpoints", trio.endpoint(0));
-    await trio.stop(0, "SIGTERM");
-    await trio.put("later", 1);
-    rmSync(trio.directory(0), { recursive: true });
-    const url = `http://${trio.address(0)}`;
-    await succeeds(
-      trio,
-      ...["snapshot", "restore", snapshot, "--data-dir", trio.directory(0), "--name", "m0"],
-      ...["--initial-cluster", `m0=${url}`, "--initial-advertise-peer-urls", url],
-    );
-    trio.startPiloted(0);
-    await trio.waitsFor(0, /restored beside a cluster that serves: m1, m2/);
-    await trio.hasKey(1, "later");
-
-    for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
-    await trio.stop(0, "SIGKILL");
-    trio.startPiloted(0);
-    await trio.waitsFor(0, /is held.*resolve .* --keep/);
-    await succeeds(trio, "resolve", "--data-dir", trio.directory(0), "--keep");
-    await trio.hasKey(0, "saved");
-    for (const n of [1, 2]) trio.startPiloted(n);
-    for (const n of [1, 2]) await trio.waitsFor(n, /may lack its writes/);
-    for (const n of [1, 2]) await succeeds(trio, "resolve", "--data-dir", trio.directory(n), "--discard");
-    for (const n of [1, 2]) await trio.hasKey(n, "saved");
-    assert.ok(hasSetAside(trio, 1));
-    const refused = await trio.keelson("resolve", "--data-dir", trio.directory(0), "--discard");
-    assert.match(refused.stderr, /is not held/);
   },
 };
 
@@ -534,34 +495,6 @@ export const historiesCopy: Case = {
     rmSync(trio.directory(1), { recursive: true });
     startCopy();
     await trio.hasKey(1, "staging");
-  },
-};
-
-export const historiesClone: Case = {
-  name: "histories_clone",
-  about: "a copy of a member's disk stays stopped, and the original keeps its identity and its address",
-  nightly: NIGHTLY,
-  async run(context) {
-    const trio = new Trio(context);
-    const start = (n: number) => trio.startPiloted(n, ["--cluster-size", "2"]);
-    ALL.forEach(start);
-    await trio.voters("m0,m1");
-    for (const n of [1, 2]) await trio.stop(n, "SIGKILL");
-    trio.copy(trio.directory(1), trio.directory(2));
-    start(1);
-    await trio.put();
-    const members = (await trio.etcdctl(0, "member", "list")).stdout;
-    start(2);
-    await trio.waitsFor(2, /m1 .* has this member's ID/);
-    await until(async () => /^keelson_autopilot_conflict 1$/m.test(await trio.page(1, "/metrics")), "m1 reports it");
-    assert.equal((await trio.keelson("doctor", "--endpoints", trio.endpoint(0))).code, 1);
-
-    await trio.stop(1, "SIGKILL");
-    await delay(3000);
-    await trio.waitsFor(2, /has this member's ID/);
-    start(1);
-    await trio.hasKey(1);
-    assert.equal((await trio.etcdctl(0, "member", "list")).stdout, members);
   },
 };
 

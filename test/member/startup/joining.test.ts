@@ -95,6 +95,9 @@ test("a member joins under the id that the cluster gave it, whoever of the other
   const existing = { clusterId: CLUSTER_ID, memberId: OWN_ID, members: JOINED.members };
   expect(await joinExistingCluster(partsWith({ [A]: JOINED, [B]: JOINED }))).toEqual({ existing });
   expect(await joinExistingCluster(partsWith({ [B]: JOINED }))).toEqual({ existing });
+  // Only peer URLs identify a member, so it may have the name of another.
+  const initial = [{ name: "a", peerUrls: [A] }, { name: "other", peerUrls: [B] }, { name: "b", peerUrls: [C] }];
+  expect(await joinExistingCluster(partsWith({ [A]: JOINED }, { name: "b", initial }))).toEqual({ existing });
 });
 
 test("peer URLs are the same when they stand for the same addresses", async () => {

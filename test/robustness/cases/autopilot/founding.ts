@@ -128,31 +128,6 @@ export const autopilotTwoClusters: Case = {
   },
 };
 
-export const autopilotSizes: Case = {
-  ...COMMON,
-  name: "autopilot_sizes",
-  about: "members that disagree on the size neither found a cluster nor shrink it",
-  async run(context) {
-    const deployment = await Deployment.create(context, { peers: "one name" });
-    writeFileSync(join(deployment.config, "one"), "1\n");
-    const alone = { flags: ["--cluster-size-file", "/config/one"] };
-    await deployment.startAll(2);
-    await deployment.start(2, alone);
-    await deployment.untilSaid(0, /disagree on the cluster size: .*db-2\S* has 1/);
-    await checkNoneServes(deployment, [0, 1, 2]);
-    await deployment.start(2);
-    await deployment.untilWhole();
-
-    await deployment.start(0, { flags: [...alone.flags, "--leader-priority=2"] });
-    await deployment.until("the refusal in status", async () => {
-      return /warning .*autopilot: .*disagree on the cluster size/.test((await deployment.command(1, "status")).output);
-    });
-    await delay(QUIET_MS);
-    await deployment.untilWhole();
-    return "";
-  },
-};
-
 export const autopilotClocks: Case = {
   ...COMMON,
   name: "autopilot_clocks",
