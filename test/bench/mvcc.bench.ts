@@ -4,10 +4,10 @@
  * growth of the process.
  */
 import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
-import { type RangeQuery, RECORD_FULL, Store } from "../../src/state/mvcc/mod.ts";
+import { RECORD_FULL, Store } from "../../src/state/mvcc/mod.ts";
+import { ALL, query } from "../state/mvcc/support.ts";
 
 const count = Number(process.argv[2] ?? 1_000_000);
-const ALL = Uint8Array.of(0);
 const value = new Uint8Array(256).fill(120);
 const target = new Uint8Array(1 << 20);
 const STEP = 5000;
@@ -31,25 +31,6 @@ function makeKeys(isSequential: boolean): Uint8Array[] {
     }
   }
   return keys;
-}
-
-function query(fields: Partial<RangeQuery>): RangeQuery {
-  return {
-    key: ALL,
-    rangeEnd: ALL,
-    revision: 0,
-    limit: 0,
-    sortOrder: 0,
-    sortTarget: 0,
-    keysOnly: false,
-    countOnly: false,
-    minModRevision: 0,
-    maxModRevision: 0,
-    minCreateRevision: 0,
-    maxCreateRevision: 0,
-    sizeMax: 0,
-    ...fields,
-  };
 }
 
 function put(store: Store, key: Uint8Array): void {

@@ -37,6 +37,7 @@ import {
   SimulatedRandom,
 } from "../harness/simulated_disk.ts";
 import { recordsOf } from "../state/lease/support.ts";
+import { query } from "../state/mvcc/support.ts";
 
 export type Phase = "first start" | "restart" | "run";
 
@@ -106,7 +107,7 @@ class Reference {
 /** All of a keyspace that clients can see, as text. */
 function describeState({ store, lessor }: Keyspace): string {
   const lines = [`revision ${store.revision} compacted ${store.compactRevision}`];
-  const job = store.openRange(ALL);
+  const job = store.openRange(query({}));
   if (typeof job === "string") throw new Violation(`the head cannot be read: ${job}`);
   while (job.step(1000) === "running");
   const record = new RecordView();
@@ -463,19 +464,3 @@ const ERRORS: Readonly<Record<string, string>> = {
 };
 
 const NUL = Uint8Array.of(0);
-
-const ALL = {
-  key: NUL,
-  rangeEnd: NUL,
-  revision: 0,
-  limit: 0,
-  sortOrder: 0,
-  sortTarget: 0,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-  sizeMax: 0,
-};

@@ -162,10 +162,6 @@ export class World {
     return leading.length === 0 ? undefined : random.pick(leading);
   }
 
-  anyMember(): Member | undefined {
-    return this.#ready()[0]?.member;
-  }
-
   leaderMachine(): Machine | undefined {
     let leader: Machine | undefined;
     let term = -1;

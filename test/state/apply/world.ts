@@ -37,6 +37,7 @@ import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { RecordView } from "../../../src/state/mvcc/mod.ts";
 import { assert } from "../../../src/base/assert.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
+import { query } from "../mvcc/support.ts";
 
 export interface Applied<Response> {
   readonly error: ApplyError | undefined;
@@ -111,7 +112,7 @@ export class World {
     const { store } = this.keyspace;
     const rows: string[] = [];
     const record = new RecordView();
-    const job = store.openRange(ALL);
+    const job = store.openRange(query({}));
     if (typeof job === "string") throw new Error(job);
     while (job.step(1000) === "running");
     for (let i = 0; i < job.rowCount; i++) {
@@ -163,19 +164,3 @@ export function wholePart(part: BodyPart): Uint8Array {
   for (let offset = 0; offset < bytes.length;) offset += part.read(bytes.subarray(offset));
   return bytes;
 }
-
-const ALL = {
-  key: Uint8Array.of(0),
-  rangeEnd: Uint8Array.of(0),
-  revision: 0,
-  limit: 0,
-  sortOrder: 0,
-  sortTarget: 0,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-  sizeMax: 0,
-};
