@@ -128,7 +128,7 @@ test("a state of many pages outlasts a rate limit", async () => {
           }
           return method.handle(call, request);
         },
-      }
+      } satisfies typeof method
     ),
   }));
   for (const key of ["a", "b"]) await ask(limited.url, `/kv/${key}`, { method: "PUT", body: "x".repeat(200_000) });

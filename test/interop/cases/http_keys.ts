@@ -198,7 +198,7 @@ export const httpKeysWipe: Case = {
       const streams = await Promise.all(urls.map((url) => eventsUpTo('"last"', url, id)));
       return [`${reads} ${swap.status}`, ...streams.map((events) => events.includes("reset") ? "reset" : "resumed")];
     };
-    await first.stop();
+    await first.stop("SIGTERM");
     await cluster.restart(first);
     deepStrictEqual(await outcomes(), ["304,304,304 204", "resumed", "resumed", "resumed"]);
 
