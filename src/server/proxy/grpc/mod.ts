@@ -1,7 +1,6 @@
 /**
  * etcd's gRPC proxy: serves all that a member serves, out of the cluster behind it, and spares that cluster work. Equal watches
- * are one watch there, keep-alives of one lease one keep-alive, and ranges for which an old response will do are not asked
- * twice.
+ * are one watch there, and ranges for which an old response will do are not asked twice.
  *
  * Knows nothing of flags, sockets or names: it is given the way to the members, and gives back `Method`s for the protocol handlers.
  *

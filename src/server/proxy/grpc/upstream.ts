@@ -31,6 +31,8 @@ export interface UpstreamCall {
   /** Kept until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
+  /** Without a response by then, the call moves to another member, which gets twice as long. Default: it waits. */
+  readonly overdueMs?: number;
   /** Asked before memory is taken for a response of that size. An error ends the call; a promise pauses its stream. */
   admit?(size: number): EtcdError | Promise<void> | undefined;
   /** Whether another member may have a newer response: the call is then made again. Default: never. */
@@ -141,7 +143,9 @@ class Attempts implements CallListener {
   #count = 0;
   #transport!: Transport;
   #current: TransportCall | undefined;
-  #pause: Timer | undefined;
+  /** Begins the next attempt. */
+  #timer: Timer | undefined;
+  #overdueCount = 0;
   #oldCount = 0;
   #response: Uint8Array | undefined;
 
@@ -153,7 +157,7 @@ class Attempts implements CallListener {
   }
 
   readonly cancel = (): void => {
-    this.#pause?.cancel();
+    this.#timer?.cancel();
     this.#current?.cancel();
   };
 
@@ -161,10 +165,20 @@ class Attempts implements CallListener {
     this.#count++;
     this.#response = undefined;
     this.#transport = this.#upstream.next();
-    const { path, headers, request } = this.#call;
+    const { path, headers, request, overdueMs } = this.#call, { clock, transports } = this.#upstream;
+    if (overdueMs !== undefined && transports.length > 1) {
+      this.#timer = clock.after(overdueMs * 2 ** this.#overdueCount, () => this.#moveOn());
+    }
     const current = this.#current = this.#transport.open(path, headers, this);
     current.send(request);
     current.end();
+  }
+
+  #moveOn(): void {
+    this.#overdueCount++;
+    this.#current!.cancel();
+    this.#upstream.rest(this.#transport);
+    this.#begin();
   }
 
   admit(size: number): EtcdError | undefined {
@@ -181,6 +195,7 @@ class Attempts implements CallListener {
   }
 
   onEnd(error: EtcdError | undefined): void {
+    this.#timer?.cancel();
     const outcome = error ?? this.#response ?? new EtcdError("INTERNAL", "the member has sent no response");
     if (error?.status === "UNAVAILABLE") this.#upstream.rest(this.#transport);
     if (outcome instanceof Uint8Array) {
@@ -191,7 +206,7 @@ class Attempts implements CallListener {
     const quorum = Math.floor(this.#upstream.transports.length / 2) + 1;
     // In a later turn in any case: a transport may refuse from inside `open`.
     const pauseMs = this.#count % quorum !== 0 ? 0 : error?.isUnsent ? 4 * CLIENT_RETRY_MS : CLIENT_RETRY_MS;
-    this.#pause = this.#upstream.clock.after(pauseMs, () => this.#begin());
+    this.#timer = this.#upstream.clock.after(pauseMs, () => this.#begin());
   }
 
   /** Whether the same call may succeed a moment later, or elsewhere, and has not done anything yet. */

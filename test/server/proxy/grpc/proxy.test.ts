@@ -173,15 +173,12 @@ test("a watch whose history is gone is told so, as by a member", async () => {
   await events.return();
 });
 
-test("keep-alives of one lease that meet are one for the member", async () => {
+test("a keep-alive is never acknowledged by a renewal that was sent before it", async () => {
   const { ID } = await direct.call(Lease.grant, { TTL: 60n });
-  const path = Lease.keepAlive.path;
-  const before = proxy.upstream.calls.get(path) ?? 0;
-  const clients = Array.from({ length: 10 }, () => proxy.connect());
-  await Promise.all(clients.map((client) => client.get("connected")));
-  const answers = await Promise.all(clients.map((client) => client.call(Lease.keepAlive, { ID })));
-  expect(answers.map(({ TTL }) => TTL)).toEqual(Array.from({ length: 10 }, () => 60n));
-  expect(proxy.upstream.calls.get(path)! - before).toBeLessThan(10);
+  const path = Lease.keepAlive.path, before = proxy.upstream.calls.get(path) ?? 0;
+  const client = proxy.connect();
+  const answers = await Promise.all([1, 2, 3].map(() => client.call(Lease.keepAlive, { ID })));
+  expect([answers.map(({ TTL }) => TTL), proxy.upstream.calls.get(path)! - before]).toEqual([[60n, 60n, 60n], 3]);
   await direct.call(Lease.revoke, { ID });
 });
 

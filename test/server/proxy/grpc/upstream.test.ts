@@ -11,6 +11,7 @@ class Member implements Transport {
   readonly tellsUnsent = true;
   readonly mayRepeat = false;
   error: EtcdError | undefined;
+  isSilent = false;
   callCount = 0;
 
   constructor(name: string) {
@@ -20,6 +21,7 @@ class Member implements Transport {
   open(...[, , listener]: Parameters<Transport["open"]>) {
     this.callCount++;
     const end = () => {
+      if (this.isSilent) return;
       if (this.error === undefined) listener.onMessage(new TextEncoder().encode(this.endpoint));
       listener.onEnd(this.error);
     };
@@ -55,6 +57,19 @@ test("members are asked in turn, and one that does not answer is left alone for 
   await clock.advance(1000);
   for (let i = 0; i < 3; i++) answers.push(await call(KV.put.path));
   expect(answers.slice(-3).sort()).toEqual(["a", "b", "c"]);
+});
+
+test("an overdue call moves on, and the next calls avoid the silent member", async () => {
+  const { clock, members, upstream, call } = start("a", "b");
+  members[0].isSilent = true;
+  const outcomes: unknown[] = [], onDone = (outcome: unknown) => void outcomes.push(outcome);
+  upstream.call({ path: KV.range.path, request: new Uint8Array(1), headers: [], overdueMs: 1000, onDone });
+  await clock.advance(1000);
+  expect([outcomes, await call(KV.range.path), members[0].callCount]).toEqual([
+    [new TextEncoder().encode("b")],
+    "b",
+    1,
+  ]);
 });
 
 test("a change that a member may have made is not asked for twice, and a read is", async () => {
