@@ -72,6 +72,7 @@ export class StreamReader implements HttpCallListener {
       method: "GET",
       path: this.#kind.path + idText(identity.id),
       headers: [...fields, ["X-Raft-To", idText(this.#peerId)]],
+      needsNewConnection: true,
       patience: {
         connectMs: connectTimeoutMs,
         responseMs: readTimeoutMs,

@@ -12,6 +12,8 @@ export interface HttpRequest {
   /** Left out: no body. */
   readonly body?: HttpBody;
   readonly patience: HttpPatience;
+  /** It takes no idle connection, which a firewall may have forgotten. */
+  readonly needsNewConnection?: true;
 }
 
 /**

@@ -41,7 +41,7 @@ export class HttpClient {
     } else if (to.scheme === "https" && this.#tls === undefined) {
       queueMicrotask(() => call.fail("EPROTONOSUPPORT", "no TLS is set up for calls to peers", true));
     } else {
-      const connection = this.#idle.get(keyOf(to))?.pop();
+      const connection = request.needsNewConnection ? undefined : this.#idle.get(keyOf(to))?.pop();
       if (connection === undefined) void this.#connect(call);
       else connection.begin(call);
     }
@@ -93,6 +93,7 @@ export class HttpClient {
         this.#connections.delete(connection);
         this.#forget(key, connection);
       },
+      dropIdle: () => [...this.#idle.get(key) ?? []].forEach((connection) => connection.drop()),
       repeat: (call) => void this.#connect(call),
     };
   }

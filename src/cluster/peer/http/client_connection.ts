@@ -18,6 +18,8 @@ export interface ConnectionClient {
   /** Offers a connection for later calls. Returns false if the client does not want it. */
   keep(connection: ClientConnection): boolean;
   connectionClosed(connection: ClientConnection): void;
+  /** Drops the idle connections to the same address. */
+  dropIdle(): void;
   /** Repeats a call that began on an idle connection which the server had closed. The server has not seen the call. */
   repeat(call: ClientCall): void;
 }
@@ -259,6 +261,8 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
 
   #close(): void {
     if (this.#state === "closed") return;
+    // An idle connection has proved dead. Whatever ended it has probably ended the others, and each would cost a timeout.
+    if (this.#state === "head" && this.#callCount > 0 && !this.#hasResponded) this.#client.dropIdle();
     this.#state = "closed";
     this.#release();
     this.#output.close();

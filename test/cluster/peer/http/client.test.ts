@@ -339,6 +339,15 @@ describe("a connection", () => {
     }
   });
 
+  test("that stays silent after it was idle takes the other idle ones with it", () => {
+    const world = new ClientWorld();
+    for (let i = 0; i < 3; i++) world.exchange({ ...get(), needsNewConnection: true }, OK);
+    expect(world.clientHost.streamCount).toBe(3);
+    const { heard } = world.begin(get());
+    world.run(6000);
+    expect([heard.error?.code, world.clientHost.streamCount]).toEqual(["ETIMEDOUT", 0]);
+  });
+
   test("that is lost amid an answer, or before a first call's answer, fails the call", () => {
     const cases: [isReused: boolean, said: string][] = [[false, ""], [true, "H"], [true, `${OK.slice(0, -1)}`]];
     for (const [isReused, said] of cases) {
