@@ -175,6 +175,11 @@ export class Member implements MemberDatabase {
     this.#parts.leading.leadership.onLost(listener);
   }
 
+  /** There has been no leader for that while. */
+  get isLeaderLost(): boolean {
+    return this.#parts.leading.leadership.isLost;
+  }
+
   /** This member is in quarantine, or its database file is damaged and has not been rewritten yet. */
   get hasKnownDamage(): boolean {
     return this.#parts.integrity.hasKnownDamage();

@@ -1,11 +1,13 @@
 /** How long reads, writes, logins and checks of tokens wait, and what they report afterwards. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test } from "bun:test";
+import { services } from "../../src/api/mod.ts";
 import { concatBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { MessageType } from "../../src/cluster/raft/mod.ts";
 import * as auth from "../../src/gen/etcdserverpb/auth_pb.ts";
 import type { Patience } from "../../src/member/core/mod.ts";
 import { ANONYMOUS } from "../../src/member/mod.ts";
+import { callUnary, Code } from "../../src/transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { withToken } from "../harness/users.ts";
@@ -112,4 +114,24 @@ test("a login with a deadline outlasts a long loss of the quorum", async () => {
   await cluster.clock.advance(10_000);
   cluster.network.heal();
   expect(await cluster.wait(patient)).toHaveProperty("token");
+});
+
+test("a login that times out fails in a way that Go's client retries; with hasleader it waits out an election", async () => {
+  await enableAuth();
+  const methods = services(
+    follower.running,
+    { clock: cluster.clock, log: { warn() {} }, warningUnaryMs: () => 1e9 } as never,
+  );
+  const method = methods.find(({ path }) => path === "/etcdserverpb.Auth/Authenticate") as never;
+  const request = create(auth.AuthenticateRequestSchema, { name: "root", password: "root" });
+  const call = (...metadata: [string, string][]) =>
+    callUnary(method, toBinary(auth.AuthenticateRequestSchema, request), { metadata: new Map(metadata) } as never)
+      .catch(({ code, message }) => [code, message]);
+  cluster.isolate(follower);
+  while (follower.running.raftStatus.leader !== 0n) await cluster.clock.advance(100);
+  expect(await cluster.wait(call(["hasleader", "true"]))).toEqual([
+    Code.UNAVAILABLE,
+    expect.stringContaining("keelson: the login did not complete (etcdserver: request timed out"),
+  ]);
+  expect(await cluster.wait(call(["hasleader", "true"]))).toEqual([Code.UNAVAILABLE, "etcdserver: no leader"]);
 });

@@ -13,6 +13,7 @@ const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 /** The calls that a learner serves, besides ranges that need no other member. */
 const LEARNER_UNARY = "/etcdserverpb.Maintenance/Status";
 const LEARNER_STREAM = "/etcdserverpb.Maintenance/Snapshot";
+const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 const RANGE = "/etcdserverpb.KV/Range";
 /** Ours responds from the state of the member that is asked. */
 const INSPECT = "/keelson.v1.Inspect/";
@@ -146,7 +147,9 @@ function check(call: Call, member: Member, counts: VersionCounts): void {
   const { version, isVersionValid, wantsLeader } = optionsOf(call.metadata);
   if (!isVersionValid) throw ApiError.INVALID_CLIENT_API_VERSION;
   counts.add(version);
-  if (wantsLeader && member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
+  if (!wantsLeader) return;
+  // Go's client logs in to resume a stream, so a login gets as much time for an election as an open stream.
+  if (call.path === AUTHENTICATE ? member.isLeaderLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }
 
 /** What etcd's clients say in the metadata of a call. */

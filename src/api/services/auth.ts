@@ -20,7 +20,7 @@ import {
   AuthUserRevokeRoleRequestSchema,
 } from "../../gen/etcdserverpb/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
-import { ownError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
+import { Code, ownError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import type { Caller, StateFacade } from "../../member/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { fromApply, fromLogin, fromMember } from "../errors.ts";
@@ -99,8 +99,12 @@ async function authenticate(facade: StateFacade, call: UnaryCall, bytes: Uint8Ar
   const cost = LOGIN_COST + 3 * bytes.length;
   if (!call.budget.tryReserve(cost)) return fail(call, TOO_MANY_LOGINS);
   const result = await facade.logins.logIn(name, password, call).finally(() => call.budget.release(cost));
-  if (typeof result === "string") fail(call, fromLogin(result));
-  else respond(facade, call, result);
+  if (typeof result !== "string") return respond(facade, call, result);
+  const error = fromLogin(result);
+  // Go's client logs in before each stream. After an error with one of etcd's texts it closes its watches for good; after
+  // UNAVAILABLE with any other text it tries again.
+  const isTransient = error.code === Code.UNAVAILABLE || result === "too_many_requests";
+  fail(call, isTransient ? ownError("LOGIN_INTERRUPTED", { detail: error.message }) : error);
 }
 
 /** The log gets the hash of a password, never the password. */

@@ -247,7 +247,7 @@ function compact(facade: StateFacade, caller: Caller, call: UnaryCall, bytes: Ui
   facade.compact(caller, bytes, physical, (outcome, error) => {
     if (outcome === undefined) fail(call, fromMember(error!));
     else respond(facade, call, outcome);
-  });
+  }, call);
 }
 
 /** True: the member is making space, and will start the call again. */

@@ -296,6 +296,12 @@ export const REASONS = {
     text: "keelson: a login needs a leader, and the cluster has none#",
     cause: "The quorum is lost, or an election is in progress.",
   },
+  LOGIN_INTERRUPTED: {
+    status: "UNAVAILABLE",
+    applied: "no",
+    text: "keelson: the login did not complete (#); try again",
+    cause: "The member has had no leader for the request timeout, is overloaded, or is stopping.",
+  },
   OIDC_PROVIDER_UNAVAILABLE: {
     status: "UNAVAILABLE",
     applied: "no",

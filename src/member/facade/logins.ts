@@ -80,7 +80,7 @@ export class Logins {
   }
 
   /**
-   * Gives a user a token for a password. Go's client does not repeat a login, and closes its watches for good if one fails. So
+   * Gives a user a token for a password. Go's client does not repeat the login with which it starts. So
    * the login is repeated here: after an election, and after any timeout if the call has a later deadline.
    */
   async logIn(username: string, password: string, client: PasswordClient & Patience): Promise<LoginResult> {

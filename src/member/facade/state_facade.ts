@@ -186,12 +186,13 @@ export class StateFacade {
   }
 
   /** Compacts the history; `isPhysical`: settles only when the deletions have been executed. */
-  compact(caller: Caller, body: Uint8Array, isPhysical: boolean, settle: Settle): void {
-    this.propose(caller, RaftOperation.COMPACTION, body, (outcome, error) => {
+  compact(caller: Caller, body: Uint8Array, isPhysical: boolean, settle: Settle, call: Patience): void {
+    const onApplied: Settle = (outcome, error) => {
       if (outcome?.compaction === undefined || !isPhysical) return settle(outcome, error);
       const whole: Outcome = { ...outcome, revision: 0 };
       this.#parts.compactions.whenDone(outcome.compaction, () => settle(whole, undefined));
-    });
+    };
+    this.propose(caller, RaftOperation.COMPACTION, body, onApplied, undefined, call);
   }
 
   /** Whether the quota has space for a request of that cost. */

@@ -14,6 +14,10 @@ export class LeaderLoss {
     this.#ticksMax = ELECTIONS_MAX * electionTicks;
   }
 
+  get isLost(): boolean {
+    return this.#ticks >= this.#ticksMax;
+  }
+
   /** `listener` is called once for each time that the leader is lost. */
   listen(listener: () => void): void {
     this.#listeners.push(listener);

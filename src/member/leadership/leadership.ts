@@ -126,6 +126,10 @@ export class Leadership {
     this.#loss.listen(listener);
   }
 
+  get isLost(): boolean {
+    return this.#loss.isLost;
+  }
+
   tick(nowMs: number): void {
     const { log, raft, statistics, tickMs } = this.#parts;
     const others = raft.progress.members.length - 1;
