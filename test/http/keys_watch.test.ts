@@ -2,8 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { encodeResponse, Positions } from "../../src/http/keys/events.ts";
-import { Code, type Method, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
-import { decodeRangeRequest } from "../../src/transport/wire/mod.ts";
+import { Code, RpcError, tryLater } from "../../src/transport/rpc/call/mod.ts";
 import { WatchResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
 import { until } from "../harness/until.ts";
 import { bytes, Client, encode, text } from "../processes/client.ts";
@@ -111,30 +110,6 @@ test("a large event has the same entries as a list", async () => {
   expect(puts.entries).toHaveLength(5);
   expect(deletes.entries[0]).toEqual({ key: `${longKey}/gone`, deleted: true, modRevision: start + 2 });
   await until(() => server.budget.used < 100_000);
-});
-
-test("a state of many pages outlasts a rate limit", async () => {
-  let refusalCount = 0;
-  const limited = await startServer((methods) => ({
-    keys,
-    methods: methods.map((method): Method =>
-      method.kind !== "unary" || !method.path.endsWith("/Range") ? method : {
-        ...method,
-        handle(call, request) {
-          if (decodeRangeRequest(request).serializable && refusalCount++ < 8) {
-            throw tryLater("RATE_LIMIT_EXCEEDED", {
-              waitMs: 1,
-            });
-          }
-          return method.handle(call, request);
-        },
-      } satisfies typeof method
-    ),
-  }));
-  for (const key of ["a", "b"]) await ask(limited.url, `/kv/${key}`, { method: "PUT", body: "x".repeat(200_000) });
-  const events = await new Stream("/kv?prefix=&watch", "", limited.port).eventsUpTo(3);
-  expect(namesOf(events)).toBe(`reset message ${"progress ".repeat(8)}message synced`);
-  await limited.stop();
 });
 
 test("a transient failure is a 200 that says when to return, and a permanent one has its status", async () => {

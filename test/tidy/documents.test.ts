@@ -27,7 +27,7 @@ const FOREIGN_FLAGS = [
   "set",
   "from-file",
   "data-binary",
-  "url-query",
+  "data-urlencode",
   "etcd-prefix",
   "etcd-compaction-interval",
 ];

@@ -52,7 +52,7 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
     switch (method.kind) {
       case "unary": {
         const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
-          const share = admit(call, caller, clock);
+          const share = admit(method, call, caller, clock);
           if (share === undefined) return method.handle(call, request, caller);
           const counted = new CountedUnaryCall(call, new WorkCounter(share, clock));
           counted.work.count(request.length);
@@ -62,14 +62,14 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
       }
       case "server_streaming": {
         const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
-          const share = admit(call, caller, clock);
+          const share = admit(method, call, caller, clock);
           return method.handle(share === undefined ? call : countedStream(call, share, clock), request, caller);
         };
         return { ...method, handle };
       }
       default: {
         const handle = (call: StreamCall, caller: Caller) => {
-          const share = admit(call, caller, clock);
+          const share = admit(method, call, caller, clock);
           return method.handle(share === undefined ? call : countedStream(call, share, clock), caller);
         };
         return { ...method, handle };
@@ -79,7 +79,12 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Monot
 }
 
 /** Throws why the client has to wait. Returns the share on which its work has to be counted; undefined: on none. */
-function admit({ budget }: Call, caller: Caller, clock: MonotonicClock): BudgetShare | undefined {
+function admit(
+  { kind }: ServiceMethod,
+  { budget, part }: Call,
+  caller: Caller,
+  clock: MonotonicClock,
+): BudgetShare | undefined {
   // What this process asks of itself has no share.
   if (!(budget instanceof BudgetShare)) return undefined;
   const { credential } = caller;
@@ -87,7 +92,9 @@ function admit({ budget }: Call, caller: Caller, clock: MonotonicClock): BudgetS
     budget.credential = credential;
     budget.setUser(clientNameOf(caller) || undefined);
   }
-  const wait = budget.whyWait(clock);
+  // A request is admitted once. Otherwise its first call takes the allowance that its second needs, and under load none
+  // completes. A stream lasts, so it still needs a place among the open calls.
+  const wait = !part?.isFollowUp ? budget.whyWait(clock) : kind === "unary" ? undefined : budget.whyFull();
   if (wait !== undefined) throw refusal(wait);
   return budget.countsRequests ? budget : undefined;
 }

@@ -3,28 +3,21 @@
 import { create, type DescMessage, type DescMethodUnary, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { PAGE_METADATA } from "../../base/range_request.ts";
-import { type Clock, sleep } from "../../io/clock.ts";
+import type { Clock } from "../../io/clock.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
 import {
   type Call,
   CANCELED,
   gatherMessage,
   type Method,
-  retryAfterMs,
+  type RequestPart,
   startUnary,
-  statusOf,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
 import { responseStream } from "../connect/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
 import { awaitResponse, ConversionRoom } from "../stream/mod.ts";
 import { SAFE_HEADERS } from "./responses.ts";
-
-/** The request headers that a method sees. */
-const PASSED_HEADERS = ["authorization", "traceparent"];
-
-/** Attempts of `complete` while a rate limit refuses it. */
-const ATTEMPTS_MAX = 5;
 
 /** What all requests share. */
 export interface Services {
@@ -39,6 +32,8 @@ export class Calls {
   readonly budget: Call["budget"];
   /** It must not change after the first call. */
   readonly metadata: Map<string, string> = new Map([[PAGE_METADATA, "true"]]);
+  /** That of the next call; undefined for a first call without a lease. */
+  part: RequestPart | undefined = undefined;
   readonly #gone: AbortSignal;
   /** For the last response. Undefined while the cost of the request itself covers that. */
   #room: ConversionRoom | undefined;
@@ -48,7 +43,10 @@ export class Calls {
     this.peer = peer;
     this.budget = budget;
     this.#gone = signal;
-    for (const name of PASSED_HEADERS) if (headers.has(name)) this.metadata.set(name, headers.get(name)!);
+    const token = headers.get("authorization"), trace = headers.get("traceparent");
+    // In HTTP, the case of a scheme does not matter.
+    if (token !== null) this.metadata.set("authorization", token.replace(/^bearer +/i, "Bearer "));
+    if (trace !== null) this.metadata.set("traceparent", trace);
   }
 
   /** The call is canceled if the client leaves. Rejects with an RpcError. */
@@ -59,21 +57,17 @@ export class Calls {
     return this.#invoke(method, request, this.#gone);
   }
 
-  /** For a call that completes earlier ones: it is never canceled, and waits out a rate limit. */
-  async complete<In extends DescMessage, Out extends DescMessage>(
+  /** For a call that completes earlier ones: it is never canceled. */
+  complete<In extends DescMessage, Out extends DescMessage>(
     method: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
-    mayWait: (attempt: number) => boolean | Promise<boolean> = (attempt) => attempt < ATTEMPTS_MAX,
   ): Promise<MessageShape<Out>> {
-    for (let attempt = 1;; attempt++) {
-      try {
-        return await this.#invoke(method, request);
-      } catch (reason) {
-        const waitMs = retryAfterMs(statusOf(reason).details);
-        if (waitMs === undefined || !await mayWait(attempt)) throw reason;
-        await sleep(this.services.clock, waitMs);
-      }
-    }
+    return this.#invoke(method, request);
+  }
+
+  /** The next call grants a lease for a put of `key`. */
+  setLeaseKey(key: Uint8Array): void {
+    this.part = { isFollowUp: this.part !== undefined, leaseKey: key };
   }
 
   /** A response of status 200. It keeps the memory of the last call until the client has taken it. */
@@ -101,6 +95,8 @@ export class Calls {
     if (gone?.aborted) throw CANCELED;
     const method = this.services.methods.get(`/${parent.typeName}/${name}`) as UnaryMethod;
     const call = startUnary(method, toBinary(input, create(input, request)), this);
+    // If a limit refuses this call, the request makes no other.
+    this.part = { ...this.part, isFollowUp: true };
     const message = await awaitResponse(call, gone);
     if ((message instanceof Uint8Array ? message.length : message.size) > HTTP_REQUEST_COST) {
       this.#room = new ConversionRoom(this.budget, method.path, gone);

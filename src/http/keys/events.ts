@@ -25,7 +25,7 @@ import { bytesJson, entryJson } from "./entries.ts";
 import { problemOf } from "./responses.ts";
 
 export const RESET = "id:\nevent: reset\ndata: {}\n\n";
-export const HEARTBEAT = "event: progress\ndata: {}\n\n";
+const HEARTBEAT = "event: progress\ndata: {}\n\n";
 
 /**
  * Event IDs: `CLUSTER-MARKS-REVISION`. A cluster that is wiped or restored repeats its ID and its revisions, but not the marks

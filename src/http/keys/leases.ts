@@ -10,6 +10,7 @@ import { Lease } from "../../gen/etcdserverpb/lease_pb.ts";
 import { Inspect } from "../../gen/keelson/v1/inspect_pb.ts";
 import { factsOf, statusOf } from "../../transport/rpc/call/mod.ts";
 import type { Calls } from "./calls.ts";
+import { isDenial } from "./responses.ts";
 
 /** Returns the revision of `put`. If that may have been applied, its lease stays: revoking it would delete the key. */
 export async function withLease(
@@ -19,7 +20,12 @@ export async function withLease(
   put: (lease: bigint) => Promise<bigint>,
 ): Promise<bigint> {
   const ID = tagOf(key) << 32n | BigInt(Math.floor(Math.random() * 2 ** 32));
-  await calls.call(Lease.method.leaseGrant, { ID, TTL: BigInt(ttl) });
+  calls.setLeaseKey(key);
+  await calls.call(Lease.method.leaseGrant, { ID, TTL: BigInt(ttl) }).catch(async (reason) => {
+    // The put is denied too, and the audit log then has its key. It cannot succeed without its lease.
+    if (isDenial(reason)) await put(ID).catch(() => {});
+    throw reason;
+  });
   const revision = await put(ID).catch(async (reason) => {
     if (factsOf(statusOf(reason)).applied === "no") {
       await calls.complete(Lease.method.leaseRevoke, { ID }).catch(() => {});

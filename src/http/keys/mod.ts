@@ -11,6 +11,7 @@
  * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The store
  *    ends the page, so no more is read or charged than is sent.
  * 5. An event ID stands for a complete state. A client that has only a part of one has no ID.
+ * 6. Limits admit a request once, at its first call (`RequestPart`).
  *
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *

@@ -3,7 +3,14 @@
 import { STATUS_CODES } from "node:http";
 import { utf8 } from "../../base/bytes.ts";
 import { ApiError } from "../../api/mod.ts";
-import { factsOf, ownError, retryAfterHeader, retryAfterMs, type RpcError } from "../../transport/rpc/call/mod.ts";
+import {
+  factsOf,
+  ownError,
+  retryAfterHeader,
+  retryAfterMs,
+  type RpcError,
+  statusOf,
+} from "../../transport/rpc/call/mod.ts";
 import { httpStatusOf } from "../gateway/mod.ts";
 
 /** A value is not executed, embedded by another site, kept by a shared cache, or served again without a permission check. */
@@ -57,6 +64,11 @@ export function problemOf(error: RpcError, isWrite = false): Problem {
     reason,
     applied: isWrite ? applied : "no",
   };
+}
+
+/** Whether a call was refused for its credential or its permissions. */
+export function isDenial(reason: unknown): boolean {
+  return [401, 403].includes(problemOf(statusOf(reason)).status);
 }
 
 export function problemResponse(error: RpcError, method: string): Response {

@@ -8,7 +8,7 @@ import { Code, retryAfterMs, statusOf, type StreamMethod } from "../../transport
 import { ConversionRoom, type HttpStream, type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import type { Calls } from "./calls.ts";
 import { allowConditions } from "./etags.ts";
-import { encodeResponse, endText, HEARTBEAT, isTransient, pageText, type Positions, RESET } from "./events.ts";
+import { encodeResponse, endText, isTransient, pageText, type Positions, RESET } from "./events.ts";
 import { responsePieces } from "./large_events.ts";
 import { type KeyRange, prefixRange } from "./reads.ts";
 import { SAFE_HEADERS } from "./responses.ts";
@@ -77,10 +77,8 @@ export class Watches {
         const { text, key } = this.#takePage(start);
         await writeCounted(stream, calls, text);
         if (key === undefined) break;
-        // A client that began again at each rate limit might never get a state of many pages. The write fails once it has left.
         const next = { ...range, key, revision, limit: PAGE_LENGTH_MAX, serializable: true };
-        start.page = await calls.complete(KV.method.range, next, () => stream.write(utf8(HEARTBEAT)).then(() => true))
-          .finally(() => calls.release());
+        start.page = await calls.complete(KV.method.range, next).finally(() => calls.release());
       }
       const request = create(WatchRequestSchema, { creates: [{ ...range, startRevision: revision + 1n }] });
       stream.call(methods.get(WATCH) as StreamMethod, toBinary(WatchRequestSchema, request), calls);

@@ -15,7 +15,7 @@ import { RequestRoom } from "../stream/mod.ts";
 import type { Calls } from "./calls.ts";
 import { allowConditions, conditionOf, etagOf, modRevisionOf } from "./etags.ts";
 import { revokeReplaced, withLease } from "./leases.ts";
-import { badRequest, emptyResponse, KEY_NOT_FOUND, PRECONDITION_FAILED } from "./responses.ts";
+import { badRequest, emptyResponse, isDenial, KEY_NOT_FOUND, PRECONDITION_FAILED } from "./responses.ts";
 import { parametersOf, type Query } from "./target.ts";
 
 type Comparison = MessageInitShape<typeof CompareSchema>;
@@ -90,8 +90,14 @@ async function comparisonsOf(request: Request, key: Uint8Array, calls: Calls): P
  */
 async function revisionOf(etag: string, key: Uint8Array, calls: Calls): Promise<bigint> {
   const { clusterId } = calls.services, revision = modRevisionOf(clusterId, etag) ?? NO_REVISION;
-  const newest = (await calls.call(Inspect.method.history, { key, limit: 1n })).changes[0]?.kv;
-  return newest?.modRevision === revision && etagOf(clusterId, newest) !== etag ? NO_REVISION : revision;
+  try {
+    const newest = (await calls.call(Inspect.method.history, { key, limit: 1n })).changes[0]?.kv;
+    return newest?.modRevision === revision && etagOf(clusterId, newest) !== etag ? NO_REVISION : revision;
+  } catch (reason) {
+    // The transaction is denied too, and the audit log then has the write.
+    if (isDenial(reason)) return NO_REVISION;
+    throw reason;
+  }
 }
 
 /** Refuses a body as soon as it is known to exceed `sizeMax`. */

@@ -13,7 +13,7 @@ import {
 } from "../../transport/rpc/call/mod.ts";
 
 /** What the headers of a request say about its call. */
-export interface CallContext {
+export interface CallContext extends Pick<Call, "part"> {
   readonly metadata: Metadata;
   /** Default: Infinity. */
   readonly timeoutMs?: number;
@@ -21,9 +21,9 @@ export interface CallContext {
 
 export function callOptions(
   { peer, budget }: Pick<Call, "peer" | "budget">,
-  { metadata, timeoutMs = Infinity }: CallContext,
+  { metadata, part, timeoutMs = Infinity }: CallContext,
 ): LocalCallOptions {
-  return { metadata, peer, budget, deadlineMs: performance.now() + timeoutMs };
+  return { metadata, peer, budget, part, deadlineMs: performance.now() + timeoutMs };
 }
 
 export function cancelAtDeadline(call: LocalUnaryCall | LocalStreamCall, clock: Clock): Timer | undefined {

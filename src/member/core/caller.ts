@@ -56,4 +56,7 @@ export function isPatient({ isClosed, deadlineMs = Infinity }: Patience): boolea
 }
 
 /** What a waiting request needs of its call: the budget for its response, and whether the client still waits. */
-export type WaitingCall = Patience & Pick<Call, "budget" | "startMs" | "onCancel"> & Partial<Pick<Call, "metadata">>;
+export type WaitingCall =
+  & Patience
+  & Pick<Call, "budget" | "startMs" | "part" | "onCancel">
+  & Partial<Pick<Call, "metadata">>;

@@ -154,7 +154,8 @@ export class NamespaceGate {
       namespace.release(tenant);
     }
     assign(call, tenant);
-    if (this.permissions.isMaintenance(caller, call)) return undefined;
+    // A range follows only another range of its request, which was counted.
+    if (call.part?.isFollowUp || this.permissions.isMaintenance(caller, call)) return undefined;
     const nowMs = this.#nowMs(call), refusal = checkRate(tenant, nowMs);
     if (refusal === undefined) tenant.countRequest(nowMs);
     return refusal;
@@ -183,15 +184,14 @@ export class NamespaceGate {
     const tenant = namespace.obtain(key);
     assign(call, tenant);
     const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
-    const growth = this.#growthOf(put, tenant, nowMs);
-    const refusal = isMaintenance
-      ? checkQuota(tenant, growth)
-      : this.#checkWrite(tenant, growth, nowMs) ?? (growth.size < 0 ? undefined : checkRate(tenant, nowMs));
+    const growth = this.#growthOf(put, tenant, nowMs), isCounted = followsGrant(call);
+    const refusal = isMaintenance ? checkQuota(tenant, growth) : this.#checkWrite(tenant, growth, nowMs) ??
+      (isCounted || growth.size < 0 ? undefined : checkRate(tenant, nowMs));
     if (refusal !== undefined) {
       namespace.release(tenant);
       return refusal;
     }
-    if (!isMaintenance) tenant.countRequest(nowMs);
+    if (!isMaintenance && !isCounted) tenant.countRequest(nowMs);
     return new AdmittedWrite(this.#shares, tenant, growth, undefined);
   }
 
@@ -237,41 +237,48 @@ export class NamespaceGate {
     const { directory } = this;
     const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
     if (plan.readOnly !== undefined && !isMaintenance) return refuse(plan.readOnly, "readOnly");
-    const tenants: Tenant[] = [];
+    const tenants: Tenant[] = [], isCounted = followsGrant(call);
     let write: AdmittedWrite | undefined;
     for (const touch of plan.touches) {
       const tenant = directory.find(touch.key)?.obtain(touch.key);
       if (tenant === undefined) continue;
       if (tenants.push(tenant) === 1) assign(call, tenant);
-      const refusal = isMaintenance
-        ? checkQuota(tenant, touch)
-        : this.#checkWrite(tenant, touch, nowMs) ?? (plan.onlyFrees ? undefined : checkRate(tenant, nowMs));
+      const refusal = isMaintenance ? checkQuota(tenant, touch) : this.#checkWrite(tenant, touch, nowMs) ??
+        (isCounted || plan.onlyFrees ? undefined : checkRate(tenant, nowMs));
       write = new AdmittedWrite(this.#shares, tenant, touch, write);
       if (refusal === undefined) continue;
       write.end();
       return refusal;
     }
     if (write === undefined && this.#isUsed) assign(call, undefined);
-    if (!isMaintenance) { for (const tenant of tenants) tenant.countRequest(nowMs); }
+    if (!isMaintenance && !isCounted) { for (const tenant of tenants) tenant.countRequest(nowMs); }
     return write;
   }
 
-  /** The lease counts from here until it is revoked, or its grant has failed. */
+  /**
+   * The lease counts from here until it is revoked, or its grant has failed. A grant for the put of a key counts for that key's
+   * tenant, and takes the put's place in the rate, so that a refused put costs no entry.
+   */
   admitGrant(caller: Caller, call: WaitingCall, id: bigint): WriteVerdict {
     const { directory } = this;
     const leases = this.#leases;
     if (!this.#isUsed || this.#keyspace.lessor.has(id) || leases.has(id)) return undefined;
-    const tenant = this.#grantingTenant(directory, caller, call);
+    const key = call.part?.leaseKey;
+    const isForPut = key !== undefined && this.permissions.may(caller, "write", key, EMPTY_BYTES);
+    const tenant = isForPut ? directory.find(key)?.obtain(key) : this.#grantingTenant(directory, caller, call);
     if (tenant === undefined) return undefined;
     assign(call, tenant);
-    const limit = tenant.limits.leases;
+    // The key's present lease is revoked only after the put, and that can fail. So each lease may have one successor.
+    const isSuccessor = isForPut && leases.has(this.#keyspace.lessor.leaseOf(key));
+    const limit = tenant.limits.leases * (isSuccessor ? 2 : 1), nowMs = this.#nowMs(call);
     const refusal = limit > 0 && tenant.leaseCount >= limit
       ? refuse(tenant, "leases")
-      : this.#checkShare(tenant, LEASE_GROWTH, this.#nowMs(call));
+      : this.#checkShare(tenant, LEASE_GROWTH, nowMs) ?? (isForPut ? checkRate(tenant, nowMs) : undefined);
     if (refusal !== undefined) {
       tenant.owner.release(tenant);
       return refusal;
     }
+    if (isForPut) tenant.countRequest(nowMs);
     leases.add(id, tenant);
     return new AdmittedWrite(this.#shares, tenant, LEASE_GROWTH, {
       end: () => void (this.#keyspace.lessor.has(id) || leases.delete(id)),
@@ -365,6 +372,11 @@ function checkQuota(tenant: Tenant, growth: Growth): NamespaceRefusal | undefine
 function checkRate(tenant: Tenant, nowMs: number): NamespaceRefusal | undefined {
   const waitMs = tenant.waitMs(nowMs);
   return waitMs === 0 ? undefined : refuse(tenant, "requestsPerSecond", waitMs);
+}
+
+/** Whether the tenant's rate has counted the grant of this write's lease instead. */
+function followsGrant({ part }: WaitingCall): boolean {
+  return part?.leaseKey !== undefined;
 }
 
 /** What this process asks of itself has no share. */

@@ -353,21 +353,26 @@ export class BudgetShare implements MemoryBudget {
     this.onTenant?.(id);
   }
 
-  /** Why the client has to wait with a call that has just begun; undefined: it need not. */
-  whyWait(clock: { monotonicMs(): number }): Wait | undefined {
+  /** Why the client has no place for a call that has just begun; undefined: it has. */
+  whyFull(): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
     const client = this.#client;
-    const { clientConnectionsMax, clientCallsMax, clientRequestsMax, requestsMax } = budget.limits;
+    const { clientConnectionsMax, clientCallsMax } = budget.limits;
     if (!this.#isUsed && !this.#isClosed) {
       if (client.usedConnectionCount >= clientConnectionsMax) return this.#wait("connections", CLIENT_WAIT_MS);
       client.usedConnectionCount++;
       this.#isUsed = true;
     }
-    if (client.callCount > clientCallsMax || !hasRoom(budget.calls, 0, client.callCount, 0)) {
-      return this.#wait("calls", CLIENT_WAIT_MS);
-    }
-    if (!budget.limitsRequests) return undefined;
+    const isFull = client.callCount > clientCallsMax || !hasRoom(budget.calls, 0, client.callCount, 0);
+    return isFull ? this.#wait("calls", CLIENT_WAIT_MS) : undefined;
+  }
+
+  /** The same, or that the client asks too often. Counts the request unless it has to wait. */
+  whyWait(clock: { monotonicMs(): number }): Wait | undefined {
+    const budget = this.#budget, wait = this.whyFull();
+    if (wait !== undefined || !budget.limitsRequests) return wait;
+    const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits;
     const nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);
     const own = client.requests.level(nowMs);

@@ -140,11 +140,12 @@ export const httpKeysCluster: Case = {
     await gateway(url, "auth/enable", {});
     const { token } = await gateway<{ token: string }>(url, "auth/authenticate", { name: "ann", password: "ann" });
     const outcome = async (line: string, authorization?: string) => {
-      const [method, target] = line.split(" ");
-      const response = await fetch(url + target, { method, headers: authorization ? { authorization } : {} });
+      const [method, target, etag] = line.split(" ");
+      const headers = { ...authorization && { authorization }, ...etag && { "if-match": etag } };
+      const response = await fetch(url + target, { method, headers });
       return `${response.status} ${response.ok ? await response.text() : (await response.json()).reason}`;
     };
-    strictEqual(await outcome("PUT /kv/own", `Bearer ${token}`), "204 ");
+    strictEqual(await outcome("PUT /kv/own", `bearer ${token}`), "204 ");
     const lines = [
       "GET /kv/count",
       "GET /kv?prefix=own",
@@ -152,6 +153,7 @@ export const httpKeysCluster: Case = {
       "GET /kv?prefix=&watch",
       "PUT /kv/count?ttl=9m",
       "DELETE /kv/count",
+      'PUT /kv/count "any"',
     ];
     for (const line of lines) {
       deepStrictEqual(
@@ -159,11 +161,16 @@ export const httpKeysCluster: Case = {
         [line, "403 PERMISSION_DENIED", "401 USER_NAME_IS_EMPTY", "401 INVALID_AUTH_TOKEN"],
       );
     }
-    const denied = () =>
+    /** What each refused call would have done last to a key. */
+    const denied = (name: string) =>
       readFileSync(audit, "utf8").split("\n").slice(0, -1).map((line) => JSON.parse(line))
-        .filter(({ user, code }) => user === "ann" && code === "PERMISSION_DENIED").map(({ keys }) => keys[0].do);
-    await until(() => denied().length >= lines.length, () => `all refusals in the audit log, not ${denied()}`, AT_ONCE);
-    deepStrictEqual(denied(), ["read", "read", "read", "read", "put", "delete"]);
+        .filter(({ user, code, keys }) => user === name && code !== "OK" && keys)
+        .map(({ keys }) => keys.at(-1).do);
+    const actions = ["read", "read", "read", "read", "put", "delete", "read", "put"];
+    const isLogged = () => denied("").length >= 2 * actions.length;
+    await until(isLogged, () => `all refusals in the audit log, not ${denied("")}`, AT_ONCE);
+    deepStrictEqual(denied("ann"), actions);
+    deepStrictEqual(denied("").sort(), [...actions, ...actions].sort());
   },
 };
 

@@ -55,6 +55,17 @@ export interface Metadata {
   entries(): Iterable<readonly [name: string, value: string]>;
 }
 
+/**
+ * The place of a call in a request of several calls, as over plain HTTP. It is not metadata, because a client that could set
+ * it would evade its limits.
+ */
+export interface RequestPart {
+  /** The client's limits have admitted an earlier call of the request. */
+  readonly isFollowUp: boolean;
+  /** The call grants the lease for a put of this key, or follows that grant. */
+  readonly leaseKey?: Uint8Array;
+}
+
 /** A call as a handler sees it, whichever transport it came through. */
 export interface Call {
   /** "/etcdserverpb.KV/Put" */
@@ -68,6 +79,7 @@ export interface Call {
   readonly deadlineMs: number;
   /** When its handler was called, on the same clock, if the transport has read it anyway: a reading is 2 % of a get. */
   readonly startMs?: number;
+  readonly part?: RequestPart;
   /** Memory held for the call counts here: the share of the client's connection. */
   readonly budget: MemoryBudget;
   /** True once the call got its response, cancelled, timed out or its connection went away. Replies to it are then dropped. */

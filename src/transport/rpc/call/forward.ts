@@ -4,7 +4,7 @@
  */
 
 import type { MemoryBudget } from "../../admission/mod.ts";
-import type { Call, Code, MessageBody, Metadata, RpcError, StreamCall, UnaryCall } from "./call.ts";
+import type { Call, Code, MessageBody, Metadata, RequestPart, RpcError, StreamCall, UnaryCall } from "./call.ts";
 
 abstract class ForwardedCall<Target extends Call> implements Call {
   protected readonly target: Target;
@@ -30,6 +30,9 @@ abstract class ForwardedCall<Target extends Call> implements Call {
   }
   get startMs(): number | undefined {
     return this.target.startMs;
+  }
+  get part(): RequestPart | undefined {
+    return this.target.part;
   }
   get budget(): MemoryBudget {
     return this.target.budget;

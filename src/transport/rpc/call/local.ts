@@ -18,6 +18,7 @@ import {
   type MessageBody,
   type Metadata,
   type Method,
+  type RequestPart,
   RpcError,
   type StreamCall,
   type UnaryCall,
@@ -55,6 +56,7 @@ export interface LocalCallOptions {
   readonly deadlineMs?: number;
   /** Memory held for the call counts here. Default: nowhere, for calls made by this process itself. */
   readonly budget?: MemoryBudget;
+  readonly part?: RequestPart;
 }
 
 const UNBOUNDED: MemoryBudget = { tryReserve: () => true, release() {} };
@@ -120,6 +122,7 @@ abstract class LocalCall implements Call {
   readonly certificate: Uint8Array | undefined;
   readonly deadlineMs: number;
   readonly budget: MemoryBudget;
+  readonly part: RequestPart | undefined;
   protected readonly metrics: CallMetrics;
   readonly #begun: number;
   #isClosed = false;
@@ -135,6 +138,7 @@ abstract class LocalCall implements Call {
     this.certificate = options.certificate;
     this.deadlineMs = options.deadlineMs ?? Infinity;
     this.budget = options.budget ?? UNBOUNDED;
+    this.part = options.part;
   }
 
   get isClosed(): boolean {

@@ -13,6 +13,7 @@ import {
   type Method,
   NO_BUFFER_SPACE,
   NO_METADATA,
+  type RequestPart,
   RpcError,
 } from "../call/mod.ts";
 import type { Waker } from "../../../io/threads.ts";
@@ -91,6 +92,7 @@ class CoreLane extends Lane implements CallLane {
 
   #lastBodyId = 0;
   #metadataCost = 0;
+  #part: RequestPart & { readonly callId: number } | undefined = undefined;
   /** Bytes of handled records that the front has not been told of. */
   #takenSize = 0;
   #reading: Reading = "at once";
@@ -110,6 +112,12 @@ class CoreLane extends Lane implements CallLane {
     this.nowMs = clock.monotonicMs();
     super.receive(bytes, view, start, end);
     if (this.#isOutOfTime) this.#readInTurn();
+  }
+
+  partOf(callId: number): RequestPart | undefined {
+    const part = this.#part;
+    this.#part = undefined;
+    return part?.callId === callId ? part : undefined;
   }
 
   sendBody(callId: number, body: MessageBody, isCall: boolean): void {
@@ -209,6 +217,9 @@ class CoreLane extends Lane implements CallLane {
         return this.share.reserve(this.#metadataCost = number);
       case ToCore.CERTIFICATE:
         this.certificate = bytes.length === 0 ? undefined : bytes.slice();
+        return;
+      case ToCore.PART:
+        this.#part = { callId: id, isFollowUp: number === 1, leaseKey: bytes.length === 0 ? undefined : bytes.slice() };
         return;
       case ToCore.FETCH:
         return this.#sendPiece(id, piece.subarray(0, number), 0);

@@ -11,6 +11,7 @@ import {
   type Metadata,
   type Method,
   NO_BUFFER_SPACE,
+  type RequestPart,
   type RpcError,
   statusOf,
   type StreamCall,
@@ -27,6 +28,7 @@ export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certif
   readonly calls: IdMap<CoreCall>;
   /** The monotonic clock, as it was read before the present record. */
   readonly nowMs: number;
+  partOf(callId: number): RequestPart | undefined;
   /** `isCall`: the body counts as an open call until it is closed. */
   sendBody(callId: number, body: MessageBody, isCall: boolean): void;
   /** As `StreamCall.mustWait`. */
@@ -46,6 +48,7 @@ export abstract class CoreCall implements Call {
   readonly certificate: Uint8Array | undefined;
   readonly deadlineMs: number;
   readonly startMs: number;
+  readonly part: RequestPart | undefined;
   isClosed = false;
   protected readonly lane: CallLane;
   protected readonly metrics: CallMetrics;
@@ -63,6 +66,7 @@ export abstract class CoreCall implements Call {
     this.certificate = lane.certificate;
     this.deadlineMs = deadlineMs;
     this.startMs = lane.nowMs;
+    this.part = lane.partOf(id);
     this.cost = cost;
     this.metrics = method.metrics ?? UNCOUNTED;
     this.#begun = this.metrics.begin();

@@ -144,11 +144,12 @@ export class FrontLane extends Lane {
   }
 
   /** Sends a call and returns its id. Throws an RpcError if that cannot be. */
-  #begin(method: number, { metadata, certificate, deadlineMs }: Call, request: Uint8Array): number {
+  #begin(method: number, { metadata, certificate, deadlineMs, part }: Call, request: Uint8Array): number {
     if (this.isClosed) throw CANCELED;
     if (metadata !== this.#metadata) this.#tellMetadata(metadata);
     if (certificate !== this.#certificate) this.send(ToCore.CERTIFICATE, 0, 0, this.#certificate = certificate);
     const id = this.#lastId = nextId(this.#lastId, this.#calls);
+    if (part !== undefined) this.send(ToCore.PART, id, Number(part.isFollowUp), part.leaseKey);
     // The clocks of two threads need not have the same origin.
     const leftMs = deadlineMs === Infinity ? Infinity : deadlineMs - this.#relay.clock.monotonicMs();
     if (!this.trySend(ToCore.CALL + method, id, leftMs, request)) throw NO_BUFFER_SPACE;

@@ -29,8 +29,10 @@ export const ToCore = {
   FETCH: 6,
   CLOSE_BODY: 7,
   REWIND_BODY: 8,
+  /** The RequestPart of the next call, if that has this id: 1 for a follow-up, and the lease's key. */
+  PART: 9,
   /** Plus the position of the method: a call, with its request if it has only one, and the milliseconds that it has. */
-  CALL: 9,
+  CALL: 10,
 } as const;
 
 /** From the core thread. */
