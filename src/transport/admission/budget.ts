@@ -357,8 +357,7 @@ export class BudgetShare implements MemoryBudget {
   whyFull(): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
-    const client = this.#client;
-    const { clientConnectionsMax, clientCallsMax } = budget.limits;
+    const client = this.#client, { clientConnectionsMax, clientCallsMax } = budget.limits;
     if (!this.#isUsed && !this.#isClosed) {
       if (client.usedConnectionCount >= clientConnectionsMax) return this.#wait("connections", CLIENT_WAIT_MS);
       client.usedConnectionCount++;
@@ -372,18 +371,14 @@ export class BudgetShare implements MemoryBudget {
   whyWait(clock: { monotonicMs(): number }): Wait | undefined {
     const budget = this.#budget, wait = this.whyFull();
     if (wait !== undefined || !budget.limitsRequests) return wait;
-    const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits;
-    const nowMs = clock.monotonicMs();
+    const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);
     const own = client.requests.level(nowMs);
     // As in `hasRoom`: at most two thirds of what the others leave.
     const fairMax = Math.min(clientRequestsMax, 2 * (requestsMax - budget.requests.level(nowMs) + own) / 3);
-    if (own > fairMax) {
-      const waitMs = fairMax > 0 ? Math.ceil(msUntil(own, fairMax)) : CLIENT_WAIT_MS;
-      return this.#wait("requests", Math.max(CLIENT_WAIT_MS_MIN, waitMs));
-    }
-    this.countRequests(1, nowMs);
-    return undefined;
+    if (own <= fairMax) return void this.countRequests(1, nowMs);
+    const waitMs = fairMax > 0 ? Math.ceil(msUntil(own, fairMax)) : CLIENT_WAIT_MS;
+    return this.#wait("requests", Math.max(CLIENT_WAIT_MS_MIN, waitMs));
   }
 
   /** Counts work for this client beyond the call itself. */

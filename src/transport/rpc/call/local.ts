@@ -208,10 +208,7 @@ export class LocalUnaryCall extends LocalCall implements UnaryCall {
   }
 
   replyBody(body: MessageBody): void {
-    if (this.isClosed) {
-      body.close();
-      return;
-    }
+    if (this.isClosed) return body.close();
     this.metrics.sent(body.size);
     this.close(Code.OK);
     this.#resolve(body);
@@ -484,9 +481,7 @@ export function startStream(
     const message = request ?? new Uint8Array(0);
     method.metrics?.received(message.length);
     run(call, () => method.handle(call, message));
-  } else {
-    run(call, () => method.handle(call));
-  }
+  } else run(call, () => method.handle(call));
   return call;
 }
 
