@@ -54,7 +54,10 @@ export async function readStopped(
     );
   }
   const entries: Entry[] = [];
+  // Not the database's term: after an interrupted `recover`, the database is still that of the old cluster.
+  let lastTerm = snapshot.term;
   const keep = (entry: Entry) => {
+    lastTerm = entry.term;
     if (entry.index > state.index) entries.push({ ...entry, data: entry.data.slice() });
   };
   const { wal, metadata, hardState, tail, lastIndex } = await Wal.open(
@@ -64,7 +67,7 @@ export async function readStopped(
   );
   await wal.close();
   tail.forEach(keep);
-  const last = { index: lastIndex, term: entries.at(-1)?.term ?? state.term };
+  const last = { index: lastIndex, term: lastTerm };
   const timed = await newestRevisionTime(systemDisk, join(directory.path, "member", "times"));
   const commit = Math.max(hardState.commit, state.index);
   const stored = (await FailoverFile.open(systemDisk, directory.path)).storedRanges(metadata);

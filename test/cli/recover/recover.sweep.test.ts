@@ -1,6 +1,7 @@
 /** `recover` on the directory of one of three members, made from a backup that its cluster has left. */
 import { afterAll, beforeAll, beforeEach, expect, setSystemTime, spyOn, test } from "bun:test";
 import {
+  copyFileSync,
   linkSync,
   mkdirSync,
   mkdtempSync,
@@ -330,6 +331,8 @@ test("a log elsewhere changes places, too, and a call that was killed in between
   const old = join(directory, lost()[0]);
   // As if only the logs had changed places.
   await exchangeNames(data, old);
+  // The database of a member that has served is of a later term than the new log.
+  copyFileSync(join(directory, "state.db"), join(data, "member/snap/db"));
   expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted");
   expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);
 });
