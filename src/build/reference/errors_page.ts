@@ -31,6 +31,7 @@ Each carries a \`google.rpc.ErrorInfo\` with the domain \`keelson\`, the reason,
 | gRPC, gRPC-Web | in the trailer \`grpc-status-details-bin\` |
 | Connect | in \`details\`, also as plain JSON under \`debug\` |
 | the JSON gateway | in \`details\` |
+| a refused watcher, on any protocol | nowhere: it has only the text, in \`cancel_reason\`. \`EtcdError\` derives the reason, but no \`limit\` |
 
 Most report an exceeded [limit](../limits.md). A detail, such as a number or a namespace, takes the place of \`#\`.
 
