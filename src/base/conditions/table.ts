@@ -62,7 +62,11 @@ const CERTIFICATE = "has a certificate[ in {file}] that expires in {dayCount} da
 const CERTIFICATE_REMEDY = "renew the certificate file; members reload it without a restart";
 
 export const MEMBER_ROWS = {
-  OPENING: ["warning", "starting", "wait until it has opened its data"],
+  OPENING: [
+    "warning",
+    "starting",
+    "wait until it has opened its data, unless another condition says what it waits for",
+  ],
   STARTING: ["warning", "waiting for a leader, or catching up", "if it lasts, check its log"],
   NO_LEADER: ["problem", "has no leader", "check its connection to its peers"],
   QUORUM_LOST: ["warning", `quorum lost: ${SHORTFALL}`, "start the missing members, or check their peer URLs and TLS"],
@@ -178,7 +182,7 @@ export const AUTOPILOT_ROWS = {
   BACKUP_UNREADABLE: waits("cannot read the backup: {error}"),
   BACKUP_MISSING: waits("--restore-from: {backupUrl} holds no backup"),
   BACKUP_AMBIGUOUS: waits(
-    `all members are empty, but the backup holds several clusters ({clusterIds}), and their peer addresses do not tell which is this one. To choose, ${RESTORE} --cluster ID`,
+    `all members are empty, but the backup holds several clusters or timelines ({clusterIds}), and does not show which to continue. Compare them with \`keelson backup list\`. To choose, ${RESTORE} --cluster ID. Later delete the folders of the clusters that you have given up, or the next restore may wait too`,
   ),
   BACKUP_FOUND: waits(
     `all members are empty, but {restorer} has found a backup. To restore it, start all members with --restore-if-empty, or ${RESTORE}. For a new cluster, choose another --backup-to`,

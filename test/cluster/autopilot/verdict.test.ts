@@ -206,17 +206,12 @@ function timeline(
   return { id: `${history.clusterId}@${endMs}`, history, members, memberIds, log, revision, peerUrls, beganMs, endMs };
 }
 
+const snapshotOf = (id: string) => ancestorsAfter(SNAPSHOT, { ...FORK, memberIds: [id] });
+/** All that the restored member `id` knows. */
+const byEtcdutl = (id: string) => ancestorsAfter(SNAPSHOT, { ...FORK, memberIds: [id], index: 0 });
+
 const SOURCE = timeline({ history: OLD }, BASE, "abc", 1, 900);
 const RESTORE = timeline(RESTORED, BASE, "a", 1000, 2000);
-const STAGING = timeline(RESTORED, BASE, "s", 1000, 2000);
-const SKEWED = timeline(madeFrom({ history: OLD, ranges: [], backupEndMs: 5000 }, "a", "c5"), BASE, "s", 1000, 2000);
-const UNRELATED = timeline(FOUNDED, BASE, "abc", 1000, 2000);
-const TAKEN_OVER = { ...SOURCE, history: { ...OLD, marks: {} } };
-const TAKEN_OVER_0_3 = { ...TAKEN_OVER, members: [], memberIds: [] };
-const BY_ETCDUTL = {
-  ...RESTORE,
-  history: { ...RESTORE.history, ancestors: ancestorsAfter(SNAPSHOT, { ...FORK, memberIds: ["c3"], index: 0 }) },
-};
 const RESTORE_0_2 = { ...RESTORE, peerUrls: undefined };
 
 test.each<[string, Report, ArchivedTimeline[], string]>([
@@ -231,24 +226,14 @@ test.each<[string, Report, ArchivedTimeline[], string]>([
     [SOURCE, timeline({ history: OLD }, FORKED, "s", 5, 999)],
     "continues",
   ],
-  ["a restore at its addresses", idle("b"), [SOURCE, RESTORE], "held"],
   ["only that restore", idle("b"), [RESTORE], "held"],
-  ["a restore that it has outlived", idle("b"), [{ ...SOURCE, endMs: 9000 }, RESTORE], "continues"],
-  ["a restore elsewhere, after it had stopped", idle("b"), [SOURCE, STAGING], "held"],
-  ["a copy beside which it has continued", idle("b"), [{ ...SOURCE, endMs: 1500 }, STAGING], "continues"],
-  [
-    "a later timeline of that copy",
-    idle("b"),
-    [{ ...SOURCE, endMs: 1500 }, STAGING, { ...STAGING, beganMs: 3000, endMs: 4000 }],
-    "continues",
-  ],
-  ["a restore whose clock is behind", idle("b"), [{ ...SOURCE, endMs: 5000 }, SKEWED], "held"],
-  ["a copy whose clock is behind", idle("b"), [{ ...SOURCE, endMs: 5001 }, SKEWED], "continues"],
-  ["an unrelated cluster that ran later at its addresses", idle("b"), [SOURCE, UNRELATED], "continues"],
   ["a restore, while it serves", serving("b"), [SOURCE, RESTORE], "continues"],
   ["a recovery, while it serves", serving("b"), [SOURCE, timeline(RECOVERED, BASE, "a", 1000, 2000)], "held"],
   ["a later restore of release 0.2.0", idle("b"), [SOURCE, RESTORE_0_2], "held"],
   ["a copy of release 0.2.0 that ran beside it", idle("b"), [{ ...SOURCE, endMs: 1500 }, RESTORE_0_2], "continues"],
+  ["only a restore by etcdutl", idle("b"), [
+    timeline({ history: { ...RESTORE.history, ancestors: byEtcdutl("c3") } }, BASE, "a", 1, 9),
+  ], "continues"],
   ["the source of this restore", idle("a", RESTORED), [SOURCE], "continues"],
   [
     "an earlier restore",
@@ -260,43 +245,88 @@ test.each<[string, Report, ArchivedTimeline[], string]>([
   expect(verdictOf([own], { archived })).toBe(expected);
 });
 
+/** A cluster of one member, whose ID is the cluster's. */
+function ran(id: string, at: string, beganMs: number, endMs: number, ancestors: Incarnation["ancestors"] = []) {
+  return timeline({ history: { clusterId: id, marks: { [id]: `${beganMs}` }, ancestors } }, BASE, at, beganMs, endMs);
+}
+
+/** `backupEndMs`: where the restore saw the backup end. */
+function backupOf({ history, memberIds }: ArchivedTimeline, backupEndMs?: number) {
+  return ancestorsAfter({ history, ranges: [], backupEndMs }, { ...FORK, memberIds });
+}
+
+const A = ran("A", "x", 10, 20);
+const B = ran("B", "x", 30, 40, backupOf(A));
+const B_AT_Y = ran("B", "y", 30, 40, backupOf(A));
+const B_BY_SNAPSHOT = ran("B", "x", 30, 40, snapshotOf("A"));
+const B_BY_ETCDUTL = ran("B", "x", 30, 40, byEtcdutl("B"));
+const A_OF_ETCD = { ...A, history: { ...A.history, marks: {} } };
+const A_OF_0_3 = { ...A_OF_ETCD, members: [], memberIds: [] };
+const until = (one: ArchivedTimeline, endMs: number) => ({ ...one, endMs });
+const unreadable = (id: string) =>
+  timeline({ history: { clusterId: id, marks: {}, ancestors: [] } }, BASE, undefined, 0, 0);
+const CHAIN = [A];
+for (const id of "BCDEFGHIJK") {
+  const last = CHAIN.at(-1)!;
+  CHAIN.push(ran(id, id === "K" ? "y" : id, last.endMs + 1, last.endMs + 9, backupOf(last)));
+}
+
+// The last two columns: whose disks are held, and what empty members restore at x, at y, and at new addresses. "AB?" is a wait.
 test.each<[string, ArchivedTimeline[], string, string]>([
-  ["their own cluster, although a copy beside it wrote last", [SOURCE, { ...STAGING, beganMs: 500 }], "abc", SOURCE.id],
-  ["none if theirs has ended, and was then restored elsewhere", [SOURCE, STAGING], "abc", "the backup holds several"],
-  ["the copy, at its addresses", [SOURCE, STAGING], "s", STAGING.id],
-  ["the only cluster, wherever it ran", [SOURCE], "xyz", SOURCE.id],
-  ["the last of those that replaced each other", [SOURCE, RESTORE], "xyz", RESTORE.id],
-  ["the same of release 0.2.0", [{ ...SOURCE, peerUrls: undefined }, RESTORE_0_2], "abc", RESTORE.id],
-  ["a source that has outlived its restore", [{ ...SOURCE, endMs: 9000 }, RESTORE], "abc", SOURCE.id],
-  ["one that cannot be read, rather than an older state", [SOURCE, { ...RESTORE_0_2, endMs: 0 }], "abc", RESTORE.id],
-  ["the restore of a cluster that came from etcd", [TAKEN_OVER, RESTORE], "xyz", RESTORE.id],
-  ["the same, if release 0.3.0 recorded no member IDs", [TAKEN_OVER_0_3, RESTORE], "abc", RESTORE.id],
-  ["neither, if those ran side by side", [{ ...TAKEN_OVER_0_3, endMs: 1500 }, RESTORE], "abc", "the backup holds"],
-  ["a restore by etcdutl", [SOURCE, BY_ETCDUTL], "abc", RESTORE.id],
-  [
-    "none if the snapshot was of another cluster",
-    [{ ...TAKEN_OVER, members: [{ id: "x" }], memberIds: ["x"] }, RESTORE],
-    "abc",
-    "the backup holds several",
-  ],
-  ["the successor, if every start has other addresses", [SOURCE, STAGING], "xyz", STAGING.id],
-  [
-    "none of two that ran side by side elsewhere",
-    [{ ...SOURCE, endMs: 1500 }, STAGING],
-    "xyz",
-    "the backup holds several",
-  ],
-  [
-    "none of two unrelated ones that ran here",
-    [SOURCE, UNRELATED],
-    "abc",
-    "the backup holds several clusters (c9, c1)",
-  ],
-])("empty members restore %s", (_, archived, names, expected) => {
-  const choice = chooseTimeline(archived, listed(names).flatMap(({ peerUrls }) => peerUrls));
-  expect(Array.isArray(choice) ? `the backup holds several clusters (${choice.join(", ")})` : choice.id).toStartWith(
-    expected,
-  );
+  ["one cluster", [A], "", "A A A"],
+  ["a cluster that has moved", [A, { ...A, peerUrls: ["http://y"], beganMs: 30, endMs: 40 }], "", "A? A A"],
+  ["two archivers that began a timeline at once", [until(A, 12), { ...A, beganMs: 11 }], "", "A A A"],
+  ["a restore", [A, B], "A", "B B B"],
+  ["a second attempt at that restore", [A, B, ran("C", "x", 50, 60, backupOf(A))], "A", "C C C"],
+  ["such an attempt elsewhere", [A, B, ran("C", "y", 50, 60, backupOf(A))], "A", "CAB? C C"],
+  ["a return to the first attempt", [A, until(B, 70), ran("C", "x", 50, 60, backupOf(A))], "A", "BC? BC? BC?"],
+  ["a restore that was given up for the old disk", [until(A, 50), B], "", "AB? AB? AB?"],
+  ["ten restores at changing addresses", CHAIN, "ABCDEFGHIJ", "KA? K K"],
+
+  ["a failover, or a copy that began while production was down", [A, B_AT_Y], "A", "BA? B B"],
+  ["a failover and a snapshot restore", [A, B_AT_Y, ran("C", "y", 50, 60, snapshotOf("B"))], "AB", "CA? C C"],
+  ["a failback", [A, B_AT_Y, ran("C", "x", 50, 60, backupOf(B_AT_Y))], "AB", "C CB? C"],
+  ["a failover with an overlap", [until(A, 31), B_AT_Y], "", "AB? AB? AB?"],
+  ["a copy that production has outlived", [until(A, 50), B_AT_Y], "", "AB? AB? AB?"],
+  ["a live copy at the same addresses", [until(A, 35), B], "", "AB? AB? AB?"],
+  ["a later timeline of that copy", [until(A, 35), B, { ...B, beganMs: 50, endMs: 60 }], "", "AB? AB? AB?"],
+  ["an operator's choice of production", [until(A, 35), B, ran("C", "x", 50, 60, backupOf(A))], "A", "C C C"],
+
+  ["a restore whose clock is behind", [A, ran("B", "x", 1, 5, backupOf(A, 20))], "A", "B B B"],
+  ["a copy whose clock is behind", [A, ran("B", "x", 1, 5, backupOf(A, 19))], "", "AB? AB? AB?"],
+  ["a snapshot restore whose clock is behind", [A, ran("B", "x", 1, 5, snapshotOf("A"))], "", "AB? AB? AB?"],
+
+  ["a snapshot restore", [A, B_BY_SNAPSHOT], "A", "B B B"],
+  ["two with one command line", [A, B_BY_SNAPSHOT, ran("B", "x", 50, 60, snapshotOf("B"))], "AB", "B B B"],
+  ["a restore by etcdutl", [A, B_BY_ETCDUTL], "A", "B B B"],
+  ["one at other addresses", [A, ran("B", "y", 30, 40, byEtcdutl("B"))], "A", "BA? B B"],
+  ["one beside its source", [until(A, 35), B_BY_ETCDUTL], "", "AB? AB? AB?"],
+  ["two by etcdutl with one command line", [B_BY_ETCDUTL, ran("B", "x", 50, 60, byEtcdutl("B"))], "B", "B B B"],
+  ["the expiry of what etcdutl restored", [A, ran("C", "x", 50, 60, backupOf(B_BY_ETCDUTL))], "A", "C C C"],
+  ["a snapshot restore of a cluster that etcd founded", [A_OF_ETCD, B_BY_SNAPSHOT], "A", "B B B"],
+  ["the same, where release 0.3.0 recorded no member IDs", [A_OF_0_3, B_BY_SNAPSHOT], "A", "B B B"],
+  ["the same, side by side", [until(A_OF_0_3, 35), B_BY_SNAPSHOT], "", "AB? AB? AB?"],
+  ["a restore of release 0.2.0", [A, B].map((one) => ({ ...one, peerUrls: undefined })), "A", "B B B"],
+
+  ["an unrelated cluster", [A, ran("B", "x", 30, 40)], "", "AB? AB? AB?"],
+  ["one at other addresses", [A, ran("B", "y", 30, 40)], "", "AB? AB? AB?"],
+  ["a restore of another cluster's snapshot", [A, ran("B", "x", 30, 40, snapshotOf("Z"))], "", "AB? AB? AB?"],
+  ["damage to the newest cluster's timeline", [A, unreadable("B")], "", "AB? AB? AB?"],
+  ["damage to that of its source", [unreadable("A"), B], "A", "B B B"],
+  ["damage to the newest timeline of a cluster", [A, unreadable("A")], "", "A A A"],
+])("holds and automatic restores after %s", (_, archived, held, restored) => {
+  const idOf = ({ history }: ArchivedTimeline) => history.clusterId;
+  const heldTimelines = archived.filter(({ history }) => {
+    const memberId = history.clusterId, members = [{ ...listed("x")[0], id: memberId }];
+    return verdictOf([idle("x", { history, memberId, members })], { archived }) === "held";
+  });
+  expect(heldTimelines.map(idOf).join("")).toBe(held);
+  const choices = Array.from("xyz", (name) => chooseTimeline(archived, [`http://${name}`]));
+  expect(choices.map((one) => Array.isArray(one) ? `${one.join("")}?` : idOf(one)).join(" ")).toBe(restored);
+  for (const choice of choices.filter((one): one is ArchivedTimeline => !Array.isArray(one))) {
+    expect(choice).toBe(archived.findLast((one) => idOf(one) === idOf(choice))!);
+    expect(heldTimelines).not.toContain(choice);
+  }
 });
 
 test("a hold names the disk, both revisions and the commands, and the members that serve repeat it", () => {
