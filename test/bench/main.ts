@@ -9,6 +9,7 @@
  *   --kubernetes-seconds N length of a Kubernetes profile; below 300, compactions are more frequent than in Kubernetes
  *   --tenant-seconds N     length of the row namespace-tenants
  *   --services N           size of the row fleet-services
+ *   --leases N             size of the row fleet-leases
  *   --browsers N           connections of the rows browsers-*
  *   --takeover-megabytes N size of the aged file of the rows takeover*
  *   --alone                measures only Keelson, so there are no ratios
@@ -49,6 +50,7 @@ const flags = readOptions({
   "kubernetes-seconds": { type: "string" },
   "tenant-seconds": { type: "string" },
   services: { type: "string" },
+  leases: { type: "string" },
   browsers: { type: "string" },
   "takeover-megabytes": { type: "string" },
   reference: { type: "string" },
@@ -61,6 +63,7 @@ const scale: Scale = {
   ...(flags.browsers && { browsers: positive("browsers") }),
   ...(flags["takeover-megabytes"] && { takeoverMegabytes: positive("takeover-megabytes") }),
   ...(flags.services && { services: positive("services") }),
+  ...(flags.leases && { leases: positive("leases") }),
 };
 const wanted = (row: string) =>
   flags.only?.split(",").some((name) => new Bun.Glob(name).match(row)) ??

@@ -1,20 +1,22 @@
-/** Keep-alives through the proxy. Each renewal is a call of its own, so a silent member holds up no others. */
+/** Keep-alives through the proxy: those of one lease that are under way at the same time are one for the cluster. */
 
 import { decodeStreamed } from "../../../api/mod.ts";
 import { PROXY_RENEWAL_COST } from "./limits.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import { Lease } from "../../../client/messages/mod.ts";
+import type { HttpField } from "../../../io/net.ts";
 import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
 import { headersKey, passedHeaders, refusalOf } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 
 const NO_ROOM = ownError("TOO_MANY_KEEP_ALIVES");
 
-/** A member that has not responded by then may be silent, and its connection would fail only after the lease has expired. */
-const RENEWAL_OVERDUE_MS = 1000;
+type Listener = (outcome: Uint8Array | EtcdError) => void;
 
 export class KeepAlives {
   readonly #upstream: Upstream;
+  /** By lease and asker: who waits for the response. */
+  readonly #underWay = new Map<string, Listener[]>();
 
   constructor(upstream: Upstream) {
     this.#upstream = upstream;
@@ -26,13 +28,14 @@ export class KeepAlives {
 
   #serve(call: StreamCall): void {
     const headers = passedHeaders(call);
-    const cost = PROXY_RENEWAL_COST + headersKey(headers).length;
+    const asker = headersKey(headers);
+    const cost = PROXY_RENEWAL_COST + asker.length;
     let waiting = 0, isLast = false;
     call.onMessage((bytes) => {
       const { ID: id } = decodeStreamed((message) => Lease.keepAlive.request.decode(message), bytes);
       if (!call.budget.tryReserve(cost)) throw NO_ROOM;
       waiting++;
-      const onDone = (outcome: Uint8Array | EtcdError): void => {
+      this.#renew(id, asker, headers, (outcome) => {
         waiting--;
         call.budget.release(cost);
         if (outcome instanceof EtcdError) {
@@ -42,14 +45,30 @@ export class KeepAlives {
         // Further renewals wait until the client has read the responses.
         if (!call.send(outcome)) call.pause();
         if (isLast && waiting === 0) call.end();
-      };
-      const request = Lease.keepAlive.request.encode({ ID: id });
-      this.#upstream.call({ path: Lease.keepAlive.path, request, headers, overdueMs: RENEWAL_OVERDUE_MS, onDone });
+      });
     });
     call.onDrain(() => call.resume());
     call.onHalfClose(() => {
       isLast = true;
       if (waiting === 0) call.end();
+    });
+  }
+
+  /** Not given up with the client that has asked first: others wait for the same response. */
+  #renew(id: bigint, asker: string, headers: readonly HttpField[], listener: Listener): void {
+    const key = `${id} ${asker}`;
+    const others = this.#underWay.get(key);
+    if (others !== undefined) return void others.push(listener);
+    const listeners = [listener];
+    this.#underWay.set(key, listeners);
+    this.#upstream.call({
+      path: Lease.keepAlive.path,
+      request: Lease.keepAlive.request.encode({ ID: id }),
+      headers,
+      onDone: (outcome) => {
+        this.#underWay.delete(key);
+        for (const each of listeners) each(outcome);
+      },
     });
   }
 }
