@@ -3,6 +3,7 @@
 import {
   type Condition,
   condition,
+  find,
   isConflict,
   obstaclesIn,
   obstacleText,
@@ -177,7 +178,9 @@ async function ask(
     if (error.status === "UNAVAILABLE" && !timeout.aborted) await reported;
     const waitsFor = obstacleText(conditions);
     if (waitsFor !== "") return { endpoint, problem: `does not serve: ${waitsFor}`, conditions };
-    if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: "does not respond", conditions };
+    // Without a leader it cannot check a new token, but it has reported its conditions.
+    const silence = find(conditions, "NO_LEADER")?.text ?? "does not respond";
+    if (error.status === "DEADLINE_EXCEEDED") return { endpoint, problem: silence, conditions };
     const [general, own] = await problemsOf(error, settings);
     const shown = own?.isRefused ? "refuses connections" : own?.text ?? general.remedy?.split("\n")[0] ?? general.text;
     return { endpoint, problem: shown, conditions, isTokenRefused: error.reason === "INVALID_AUTH_TOKEN" };

@@ -81,16 +81,18 @@ function ofUnlisted({ problem, remedy, conditions }: Stray): Condition {
 function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: ClusterHealth): Condition {
   const { isServing, hasConflict } = summaryOf(cluster), memberId = id.toString(16);
   const down = condition("MEMBER_DOWN", { problem, memberId });
+  const [obstacle] = obstaclesIn(conditions);
+  const own = obstacle ? find(conditions, "FALLING_BEHIND", "QUARANTINED") : find(conditions, "NO_LEADER");
   const remedy = hasConflict
     ? "keep its data directory: it may hold the newest writes"
-    : find(conditions, "FALLING_BEHIND", "QUARANTINED")?.remedy ?? (!isServing
+    : own?.remedy ?? (!isServing
       ? "check its log and restart it"
       : cluster.members.some(({ measured }) => measured?.hasAutopilot)
       ? "check its log and its volume, and start it with the same flags and secret; if its disk is lost, it rejoins by itself"
       : name === ""
       ? `start it with the settings that \`member add\` printed, or run \`member remove ${memberId}\``
       : down.remedy);
-  return { ...obstaclesIn(conditions)[0] ?? down, severity: "problem", text: problem, remedy };
+  return { ...obstacle ?? own ?? down, severity: "problem", text: problem, remedy };
 }
 
 /** Its own conditions, and what is observed of it: a member of etcd or of an earlier release tells less. */

@@ -184,6 +184,13 @@ test("a lost majority is told of `recover`, and not of changes that need a leade
   ]);
 });
 
+test("a member that is cut off, and so cannot check a login, is not to be restarted or replaced", () => {
+  const cutOff = { ...member("c"), problem: "has no leader", conditions: [conditionOf("NO_LEADER")] };
+  expect(findingsOf(cluster(member("a", {}), member("b", {}), cutOff))).toMatchObject([
+    { code: "NO_LEADER", remedy: "check its connection to its peers" },
+  ]);
+});
+
 test("the screen fits 80 columns and shows who leads and who is down", () => {
   const screen = screenOf(cluster(member("a", {}), member("b", {}), member("c")), styleOf(false));
   expect(screen).toMatch(/o +a +leader/);
