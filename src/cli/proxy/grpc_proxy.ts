@@ -21,7 +21,7 @@ import { flagProblem } from "./flag_problem.ts";
 import { clientSecurity, type MemberSecurity, memberSecurity } from "./grpc_proxy_security.ts";
 import { type Address, addressOf, listenProblem, withoutScheme } from "./listen_address.ts";
 import { logFaults, openProxyLog } from "./log.ts";
-import { operationsPages, PROXY_STATUS } from "./operations.ts";
+import { operationsPages, proxyStatus } from "./operations.ts";
 
 /** Size of a request that the proxy takes (grpc-go's default, as etcd's proxy has it). */
 const PROXY_REQUEST_SIZE_MAX = 4 * 1024 * 1024;
@@ -88,7 +88,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     log,
     methods: [],
     clock: systemClock,
-    status: PROXY_STATUS,
+    status: proxyStatus(client),
     metrics: () => Promise.resolve(new Uint8Array(0)),
     statistics: new OperationsMetrics(),
   };

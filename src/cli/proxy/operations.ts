@@ -25,13 +25,21 @@ import { type Metric, metricsText } from "../../observability/prometheus/mod.ts"
 const PROXY_HEALTH_MS = 1000;
 const PROXY_WATCH_HEALTH_MS = 3000;
 
-/** What a member's own pages ask for. A proxy has no state that could be ill. */
-export const PROXY_STATUS: ServerStatus = {
-  conditions: () => [],
-  serializableRead: () => Promise.resolve(),
-  linearizableRead: () => Promise.resolve(),
-  versions: () => ({ server: ETCD_VERSION, cluster: undefined, storage: undefined }),
-};
+/** What a member's own pages ask for. A proxy has no state that could be ill, and is ready while the cluster responds. */
+export function proxyStatus(client: Client): ServerStatus {
+  return {
+    conditions: () => [],
+    serializableRead: () => Promise.resolve(),
+    async linearizableRead() {
+      const problem = await clusterProblem(client);
+      if (problem !== "") throw new Error(problem);
+    },
+    versions: () => ({ server: ETCD_VERSION, cluster: undefined, storage: undefined }),
+  };
+}
+
+/** The proxy has no credentials of its own, so these refusals show that the cluster responds. */
+const RESPONSES: ReadonlySet<string | undefined> = new Set(["PERMISSION_DENIED", "USER_NAME_IS_EMPTY"]);
 
 const METRICS_TYPE = { "content-type": "text/plain; version=0.0.4" };
 
@@ -77,7 +85,7 @@ async function clusterProblem(client: Client): Promise<string> {
     await client.get(HEALTH_KEY, { signal: AbortSignal.timeout(PROXY_HEALTH_MS) });
     return "";
   } catch (error) {
-    if (error instanceof EtcdError && error.reason === "PERMISSION_DENIED") return "";
+    if (error instanceof EtcdError && RESPONSES.has(error.reason)) return "";
     return `GET ERROR:${(error as Error).message}`;
   }
 }
@@ -92,7 +100,7 @@ async function proxyProblem(methods: readonly Method[]): Promise<string> {
     if (!await within(systemClock, PROXY_HEALTH_MS, response)) return "GET ERROR:context deadline exceeded";
   } catch (error) {
     const status = statusOf(error);
-    if (factsOf(status).reason !== "PERMISSION_DENIED") return `GET ERROR:${status.message}`;
+    if (!RESPONSES.has(factsOf(status).reason)) return `GET ERROR:${status.message}`;
   }
   const stream = startStream(watch, undefined);
   try {

@@ -122,6 +122,7 @@ test("health and metrics tell of the cluster, and of the proxy itself, at both a
   const away = await start("--endpoints=127.0.0.1:1");
   const answer = await ask(`http://${away.addresses[0]}`, "/health");
   expect([answer.status, JSON.parse(answer.body).health]).toEqual([503, "false"]);
+  expect((await ask(`http://${away.addresses[0]}`, "/readyz")).status).toBe(503);
   expect((await ask(`http://${away.addresses[0]}`, "/metrics")).status).toBe(500);
 });
 
