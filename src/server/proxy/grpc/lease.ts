@@ -1,4 +1,7 @@
-/** Keep-alives through the proxy: those of one lease that are under way at the same time are one for the cluster. */
+/**
+ * Keep-alives through the proxy. One renewal of a lease is under way at a time, and those that arrive meanwhile share the next:
+ * Go's client repeats a renewal every 500 ms until it has a response, so a backlog would otherwise feed itself.
+ */
 
 import { decodeStreamed } from "../../../api/mod.ts";
 import { PROXY_RENEWAL_COST } from "./limits.ts";
@@ -11,12 +14,15 @@ import type { Upstream } from "./upstream.ts";
 
 const NO_ROOM = ownError("TOO_MANY_KEEP_ALIVES");
 
+/** A member that has sent nothing for so long may be silent, and its connection would fail only after the lease has expired. */
+const RENEWAL_SILENCE_MS = 1000;
+
 type Listener = (outcome: Uint8Array | EtcdError) => void;
 
 export class KeepAlives {
   readonly #upstream: Upstream;
-  /** By lease and asker: who waits for the response. */
-  readonly #underWay = new Map<string, Listener[]>();
+  /** By lease and asker: those who wait for the renewal after the one that is under way. */
+  readonly #waiting = new Map<string, Listener[]>();
 
   constructor(upstream: Upstream) {
     this.#upstream = upstream;
@@ -57,18 +63,23 @@ export class KeepAlives {
   /** Not given up with the client that has asked first: others wait for the same response. */
   #renew(id: bigint, asker: string, headers: readonly HttpField[], listener: Listener): void {
     const key = `${id} ${asker}`;
-    const others = this.#underWay.get(key);
-    if (others !== undefined) return void others.push(listener);
-    const listeners = [listener];
-    this.#underWay.set(key, listeners);
-    this.#upstream.call({
-      path: Lease.keepAlive.path,
-      request: Lease.keepAlive.request.encode({ ID: id }),
-      headers,
-      onDone: (outcome) => {
-        this.#underWay.delete(key);
-        for (const each of listeners) each(outcome);
-      },
-    });
+    const waiting = this.#waiting.get(key);
+    if (waiting !== undefined) return void waiting.push(listener);
+    const send = (listeners: readonly Listener[]): void => {
+      const next: Listener[] = [];
+      this.#waiting.set(key, next);
+      this.#upstream.call({
+        path: Lease.keepAlive.path,
+        request: Lease.keepAlive.request.encode({ ID: id }),
+        headers,
+        silenceMs: RENEWAL_SILENCE_MS,
+        onDone: (outcome) => {
+          if (next.length > 0) send(next);
+          else this.#waiting.delete(key);
+          for (const each of listeners) each(outcome);
+        },
+      });
+    };
+    send([listener]);
   }
 }

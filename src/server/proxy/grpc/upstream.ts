@@ -31,8 +31,8 @@ export interface UpstreamCall {
   /** Kept until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
-  /** Without a response by then, the call moves to another member, which gets twice as long. Default: it waits. */
-  readonly overdueMs?: number;
+  /** If its member responds to no call for so long, it moves to another, which gets twice as long. Default: it waits. */
+  readonly silenceMs?: number;
   /** Asked before memory is taken for a response of that size. An error ends the call; a promise pauses its stream. */
   admit?(size: number): EtcdError | Promise<void> | undefined;
   /** Whether another member may have a newer response: the call is then made again. Default: never. */
@@ -55,6 +55,8 @@ export class Upstream {
   /** Members that have failed, with the time until which others are asked. */
   readonly #resting = new Map<Transport, number>();
 
+  /** The number of responses from each member. */
+  readonly responseCounts = new WeakMap<Transport, number>();
   /** When a call or a stream to a member last broke, in monotonic milliseconds. */
   interruptedMs = -Infinity;
 
@@ -145,7 +147,7 @@ class Attempts implements CallListener {
   #current: TransportCall | undefined;
   /** Begins the next attempt. */
   #timer: Timer | undefined;
-  #overdueCount = 0;
+  #silenceCount = 0;
   #oldCount = 0;
   #response: Uint8Array | undefined;
 
@@ -165,20 +167,25 @@ class Attempts implements CallListener {
     this.#count++;
     this.#response = undefined;
     this.#transport = this.#upstream.next();
-    const { path, headers, request, overdueMs } = this.#call, { clock, transports } = this.#upstream;
-    if (overdueMs !== undefined && transports.length > 1) {
-      this.#timer = clock.after(overdueMs * 2 ** this.#overdueCount, () => this.#moveOn());
-    }
+    const { path, headers, request } = this.#call;
+    this.#watchForSilence();
     const current = this.#current = this.#transport.open(path, headers, this);
     current.send(request);
     current.end();
   }
 
-  #moveOn(): void {
-    this.#overdueCount++;
-    this.#current!.cancel();
-    this.#upstream.rest(this.#transport);
-    this.#begin();
+  /** The member is judged, not the call, which may only be waiting behind many others. */
+  #watchForSilence(): void {
+    const { silenceMs } = this.#call, { clock, transports, responseCounts } = this.#upstream;
+    if (silenceMs === undefined || transports.length === 1) return;
+    const responseCount = responseCounts.get(this.#transport);
+    this.#timer = clock.after(silenceMs * 2 ** this.#silenceCount, () => {
+      if (responseCounts.get(this.#transport) !== responseCount) return this.#watchForSilence();
+      this.#silenceCount++;
+      this.#current!.cancel();
+      this.#upstream.rest(this.#transport);
+      this.#begin();
+    });
   }
 
   admit(size: number): EtcdError | undefined {
@@ -191,6 +198,8 @@ class Attempts implements CallListener {
   }
 
   onMessage(message: Uint8Array): void {
+    const { responseCounts } = this.#upstream;
+    responseCounts.set(this.#transport, (responseCounts.get(this.#transport) ?? 0) + 1);
     this.#response = message;
   }
 

@@ -173,12 +173,13 @@ test("a watch whose history is gone is told so, as by a member", async () => {
   await events.return();
 });
 
-test("a keep-alive is never acknowledged by a renewal that was sent before it", async () => {
+test("keep-alives of one lease that arrive while one is under way share the next", async () => {
   const { ID } = await direct.call(Lease.grant, { TTL: 60n });
   const path = Lease.keepAlive.path, before = proxy.upstream.calls.get(path) ?? 0;
   const client = proxy.connect();
-  const answers = await Promise.all([1, 2, 3].map(() => client.call(Lease.keepAlive, { ID })));
-  expect([answers.map(({ TTL }) => TTL), proxy.upstream.calls.get(path)! - before]).toEqual([[60n, 60n, 60n], 3]);
+  const answers = await Promise.all(Array.from({ length: 10 }, () => client.call(Lease.keepAlive, { ID })));
+  expect(new Set(answers.map(({ TTL }) => TTL))).toEqual(new Set([60n]));
+  expect(proxy.upstream.calls.get(path)! - before).toBeWithin(2, 10);
   await direct.call(Lease.revoke, { ID });
 });
 

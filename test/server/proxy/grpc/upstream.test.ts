@@ -59,16 +59,20 @@ test("members are asked in turn, and one that does not answer is left alone for 
   expect(answers.slice(-3).sort()).toEqual(["a", "b", "c"]);
 });
 
-test("an overdue call moves on, and the next calls avoid the silent member", async () => {
+test("a call stays while its member responds to others; then it moves on, and the next calls avoid that member", async () => {
   const { clock, members, upstream, call } = start("a", "b");
   members[0].isSilent = true;
   const outcomes: unknown[] = [], onDone = (outcome: unknown) => void outcomes.push(outcome);
-  upstream.call({ path: KV.range.path, request: new Uint8Array(1), headers: [], overdueMs: 1000, onDone });
+  upstream.call({ path: KV.range.path, request: new Uint8Array(1), headers: [], silenceMs: 1000, onDone });
+  members[0].isSilent = false;
+  expect([await call(KV.range.path), await call(KV.range.path)]).toEqual(["b", "a"]);
+  await clock.advance(1000);
+  expect(outcomes).toEqual([]);
   await clock.advance(1000);
   expect([outcomes, await call(KV.range.path), members[0].callCount]).toEqual([
     [new TextEncoder().encode("b")],
     "b",
-    1,
+    2,
   ]);
 });
 
