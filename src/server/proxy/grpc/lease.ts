@@ -1,6 +1,6 @@
 /**
- * Keep-alives through the proxy. One renewal of a lease is under way at a time, and those that arrive meanwhile share the next:
- * Go's client repeats a renewal every 500 ms until it has a response, so a backlog would otherwise feed itself.
+ * Keep-alives through the proxy. One renewal of a lease is under way at a time, and those that arrive meanwhile share the next.
+ * A stream that repeats its renewal, as Go's client does every 500 ms, causes no further one: a backlog would feed itself.
  */
 
 import { decodeStreamed } from "../../../api/mod.ts";
@@ -36,27 +36,31 @@ export class KeepAlives {
     const headers = passedHeaders(call);
     const asker = headersKey(headers);
     const cost = PROXY_RENEWAL_COST + asker.length;
-    let waiting = 0, isLast = false;
+    /** By lease, the number of this stream's messages that await a response. */
+    const counts = new Map<bigint, number>();
+    let isLast = false;
     call.onMessage((bytes) => {
       const { ID: id } = decodeStreamed((message) => Lease.keepAlive.request.decode(message), bytes);
       if (!call.budget.tryReserve(cost)) throw NO_ROOM;
-      waiting++;
+      counts.set(id, (counts.get(id) ?? 0) + 1);
+      if (counts.get(id)! > 1) return;
       this.#renew(id, asker, headers, (outcome) => {
-        waiting--;
-        call.budget.release(cost);
+        const count = counts.get(id)!;
+        counts.delete(id);
+        call.budget.release(count * cost);
         if (outcome instanceof EtcdError) {
           const { code, message, details } = refusalOf(outcome);
           return call.fail(code, message, details);
         }
         // Further renewals wait until the client has read the responses.
-        if (!call.send(outcome)) call.pause();
-        if (isLast && waiting === 0) call.end();
+        for (let i = 0; i < count; i++) if (!call.send(outcome)) call.pause();
+        if (isLast && counts.size === 0) call.end();
       });
     });
     call.onDrain(() => call.resume());
     call.onHalfClose(() => {
       isLast = true;
-      if (waiting === 0) call.end();
+      if (counts.size === 0) call.end();
     });
   }
 
