@@ -67,23 +67,39 @@ test("an observer reports a bad value and keeps the last good one, also across a
   proxy.close();
 });
 
-test("an update keeps the fields that its schema strips, unless they would change its result", async () => {
-  const Rule = v.object({ id: v.number() }), seen = v.optional(v.number(), Math.random);
-  const view = etcd.view("kept/", v.object({ limit: v.object({ rate: v.number() }), rules: v.array(Rule), seen }));
-  const stored = { limit: { rate: 1, burst: 5 }, rules: [{ id: 1, by: "ann" }, { id: 2, by: "bob" }], note: "x" };
-  await etcd.put("kept/a", JSON.stringify(stored));
-  const now = await view.update("a", (old) => ({
-    limit: { rate: 2 },
-    rules: [{ id: 9 }, ...old!.rules.map((rule) => ({ ...rule, id: rule.id + 1 })).reverse()],
-  }));
-  expect(now.limit).toEqual({ rate: 2 });
-  const rules = [{ id: 9 }, { id: 3, by: "bob" }, { id: 2, by: "ann" }];
-  expect((await etcd.get("kept/a"))!.json<object>()).toEqual({ limit: { rate: 2, burst: 5 }, rules, note: "x" });
+const Rules = v.array(v.object({ priority: v.number() }));
+const rules = [{ priority: 2, allow: "admins" }, { priority: 0, allow: "everyone" }];
 
-  const Old = v.pipe(v.object({ s: v.number() }), v.transform(({ s }) => ({ ms: 1000 * s })));
-  await etcd.put("kept/b", '{"s":1}');
-  await etcd.view("kept/", v.union([Old, v.object({ ms: v.number() })])).update("b", (old) => ({ ms: old!.ms + 1 }));
-  expect((await etcd.get("kept/b"))!.text()).toBe('{"ms":1001}');
+test.each<[string, v.GenericSchema, unknown]>([
+  ["strips", v.object({}), { owner: "ann" }],
+  ["sorts", v.pipe(Rules, v.sortItems((a, b) => a.priority - b.priority)), rules],
+  ["filters", v.pipe(Rules, v.filterItems(({ priority }) => priority > 0)), rules],
+  ["transforms", v.pipe(v.number(), v.transform((seconds) => 1000 * seconds)), 5],
+  ["gives a default", v.optional(v.number(), 7), undefined],
+])("an update leaves a field alone that its schema %s", async (name, schema, field) => {
+  const view = etcd.view("kept/", v.object({ isOn: v.boolean(), field: schema }));
+  await etcd.put(`kept/${name}`, JSON.stringify({ isOn: false, field, note: "x" }));
+  expect(await view.update(name, (old) => ({ ...old!, isOn: true }))).toEqual((await view.get(name))!);
+  expect((await etcd.get(`kept/${name}`))!.text()).toBe(JSON.stringify({ isOn: true, field, note: "x" }));
+});
+
+test.each([
+  ["1234567890123456789", false],
+  ["[-9007199254740993]", false],
+  ["0.12345678901234567891", false],
+  ["1e400", false],
+  ["1e-400", false],
+  [String.raw`["\\",9007199254740993,""]`, false],
+  ['"\xff"', false],
+  [String.raw`"\"1234567890123456789"`, true],
+  ["[9007199254740992,1.50,0.0,1E+3,0.0000001,0.30000000000000004,true]", true],
+])("an update of a value with the field %s is written: %p", async (field, isWritten) => {
+  const view = etcd.view("exact/", v.object({ isOn: v.boolean() }));
+  const revision = await etcd.put("exact/a", Buffer.from(`{"isOn":false,"field":${field}}`, "latin1"));
+  expect(await view.update("a", () => SKIP)).toEqual({ isOn: false });
+  const error = await view.update("a", (old) => ({ ...old, isOn: true })).then(() => undefined, (error) => error);
+  expect(error instanceof ValueError).toBe(!isWritten);
+  expect((await etcd.get("exact/a"))!.modRevision > revision).toBe(isWritten);
 });
 
 test("a signal and close() end the wait for an async schema", async () => {

@@ -5,18 +5,13 @@ import type { KeyValues, ListOptions, ReadOptions, WriteOptions } from "../key_v
 import { Observed } from "../observed.ts";
 import { CALL, FUNCTION } from "../options.ts";
 import { rangeOf } from "../range.ts";
+import { roundTripLoss } from "./exact_json.ts";
 import { parse, ValueError, type ValueSchema } from "./schema.ts";
-import { marked, restored } from "./stripped_fields.ts";
 import { DELETE, SKIP } from "../update.ts";
 
 export interface ViewObserveOptions extends CallOptions {
   /** Called for each stored value that the schema refuses. The map keeps the last good value of that name. */
   readonly onError?: (error: ValueError) => void;
-}
-
-interface Encoded<Output> {
-  readonly text: string;
-  readonly output: Output;
 }
 
 const OBSERVE = CALL.with({ onError: FUNCTION });
@@ -64,23 +59,26 @@ export class View<Input, Output = Input> {
     return await this.#keys.put(key, text, options);
   }
 
-  /** As the client's `update`. It keeps the stored fields that the schema strips, and resolves to the new value. */
+  /**
+   * As the client's `update`. `change` gets the value as it is stored, once the schema has accepted it, and returns the whole new
+   * one. Resolves to the schema's output for that. Rejects with a ValueError if JavaScript would round a stored number.
+   */
   update(
     name: string,
-    change: (current: Output | undefined) => Input | Promise<Input>,
+    change: (current: Input | undefined) => Input | Promise<Input>,
     options?: WriteOptions,
   ): Promise<Output>;
   /** If `change` returns `SKIP` or `DELETE`, this resolves to what the key then holds. */
   update(
     name: string,
     change: (
-      current: Output | undefined,
+      current: Input | undefined,
     ) => Input | typeof SKIP | typeof DELETE | Promise<Input | typeof SKIP | typeof DELETE>,
     options?: WriteOptions,
   ): Promise<Output | undefined>;
   async update(
     name: string,
-    change: (current?: Output) => unknown,
+    change: (current?: Input) => unknown,
     options?: WriteOptions,
   ): Promise<Output | undefined> {
     const key = this.#keyOf(name);
@@ -88,15 +86,19 @@ export class View<Input, Output = Input> {
     // It is parsed before the write, so that no schema can delay or fail an update that is applied.
     let result: Output | undefined;
     await this.#keys.update(key, async (entry) => {
-      const current = result = entry && await this.#valueOf(entry), stored = entry?.json();
-      const value = await change(marked(current, stored));
+      result = entry && await this.#valueOf(entry);
+      // The schema's output could not be written back: it may lack fields, or have transformed ones.
+      const value = await change(entry?.json<Input>());
       if (value === SKIP) return SKIP;
       result = undefined;
       if (value === DELETE) return DELETE;
-      const own = await this.#encoded(key, value);
-      result = own.output;
-      const whole = JSON.stringify(restored(value, marked(current, stored)));
-      return whole === own.text || await this.#readsAlike(key, whole, own) ? whole : own.text;
+      const loss = entry && roundTripLoss(entry);
+      if (loss) {
+        throw new ValueError(key, [{ message: `an update would change ${loss}; use put to replace the value` }]);
+      }
+      const { text, output } = await this.#encoded(key, value);
+      result = output;
+      return text;
     }, options);
     return result;
   }
@@ -123,16 +125,8 @@ export class View<Input, Output = Input> {
     return this.#checked(entry.key, () => entry.text());
   }
 
-  /** A field that the schema transforms is missing from its output too, but may overrule the new value if it comes back. */
-  async #readsAlike(key: string, text: string, own: Encoded<Output>): Promise<boolean> {
-    const output = await parse(this.#schema, key, () => text), wanted = textOf(own.output);
-    if (output instanceof ValueError) return false;
-    // A default such as the time differs between any two readings.
-    return textOf(output) === wanted || textOf(await parse(this.#schema, key, () => own.text)) !== wanted;
-  }
-
   /** It checks what readers will parse: JSON turns NaN into null, and a Date into a string. */
-  async #encoded(key: string, value: unknown): Promise<Encoded<Output>> {
+  async #encoded(key: string, value: unknown): Promise<{ text: string; output: Output }> {
     let text = "";
     const output = await this.#checked(key, () => text = JSON.stringify(value));
     return { text, output };
@@ -143,9 +137,4 @@ export class View<Input, Output = Input> {
     if (value instanceof ValueError) throw value;
     return value;
   }
-}
-
-/** To compare two outputs of a schema. */
-function textOf(output: unknown): string {
-  return JSON.stringify(output, (_, item) => typeof item === "bigint" ? String(item) : item);
 }
