@@ -7,7 +7,15 @@ import { hex } from "../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
 import { Endpoints } from "./endpoints.ts";
-import { abortError, cancellation, EtcdError, isMomentary, isOutcomeUnknown, isPassing } from "./error.ts";
+import {
+  abortError,
+  cancellation,
+  EtcdError,
+  isInterruption,
+  isMomentary,
+  isOutcomeUnknown,
+  isPassing,
+} from "./error.ts";
 import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { type Init, KeelsonWatch, KV, Lease, type Method } from "./messages/mod.ts";
@@ -62,11 +70,13 @@ export class Caller {
     this.#options = options;
     this.#endpoints = new Endpoints(transports, options.connectTimeoutMs);
     this.#login = new Login(this.#endpoints, options);
-    this.watches = new Watches(this.#endpoints, this.#login, (request, signal, onAttempt) =>
-      this.persist(() => {
+    this.watches = new Watches(this.#endpoints, this.#login, (request, signal, onAttempt) => {
+      const change = () => {
         onAttempt();
         return this.call(KeelsonWatch.change, request, { signal });
-      }, signal));
+      };
+      return this.persist(change, signal, isPassing);
+    });
   }
 
   /** Rejects with an EtcdError. `onUnknownOutcome` is called for each failed attempt that a server may yet execute. */
@@ -212,14 +222,18 @@ export class Caller {
     return last;
   }
 
-  /** Repeats `call` through outages and rate limits, until `signal` is aborted. Rejects with other EtcdErrors. */
-  async persist<Result>(call: () => Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
+  /** Repeats `call` after each error that `isRepeated`, until `signal` is aborted. Rejects with other EtcdErrors. */
+  async persist<Result>(
+    call: () => Promise<Result>,
+    signal: AbortSignal | undefined,
+    isRepeated: (error: EtcdError) => boolean = isInterruption,
+  ): Promise<Result> {
     for (;;) {
       try {
         return await call();
       } catch (error) {
         if (signal?.aborted) throw abortError(signal);
-        if (!(error instanceof EtcdError) || !isPassing(error)) throw error;
+        if (!(error instanceof EtcdError) || !isRepeated(error)) throw error;
       }
       await pause(4 * CLIENT_RETRY_MS, signal, this.closed);
     }
@@ -233,7 +247,8 @@ export class Caller {
 function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: EtcdError | undefined): EtcdError {
   if (error === signal?.reason) return isCancellation(error) ? error : cancellation(error);
   if (doubt === undefined || isOutcomeUnknown(error) || error.status === "NOT_FOUND") return error;
-  return new EtcdError(error.status, error.message, { cause: error, details: error.details, applied: "maybe" });
+  const { status, message, details, retryAfterMs } = error;
+  return new EtcdError(status, message, { cause: error, details, retryAfterMs, applied: "maybe" });
 }
 
 function isCancellation({ code }: EtcdError): boolean {
@@ -244,8 +259,9 @@ function isCancellation({ code }: EtcdError): boolean {
  * A `fetch` that resends reports only the last response. Behind a load balancer that may be another member's refusal, which
  * is proof only if every member would have given it.
  */
-function mayHideFirstAttempt({ mayRepeat, tellsUnsent }: Transport, { status, isUnsent }: EtcdError): boolean {
-  return mayRepeat && !tellsUnsent && !isUnsent && status !== "INVALID_ARGUMENT" && status !== "PERMISSION_DENIED";
+function mayHideFirstAttempt({ mayRepeat, tellsUnsent }: Transport, { status, reason, isUnsent }: EtcdError): boolean {
+  const isOfAll = status === "INVALID_ARGUMENT" || (status === "PERMISSION_DENIED" && reason !== "FORBIDDEN");
+  return mayRepeat && !tellsUnsent && !isUnsent && !isOfAll;
 }
 
 /** Whether a call leaves a silent member early. One that has only paused executes it later, when a transaction may do harm. */

@@ -5,13 +5,14 @@
 
 import { bytesFromBase64, concatBytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
-import { fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
+import { failureText, fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
 import {
   appliedAfter,
   type CallListener,
   enveloped,
   type Headers,
   PREFIX_SIZE,
+  proxyError,
   type Transport,
   type TransportCall,
 } from "./transport.ts";
@@ -235,18 +236,19 @@ function errorOf(body: string, httpStatus: number, endpoint: string): EtcdError 
       message?: string;
       details?: { type: string; value: string }[];
     };
-    const name = code.toUpperCase() as StatusName;
-    return new EtcdError(
-      STATUS_NAMES.includes(name) ? name : name as string === "CANCELLED" ? "CANCELED" : "UNKNOWN",
-      message,
-      { details: new Map(details.map(({ type, value }) => [type, bytesFromBase64(value)])) },
-    );
+    const name = code.toUpperCase().replace("CANCELLED", "CANCELED") as StatusName;
+    if (STATUS_NAMES.includes(name)) {
+      return new EtcdError(name, message, {
+        details: new Map(details.map(({ type, value }) => [type, bytesFromBase64(value)])),
+      });
+    }
   } catch {
-    const status = httpStatus >= 502 && httpStatus <= 504 ? "UNAVAILABLE" : "UNIMPLEMENTED";
-    const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
-      ? "use https://"
-      : "for etcd, use keelson/grpc";
-    const text = `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`;
-    return new EtcdError(status, text, { isUnsent: httpStatus === 404, applied: appliedAfter(httpStatus) });
+    // It is not an error of Connect.
   }
+  const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
+    ? "use https://"
+    : "for etcd, use keelson/grpc";
+  const text = `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`;
+  return proxyError(httpStatus, (cause) => failureText(cause, endpoint, true)) ??
+    new EtcdError("UNIMPLEMENTED", text, { isUnsent: httpStatus === 404, applied: appliedAfter(httpStatus) });
 }

@@ -89,6 +89,8 @@ export interface EtcdErrorOptions extends ErrorOptions {
   readonly details?: ErrorDetails;
   /** Overrides what the status and its details imply. */
   readonly applied?: Applied;
+  /** For a refusal whose details name no delay. */
+  readonly retryAfterMs?: number;
 }
 
 /** Every failed request rejects with this. An invalid argument is a TypeError instead. */
@@ -121,7 +123,7 @@ export class EtcdError extends Error {
     this.reason = facts.reason;
     this.applied = this.isUnsent ? "no" : options.applied ?? facts.applied;
     this.metadata = facts.metadata;
-    this.retryAfterMs = retryDelayOf(this.details) ?? (saysRetry(message) ? 0 : undefined);
+    this.retryAfterMs = retryDelayOf(this.details) ?? (saysRetry(message) ? 0 : options.retryAfterMs);
   }
 }
 
@@ -136,9 +138,17 @@ export function isThrottled({ reason, status, retryAfterMs }: EtcdError): boolea
     (status === "RESOURCE_EXHAUSTED" && retryAfterMs !== undefined && reason !== "CONNECTION_LIMIT_EXCEEDED");
 }
 
-/** An outage or a rate limit, which a handle waits out. */
+/** An outage or a rate limit, after which the same request may succeed. */
 export function isPassing(error: EtcdError): boolean {
   return isMomentary(error) || isFromLearner(error) || isThrottled(error);
+}
+
+/**
+ * What a running handle waits out. It has been served before, so a 404 is that of a proxy without a backend, and the connections
+ * that exceed its limit may be its own lost ones.
+ */
+export function isInterruption(error: EtcdError): boolean {
+  return isPassing(error) || isWrongProtocol(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";
 }
 
 /** Whether the request that has failed may have been executed, or may still be. */

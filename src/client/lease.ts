@@ -1,6 +1,6 @@
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
-import { abortError, EtcdError, isMomentary, isThrottled } from "./error.ts";
+import { abortError, EtcdError, isInterruption, isThrottled } from "./error.ts";
 import { Lines } from "./lines.ts";
 import { KeelsonLease, Lease as LeaseService, type LeaseKeepAliveResponse } from "./messages/mod.ts";
 import { CALL, SECONDS } from "./options.ts";
@@ -42,12 +42,13 @@ async function revoke(caller: Caller, id: bigint, options?: CallOptions): Promis
   const leases = leasesOf(caller);
   if (!caller.closed.aborted) leases.set(id, "held");
   try {
-    await caller.call(LeaseService.revoke, { ID: id }, options);
+    const call = () => caller.call(LeaseService.revoke, { ID: id }, options), signal = options?.signal;
+    await caller.persist(call, signal, isThrottled).catch((error) => caller.fail(error, signal));
     leases.delete(id);
   } catch (error) {
     // `close` has revoked it.
     if (caller.closed.aborted && !leases.has(id)) return;
-    if (isMomentary(error as EtcdError) || isThrottled(error as EtcdError)) leases.set(id, "unwanted");
+    if (isInterruption(error as EtcdError)) leases.set(id, "unwanted");
     else leases.delete(id);
     // It has run out, or the response to a first attempt was lost.
     if ((error as EtcdError).status !== "NOT_FOUND") throw error;
@@ -65,7 +66,8 @@ export class Lease implements AsyncDisposable {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** By `performance.now()`. */
   #untilMs = 0;
-  readonly #lines = new Lines();
+  readonly #candidates = new Lines();
+  readonly #keyUsers = new Lines();
 
   /** `askedMs`: by `performance.now()`, before the lease was granted. */
   constructor(caller: Caller, id: bigint, ttl: number, askedMs: number) {
@@ -140,13 +142,26 @@ export class Lease implements AsyncDisposable {
    * @internal Waits until no other candidate in this program holds `name` with this lease: on the server both would be the
    * same. Returns a function that lets the next one in. Rejects with an EtcdError.
    */
-  stepInLine(name: string, signal: AbortSignal): Promise<() => void> {
-    return this.#lines.enter(name, signal);
+  async stepInLine(name: string, signal: AbortSignal): Promise<() => void> {
+    const leave = await this.#candidates.enter(name, signal);
+    const giveBack = await this.takeKey(name, signal).catch((error) => {
+      leave();
+      throw error;
+    });
+    return () => {
+      giveBack();
+      leave();
+    };
   }
 
-  /** @internal Whether `stepInLine` would wait. */
+  /** @internal As `stepInLine`, for a task that uses the key of `name` without being a candidate. */
+  takeKey(name: string, signal: AbortSignal): Promise<() => void> {
+    return this.#keyUsers.enter(name, signal);
+  }
+
+  /** @internal Whether a candidate holds or awaits `name` with this lease. */
   hasLine(name: string): boolean {
-    return this.#lines.isTaken(name);
+    return this.#candidates.isTaken(name);
   }
 
   /** Ends the lease, which deletes all its keys. If an outage prevents that, the client's next grant tries again. */

@@ -4,7 +4,7 @@ import { type EtcdError, refusalOf } from "./error.ts";
 import { type Event, KV, type RangeResponse } from "./messages/mod.ts";
 import { DESCEND, type KeyRange, SORT_BY_MOD } from "./range.ts";
 import { ValueError } from "./typed/schema.ts";
-import { pause } from "./waiting.ts";
+import { anyOf, pause } from "./waiting.ts";
 import { checking, EVENT_DELETE, HOW_TO_WATCH, readAll, watchResponses } from "./watch.ts";
 
 /** Milliseconds before a refused comparison with the cluster is tried again. */
@@ -78,7 +78,7 @@ export class Observed<Value = Entry>
     this.#caller = caller;
     this.#range = range;
     this.#reading = reading;
-    this.#signal = signal ? AbortSignal.any([signal, this.#closing.signal]) : this.#closing.signal;
+    this.#signal = anyOf(signal, this.#closing.signal);
   }
 
   async #follow(read: RangeResponse): Promise<never> {

@@ -9,12 +9,12 @@ import { type Init, type KeyValue, KV, type RangeRequest } from "./messages/mod.
 import { type KeyRange, prefixRange, toBytes } from "./range.ts";
 
 /** Without `pageSize`, pages begin small, since values may be large, and approach this many bytes. */
-const FIRST_PAGE_COUNT = 32, PAGE_COUNT_MAX = 4096, PAGE_SIZE = 2 * 1024 * 1024;
+const FIRST_PAGE_COUNT = 32, PAGE_COUNT_MAX = 1024, PAGE_SIZE = 2 * 1024 * 1024;
 /** Keys per request of `children`. Most of a large folder is skipped. */
 const NAMES_PAGE_COUNT = 256;
 
 export interface ScanOptions extends ReadOptions {
-  /** Entries per request. Default: as many as take about 2 MiB. */
+  /** Entries per request. Default: as many as would take 2 MiB, judged by the previous page, and at most 1,024. */
   readonly pageSize?: number;
 }
 
@@ -50,11 +50,15 @@ function keyAfter(key: Uint8Array): Uint8Array {
 }
 
 export function scan(caller: Caller, range: KeyRange, options: ScanOptions): Scan {
-  const pages = new Pages(caller, options);
+  const pages = new Pages(caller, options), { signal } = options;
   async function* entries(): AsyncGenerator<Entry, void, undefined> {
     for (let { key } = range, count = FIRST_PAGE_COUNT;;) {
       const kvs = await pages.read({ ...range, key, limit: BigInt(options.pageSize || count) });
-      for (const kv of kvs) yield new Entry(kv);
+      for (const kv of kvs) {
+        // This rejects as a request would.
+        if (signal?.aborted || caller.closed.aborted) await caller.waitFor(undefined, signal);
+        yield new Entry(kv);
+      }
       if (!pages.hasMore) return;
       key = keyAfter(kvs.at(-1)!.key);
       const size = kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);

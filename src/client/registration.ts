@@ -3,7 +3,7 @@
 import { equalBytes } from "../base/bytes.ts";
 import { rawText } from "../base/text/raw_text.ts";
 import type { Caller, CallOptions, QueuedOptions } from "./caller.ts";
-import { EtcdError, isPassing } from "./error.ts";
+import { EtcdError, isInterruption } from "./error.ts";
 import { grant, type Lease } from "./lease.ts";
 import { Lines } from "./lines.ts";
 import { type Event, KV, type ResponseHeader } from "./messages/mod.ts";
@@ -111,7 +111,7 @@ export class Registration implements AsyncDisposable {
         await this.#write(written.value, { signal }).finally(leave);
       } catch (error) {
         if (signal.aborted) return;
-        const isRefused = !isPassing(error as EtcdError);
+        const isRefused = !isInterruption(error as EtcdError);
         // An exception of the callback must not end the registration.
         if (isRefused) queueMicrotask(() => onError?.(error as EtcdError));
         await pause(isRefused ? REFUSED_RETRY_MS : OUTAGE_RETRY_MS, signal).catch(() => {});

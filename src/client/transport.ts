@@ -19,6 +19,19 @@ export function appliedAfter(httpStatus: number): "no" | "maybe" {
   return httpStatus >= 400 && httpStatus < 500 ? "no" : "maybe";
 }
 
+/** What a proxy means by an HTTP status. Undefined: the endpoint does not speak the protocol. `describe` names the endpoint. */
+export function proxyError(httpStatus: number, describe: (cause: Error) => string): EtcdError | undefined {
+  if (httpStatus === 401 || httpStatus === 403) {
+    const text = describe(new Error(`access is refused with HTTP status ${httpStatus}`));
+    return new EtcdError(httpStatus === 401 ? "UNAUTHENTICATED" : "PERMISSION_DENIED", text);
+  }
+  const text = describe(new Error(`a proxy responds with HTTP status ${httpStatus}`));
+  if (httpStatus === 429) return new EtcdError("RESOURCE_EXHAUSTED", text, { retryAfterMs: 0 });
+  // A server of plain files responds to a POST with 501.
+  if (httpStatus === 408 || (httpStatus >= 500 && httpStatus !== 501)) return new EtcdError("UNAVAILABLE", text);
+  return undefined;
+}
+
 /** Hears of one call. Nothing follows `onEnd`. */
 export interface CallListener {
   /** Made twice, the call does what it does once: it may leave before it is known who listens. Default: false. */

@@ -8,6 +8,17 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 /** The first that is aborted ends a wait. Unlike `AbortSignal.any`, a list leaves nothing on a long-lived signal. */
 export type Signals = readonly (AbortSignal | undefined)[];
 
+/** As `AbortSignal.any`, which on Node.js 20 lets the garbage collector take a timeout before it has fired. */
+export function anyOf(...signals: Signals): AbortSignal {
+  const sources = signals.filter((signal) => !!signal);
+  return sources.length === 1 ? sources[0] : Object.assign(AbortSignal.any(sources), { sources });
+}
+
+/** For a loop over items that have arrived together, whose reader may take long. Throws an EtcdError. */
+export function throwIfAborted(...signals: Signals): void {
+  for (const signal of signals) if (signal?.aborted) throw abortError(signal);
+}
+
 const listeners = new WeakMap<AbortSignal, { readonly all: Set<() => void>; readonly tell: () => void }>();
 
 /** Like `addEventListener`, but all who wait for one signal share a listener: Node.js 20 warns of a leak at the eleventh. */

@@ -14,6 +14,7 @@ import {
   type WatchResponse,
 } from "./messages/mod.ts";
 import type { KeyRange } from "./range.ts";
+import { anyOf, throwIfAborted } from "./waiting.ts";
 import type { Watcher, WatcherOptions } from "./watchers/mod.ts";
 
 /** `Event.type` of etcd's protocol. */
@@ -182,6 +183,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
         continue;
       }
       for (const { type, kv, prev_kv: before } of response.events) {
+        throwIfAborted(this.#options.signal, this.#caller.closed);
         const entry = new Entry(kv!);
         const { key, keyBytes, modRevision: revision } = entry;
         const previous = before && new Entry(before);
@@ -193,7 +195,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
 
   /** `return` must not wait for the end of an outage. */
   #readAgain(): Promise<Pick<RangeResponse, "kvs" | "header">> {
-    const returned = this.#returned.signal, signal = AbortSignal.any([returned, this.#options.signal ?? returned]);
+    const returned = this.#returned.signal, signal = anyOf(returned, this.#options.signal);
     return readAll(this.#caller, this.#range, { signal }).catch((error) =>
       returned.aborted ? { kvs: [], header: undefined } : Promise.reject(error)
     );

@@ -384,6 +384,15 @@ const readsLargeLists: Check = async (etcd, { prefix }) => {
   equal("children", await etcd.children(root), ["a", "a/", "a0", "b/", "ü"]);
   equal("many children", (await etcd.children(`${root}a/`)).length, many.length);
   equal("another delimiter", await etcd.children(`${root}b`, { delimiter: "c/" }), ["/c/"]);
+  for (const loop of ["scan", "watch"] as const) {
+    const stop = new AbortController(), { signal } = stop;
+    const items = loop === "scan"
+      ? etcd.scan(root, { signal })
+      : etcd.watch(root, { signal, fromRevision: (await etcd.get(root))!.modRevision });
+    await items.next();
+    stop.abort();
+    equal(`a ${loop} after its signal`, await items.next().catch(({ code }) => code), "CANCELED");
+  }
   const scan = etcd.scan(root), seen = [];
   for await (const entry of scan) if (seen.push(entry.text()) === 1) await etcd.deleteAll(root);
   equal("a scan, at one revision", seen, names);

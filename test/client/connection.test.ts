@@ -65,6 +65,7 @@ test.each([
   ["a learner", LEARNER, undefined],
   ["a member without a leader", { "grpc-status": "14", "grpc-message": "etcdserver: no leader" }, undefined],
   ["a proxy whose member is down", { ":status": 502 }, "<html>Bad Gateway</html>"],
+  ["a proxy that responds with 500", { ":status": 500 }, "<html>Internal Server Error</html>"],
 ])("a first write, and a watch that fails over, pass %s", async (_, headers, body) => {
   const server = await startServer(), proxy = await CuttingProxy.start(server.port);
   servers.push({ close: () => server.stop() });

@@ -1,11 +1,14 @@
 /** Handles that meet a limit of the server, or a slow one. */
 
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
+import { connect as connectGrpc } from "../../src/client/grpc/mod.ts";
 import { Namespaces } from "../../src/client/messages/mod.ts";
 import { connect, EtcdError } from "../../src/client/mod.ts";
+import { Watcher } from "../../src/client/watchers/watcher.ts";
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
+import { CuttingProxy } from "./cutting_proxy.ts";
 
 const server = await startServer();
 const other = connect(server.url);
@@ -73,6 +76,56 @@ test("over Connect, a tenant can use all of its watchers, and only one more is r
   expect(await etcd.watch("few/").next().catch(({ message }) => message)).toEndWith("is limited to 3 watchers");
   await other.put("few/a", "1");
   for (const watch of watches) expect((await watch.next()).value).toMatchObject({ type: "put" });
+});
+
+test("a running watch that meets the limit of watchers when it reconnects waits for room", async () => {
+  await other.call(Namespaces.create, { name: utf8("full"), prefix: utf8("full/"), limits: { watchers: 1n } });
+  for (const open of [connect, connectGrpc]) {
+    const proxy = await CuttingProxy.start(server.port), rival = connect(server.url);
+    await using etcd = open(proxy.url);
+    const refused = spyOn(Watcher.prototype, "onCanceled"), map = await etcd.observe("full/");
+    const follows = async (value: string) => {
+      await other.put("full/a", value);
+      await until(() => map.isCurrent && map.get("full/a")?.text() === value, "the map follows");
+    };
+    await follows("before");
+    proxy.cut();
+    proxy.freeze();
+    await until(() => rival.watch("full/").begun.then(() => true, () => false), "another client has the only watcher");
+    refused.mockClear();
+    proxy.thaw();
+    await until(() => refused.mock.calls.length >= 2, "it is refused again");
+    refused.mockRestore();
+    expect([map.isCurrent, map.size]).toEqual([false, 1]);
+    await rival.close();
+    await follows("after");
+    await etcd.close();
+    proxy.close();
+  }
+});
+
+test("release and close revoke through a rate limit", async () => {
+  const { etcd, refused } = refusable(RATE_LIMIT);
+  const [first] = await Promise.all([etcd.lock("revoked/1", { ttl: 600 }), etcd.lock("revoked/2", { ttl: 600 })]);
+  for (const [end, left] of [[() => first.release(), 1], [() => etcd.close(), 0]] as const) {
+    refused.add("LeaseRevoke");
+    await end();
+    expect([refused.size, await other.count("revoked/")]).toEqual([0, left]);
+  }
+});
+
+test("after a lost request, tryLock still takes a lock that its own lease has just released", async () => {
+  let isLost = false;
+  await using etcd = connect(server.url, {
+    fetch: (url, init) =>
+      url.endsWith("/Txn") && !isLost ? (isLost = true, Promise.reject(new Error("lost"))) : fetch(url, init),
+  });
+  const lease = await etcd.lease(600);
+  for (let i = 0; i < 4; i++) {
+    const lock = await etcd.tryLock("own", { lease });
+    expect([lock?.lost.aborted, await etcd.tryLock("own", { lease })]).toEqual([false, undefined]);
+    await lock!.release();
+  }
 });
 
 test("a refusal proves nothing of a write that fetch may have sent before, unless every member would give it", async () => {

@@ -51,16 +51,24 @@ const asOldMember: Send = (url, init) => {
   return fetch(url, { ...init, body: enveloped(request.encode({ creates })) as Uint8Array<ArrayBuffer> });
 };
 
-let sentCount = 0;
-const losingResponses: Send = async (url, init) => {
-  const response = await fetch(url, init);
-  return sentCount++ % 2 === 0 ? Promise.reject(new Error("the connection was lost")) : response;
-};
+/** A proxy's own response. */
+const page = (status: number, body = "<html>"): Send => () => Promise.resolve(new Response(body, { status }));
+
+function everyOther(send: Send): Send {
+  let count = 0;
+  return (url, init) => (count++ % 2 === 0 ? send : fetch)(url, init);
+}
+
+const losingResponses = everyOther((url, init) => fetch(url, init).then(() => Promise.reject(new Error("lost"))));
 
 test.each([
   ["a change whose response is lost is made once", { Change: losingResponses }, 1],
   ["the stream of a member of 0.3.0 is reopened", { Watch: asOldMember }, 3],
   ["a stream that cannot be found is reopened", { Change: refusal("not_found", 404) }, 3],
+  ["after a proxy's refusal a watch gets another stream", { Change: page(401) }, 3],
+  ["a change that a proxy throttles is repeated", { Change: everyOther(page(429)) }, 1],
+  ["a change that a proxy fails is repeated", { Change: everyOther(page(500)) }, 1],
+  ["a stream is reopened if its change reaches a server without that RPC", { Change: page(404) }, 3],
   ["after a refusal a watch gets another stream", { Change: refusal("permission_denied", 403) }, 3],
 ])("%s, and no event is lost or repeated", async (name, sends, streamCount) => {
   const { etcd, counts } = open(sends), seen: string[] = [];
@@ -75,4 +83,25 @@ test.each([
   }
   await until(() => seen.length >= 6, "all events have come");
   expect([seen.sort().join(), counts["Watch"]]).toEqual(["aa,ab,ac,bb,bc,cc", streamCount]);
+});
+
+test.each<[string, Send, string]>([
+  ...[200, 400, 404, 408, 429, 500, 501, 521].map((
+    status,
+  ): [string, Send, string] => [`a proxy's ${status}`, page(status), ""]),
+  ["a gateway's own JSON", page(503, '{"code":"NoBackend"}'), ""],
+  ["a bare gRPC status", refusal("unknown", 500), ""],
+  ["the limit of connections", page(429, '{"code":"resource_exhausted","message":"keelson: connection limit"}'), ""],
+  ["a proxy's 401", page(401), "UNAUTHENTICATED"],
+  ["a proxy's 403", page(403), "PERMISSION_DENIED"],
+])("a running watch that reconnects, and gets %s, ends only if access is denied", async (name, send, status) => {
+  const lost = new AbortController();
+  const sends: Send[] = [(url, init) => fetch(url, { ...init, signal: lost.signal }), send];
+  await using etcd = open({ Watch: (url, init) => (sends.shift() ?? fetch)(url, init) }).etcd;
+  const watch = etcd.watch(name);
+  await watch.begun;
+  lost.abort();
+  const revision = await etcd.put(name, "");
+  expect(await watch.next().then(({ value }) => value?.revision, (error) => error.status)).toBe(status || revision);
+  expect(sends).toEqual([]);
 });

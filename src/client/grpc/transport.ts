@@ -11,6 +11,7 @@ import {
   enveloped,
   type Headers,
   PREFIX_SIZE,
+  proxyError,
   type Transport,
   type TransportCall,
 } from "../transport.ts";
@@ -207,10 +208,7 @@ class ResponseReader implements StreamListener {
       return new EtcdError("UNAVAILABLE", this.#describe(error!), { cause: error, isUnsent: isUnseen });
     }
     const httpStatus = this.#headers.get(":status") ?? trailers.get(":status");
-    if (/^50[234]$/.test(httpStatus ?? "")) {
-      return new EtcdError("UNAVAILABLE", this.#describe(new Error(`a proxy responds with HTTP status ${httpStatus}`)));
-    }
-    return new EtcdError(
+    return proxyError(Number(httpStatus), this.#describe) ?? new EtcdError(
       "UNIMPLEMENTED",
       `the endpoint does not serve gRPC: it responds with HTTP status ${httpStatus}`,
       { applied: appliedAfter(Number(httpStatus)) },

@@ -26,7 +26,7 @@ export function expectLateKey(caller: Caller, lease: Lease, name: string, key: U
     const signal = lease.lost;
     for (;;) {
       // While this has the turn, no candidate owns the key.
-      const letNextIn = await lease.stepInLine(name, signal);
+      const letNextIn = await lease.takeKey(name, signal);
       const { kvs, header } = await deleteKey(caller, key, signal).finally(letNextIn);
       counts.set(name, counts.get(name)! - kvs.length);
       if (counts.get(name) === 0) return void counts.delete(name);

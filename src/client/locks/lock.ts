@@ -18,7 +18,7 @@ import {
 } from "../messages/mod.ts";
 import { ASCEND, DESCEND, prefixRange, SORT_BY_CREATE, toBytes } from "../range.ts";
 import { type Condition, createRevision } from "../txn.ts";
-import { listen, pause, unlessAborted, unlisten } from "../waiting.ts";
+import { anyOf, listen, pause, throwIfAborted, unlessAborted, unlisten } from "../waiting.ts";
 import { checking, EVENT_DELETE, readAll, waitForDelete, watchResponses } from "../watch.ts";
 
 /** Milliseconds before a winner watches its key, so that a short turn costs no watch, and before it tries again. */
@@ -72,7 +72,7 @@ export class Candidacy {
   }
 
   async #contend<Won>(signal: AbortSignal | undefined, attempt: (signal: AbortSignal) => Promise<Won>): Promise<Won> {
-    const ends = signal ? AbortSignal.any([signal, this.lease.lost]) : this.lease.lost;
+    const ends = anyOf(signal, this.lease.lost);
     this.#letNextIn = await this.lease.stepInLine(this.#name, ends);
     this.#leaving = undefined;
     this.#createRevision = 0n;
@@ -243,6 +243,7 @@ export async function* observeLeader(
       if (canceled && compact_revision === 0n) throw refusalOf(cancel_reason);
       if (leader === undefined || canceled || events.some((event) => event.type === EVENT_DELETE)) break;
       for (const { kv } of events) {
+        throwIfAborted(signal, caller.closed);
         shown = kv!;
         yield { header, kvs: [kv!], more: false, count: 0n };
       }

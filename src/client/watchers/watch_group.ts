@@ -3,7 +3,7 @@
 import { CLIENT_RETRY_MS } from "../../base/limits.ts";
 import { ABANDONED, SUSPICION_MS } from "../endpoint.ts";
 import type { Endpoints } from "../endpoints.ts";
-import { EtcdError, isFromLearner, isMomentary, isThrottled, isWrongProtocol } from "../error.ts";
+import { EtcdError, isFromLearner, isInterruption, isMomentary, isWrongProtocol } from "../error.ts";
 import { isTokenError, type Login } from "../login.ts";
 import { type Headers, REQUIRES_LEADER, type Transport } from "../transport.ts";
 import { openWatchStream, type WatchStream, type WatchStreamListener } from "./watch_stream.ts";
@@ -104,12 +104,18 @@ export class WatchGroup implements WatcherOwner {
     });
   }
 
-  /** A watcher waits for lost servers and rate limits as long as it takes, but not before a server has responded to it. */
+  /** A watcher waits for as long as it takes, but not before a server has responded to it. */
   #endIfHopeless(watcher: Watcher, error: EtcdError): void {
-    const isOfEndpoint = isMomentary(error) || isFromLearner(error) || isWrongProtocol(error) ||
-      (isThrottled(error) && watcher.waitsForReady);
+    const isOfEndpoint = watcher.waitsForReady
+      ? isInterruption(error) || !isRefusal(error)
+      : isMomentary(error) || isFromLearner(error) || isWrongProtocol(error);
     if (!isOfEndpoint && error.status !== "INTERNAL") watcher.fail(error);
     else if (watcher.requiresLeader && error.reason === "NO_LEADER") watcher.fail(error);
     else if (!watcher.waitsForReady && this.#endpoints.isGivenUp(error, watcher.openedMs)) watcher.fail(error);
   }
+}
+
+/** A member gives a reason. A proxy's bare status says nothing of the watch, unless it denies access. */
+function isRefusal({ status, reason }: EtcdError): boolean {
+  return reason !== status || status === "UNAUTHENTICATED";
 }

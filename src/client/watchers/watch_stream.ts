@@ -1,7 +1,7 @@
 /** Streams that hold the watchers of a group: in both directions, as etcd has them, and over Connect. */
 
 import { WireError } from "../../base/varint.ts";
-import { EtcdError, refusalOf } from "../error.ts";
+import { EtcdError } from "../error.ts";
 import {
   type Init,
   KeelsonWatch,
@@ -11,15 +11,13 @@ import {
   type WatchRequest,
 } from "../messages/mod.ts";
 import { type CallListener, type Headers, randomId, type Transport, type TransportCall } from "../transport.ts";
-import type { Watcher, WatcherOwner } from "./watcher.ts";
+import { isAtWatcherLimit, type Watcher, type WatcherOwner } from "./watcher.ts";
 import { WatchRoutes } from "./watch_routes.ts";
 
 /** Milliseconds of silence after which a stream of Connect counts as lost. (The server breaks it every 15 s.) */
 const CLIENT_SILENCE_MS = 20_000;
 /** Milliseconds that a server gets to notice a canceled stream, and to stop counting its watchers. */
 const RELEASE_MS = 200;
-/** Why a watcher is refused at the limit of its namespace or its client. */
-const WATCHER_LIMITS = ["NAMESPACE_QUOTA_EXCEEDED", "TOO_MANY_WATCHERS"];
 
 /** A call of `Change` may have 64 KiB. A create takes less than `CREATE_SIZE` bytes beside its keys. */
 const CHANGE_CANCELS_MAX = 2048, CHANGE_CREATES_SIZE = 48 * 1024, CREATE_SIZE = 48;
@@ -259,7 +257,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
       // It comes before any watcher is accepted, so it proves no more than the connection.
       if (member_id !== undefined) return void (address.member_id = member_id);
       const mayRetry = response?.canceled && address.sequence === 0n && !this.#isRetrying;
-      if (mayRetry && WATCHER_LIMITS.includes(refusalOf(response.cancel_reason).reason)) {
+      if (mayRetry && isAtWatcherLimit(response)) {
         this.#isRetrying = true;
         return this.#reopenAfter(RELEASE_MS);
       }

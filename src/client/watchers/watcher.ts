@@ -1,9 +1,17 @@
-import { abortError, EtcdError } from "../error.ts";
+import { abortError, EtcdError, refusalOf } from "../error.ts";
 import type { Event, Init, ResponseHeader, WatchCreateRequest, WatchResponse } from "../messages/mod.ts";
 import { listen, unlisten } from "../waiting.ts";
 
 /** Bytes of a watch that wait to be taken; with more it leaves its stream, and later continues from the server's history. */
 const CLIENT_WATCH_QUEUE_SIZE = 4 * 1024 * 1024;
+
+/** Milliseconds before a watcher that could not resume at a limit asks again. */
+const RESUME_MS = 1000;
+
+/** Whether a watcher is refused at the limit of its namespace or its client. */
+export function isAtWatcherLimit({ cancel_reason }: WatchResponse): boolean {
+  return ["NAMESPACE_QUOTA_EXCEEDED", "TOO_MANY_WATCHERS"].includes(refusalOf(cancel_reason).reason);
+}
 
 /** Puts watchers on a stream, and takes them off it. */
 export interface WatcherOwner {
@@ -65,6 +73,8 @@ export class Watcher {
   /** Events of a revision whose rest has not come. */
   #parts: Event[] = [];
   #isAway = false;
+  #hasBegun = false;
+  #resumeTimer: ReturnType<typeof setTimeout> | undefined;
   #end: { readonly error: Error | undefined } | undefined;
   #wake: (() => void) | undefined;
 
@@ -97,7 +107,8 @@ export class Watcher {
     // They come again, as this stream begins with `next`.
     this.#parts = [];
     if (this.next === 0n) this.next = response.header!.revision + 1n;
-    this.waitsForReady = true;
+    this.#hasBegun = this.waitsForReady = true;
+    clearTimeout(this.#resumeTimer);
     this.#settle.resolve(this.next);
     if (this.#premise !== undefined) this.#check(this.#premise, response);
     if (!this.hasEnded) this.#onLink?.(true);
@@ -153,10 +164,18 @@ export class Watcher {
     this.#push(events === response.events ? response : { ...response, events, fragment: false }, size);
   }
 
-  /** The server has ended it: `response` is the last one. */
+  /**
+   * The server has ended it: `response` is the last one. But one that has run before waits for room within a limit, since the
+   * server counts the watchers of a lost stream until it notices the loss.
+   */
   onCanceled(response: WatchResponse): void {
-    this.#push(response, 0);
-    this.fail(undefined);
+    if (!this.#hasBegun || !isAtWatcherLimit(response)) {
+      this.#push(response, 0);
+      return this.fail(undefined);
+    }
+    this.onInterrupted();
+    clearTimeout(this.#resumeTimer);
+    this.#resumeTimer = setTimeout(() => this.#owner.follow(this), RESUME_MS);
   }
 
   #push(response: WatchResponse, size: number): void {
@@ -175,6 +194,7 @@ export class Watcher {
     if (this.#end !== undefined) return;
     this.#end = { error };
     this.#source = undefined;
+    clearTimeout(this.#resumeTimer);
     unlisten(this.#signal, this.#onAbort);
     this.#owner.leave(this);
     this.#settle.reject(error ?? new EtcdError("CANCELED", "the watch has ended"));
