@@ -8,13 +8,13 @@
 
 import { randomUUID } from "node:crypto";
 import { dirname } from "node:path";
-import { compareBytes, latin1, startsWith, utf8Text } from "../../base/bytes.ts";
+import { compareBytes, startsWith, utf8Text } from "../../base/bytes.ts";
 import { RangeRequest, RangeResponse } from "../../client/messages/mod.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { Disk, File } from "../../io/disk.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
 import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
-import { parseText, readText, TEXT_HEAD, textFormatOf, writeText } from "./text_export.ts";
+import { beginsExport, parseText, readText, textFormatOf, writeText } from "./text_export.ts";
 
 const EXPORT: FileKind = {
   name: "keelson export ",
@@ -23,8 +23,8 @@ const EXPORT: FileKind = {
   advice: "Copy or export it again.",
 };
 
-/** Bytes that hold a text's prefix. */
-const HEAD_SIZE = 4096;
+/** Bytes by which a longer text is recognized. Parsing all of one can take gigabytes. */
+const HEAD_SIZE = 64 * 1024;
 
 export interface ExportHead {
   readonly prefix: Uint8Array;
@@ -41,15 +41,16 @@ async function isEmpty(disk: Disk, path: string): Promise<boolean> {
   return ((await disk.stat(path))?.size ?? 0) === 0;
 }
 
-/** Whether the file begins as our exports do, or is a valid text. Parsing one can take gigabytes. Rejects with DiskError. */
+/** Rejects with DiskError. */
 export async function isExport(disk: Disk, path: string): Promise<boolean> {
   if (await isEmpty(disk, path)) return false;
   const file = await disk.open(path);
   try {
     if (await isBinary(file)) return true;
     const head = new Uint8Array(HEAD_SIZE), size = await file.read(head, 0);
-    return (textFormatOf(path) !== undefined && TEXT_HEAD.test(latin1(head.subarray(0, size)))) ||
-      Boolean(await openExport(file));
+    const format = textFormatOf(path);
+    if (format !== undefined && size === HEAD_SIZE && beginsExport(format, utf8Text(head))) return true;
+    return Boolean(await openExport(file));
   } catch (error) {
     if (error instanceof CommandError) return false;
     throw error;

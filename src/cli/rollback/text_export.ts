@@ -39,9 +39,6 @@ const MISTAKES = [
   [/:\u00a0|^ *\u00a0/, "the line has a no-break space where a space belongs"],
 ] as const;
 
-/** How `writeText` begins a file. */
-export const TEXT_HEAD = /^(?:prefix: .*\nkeys:|\{\n {2}"prefix": ".*",\n {2}"keys": \{)/;
-
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export function textFormatOf(path: string): TextFormat | undefined {
@@ -75,6 +72,17 @@ export async function writeText(
   );
   for await (const page of pages) await write(page.map(entry).join(""));
   await write(isJson ? "\n  }\n}\n" : count === 0 ? "keys: {}\n" : "");
+}
+
+/** Whether the beginning of a longer file is a valid export, up to its last whole entry as `writeText` lays them out. */
+export function beginsExport(format: TextFormat, head: string): boolean {
+  const [entries = ""] = (format === "JSON" ? /^[^]*(?=,\n {4}")/ : /^[^]*\n(?= {2}[^\s:])/).exec(head) ?? [];
+  try {
+    return Boolean(parseText("", format, format === "JSON" ? `${entries}}}` : entries));
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
 }
 
 function valueOf({ value, lease }: Stored): string | Record<string, string> {

@@ -87,10 +87,22 @@ test("JSON and YAML are chosen by name, and a binary export is imported whatever
     await run(`import --yes --prefix /${name}/`, path(name));
     expect((await etcd.list(`/${name}/`)).map(({ bytes }) => [...bytes])).toEqual([[0xff], [56, 48, 56, 48]]);
   }
-  writeFileSync(path("package.json"), '{"name": "mine"}');
-  expect((await run("export --prefix /t/", path("package.json"))).error).toContain("is not an export file");
-  // Of an earlier export, only the beginning is read.
+  for (
+    const [name, text] of [
+      ["package.json", '{"name": "mine"}'],
+      ["other.json", '{\n  "prefix": "app-",\n  "keys": {\n    "app-1": "a"\n  },\n  "other": 1\n}\n'],
+      ["other.yaml", "prefix: app-\nkeys:\n  app-1: a\n  app-2: b\nother: 1\n"],
+      ["long.yaml", `prefix: app-\nkeys:\n${`  - ${"x".repeat(1000)}\n`.repeat(100)}`],
+    ]
+  ) {
+    writeFileSync(path(name), text);
+    expect((await run("export --prefix /t/", path(name))).error).toContain("is not an export file");
+    expect(readFileSync(path(name), "utf8")).toBe(text);
+  }
+  // Of a long export, only the beginning is read.
+  await etcd.put("/t/text", "line\n".repeat(20_000));
   for (const name of ["t.json", "t.YML"]) {
+    await run("export --prefix /t/", path(name));
     writeFileSync(path(name), `${readFileSync(path(name), "utf8")}]`);
     expect((await run("export --prefix /t/", path(name))).code).toBe(0);
   }
