@@ -39,7 +39,7 @@ export const REASONS = {
     applied: "no",
     text:
       "keelson: the revision is too close to 2^53 for further writes; export the keys, and import them into a new cluster",
-    cause: "A restore has raised the revision almost to 2^53, or beyond. Reads still work.",
+    cause: "A restore has raised the revision almost to 2^53. Reads still work.",
     remedy: "Restore again with a smaller `--bump-revision`, or move the keys with `export` and `import`.",
   },
   NO_QUORUM_SPACE: {

@@ -14,6 +14,7 @@ const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {
   compacted: "The history no longer has that state. Read it with --from from a backup URL or a snapshot file.",
   base_compacted: "Nothing was changed. Run the command again, without --base-revision.",
   future: "`keelson status` shows the current revision, and warns of clocks that differ.",
+  revision_too_large: "Copy the keys into a new cluster with `etcdctl make-mirror`.",
   no_times: `${BY_REVISION} \`keelson backup run\` records times for etcd too.`,
   unknown_time: BY_REVISION,
   memory: "Select a smaller prefix.",

@@ -6,6 +6,8 @@ export type RollbackErrorKind =
   /** The revision that the plan compares with is compacted. */
   | "base_compacted"
   | "future"
+  /** etcd's revision is beyond 2^53, where a number would name another one. */
+  | "revision_too_large"
   /** The server records no times: etcd, or an older Keelson. */
   | "no_times"
   /** The member cannot tell the revision of that time. */

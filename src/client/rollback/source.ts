@@ -37,7 +37,9 @@ export async function currentHeader(cluster: Cluster, prefix: Uint8Array): Promi
 }
 
 export async function currentRevision(cluster: Cluster, prefix: Uint8Array): Promise<number> {
-  return Number((await currentHeader(cluster, prefix)).revision);
+  const { revision } = await currentHeader(cluster, prefix);
+  if (revision <= Number.MAX_SAFE_INTEGER) return Number(revision);
+  throw new RollbackError("revision_too_large", `the cluster's revision, ${revision}, is beyond 2^53`);
 }
 
 /** The keys of `prefix` at `revision`, from the cluster's history. */

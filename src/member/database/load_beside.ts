@@ -4,7 +4,7 @@ import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { ValueFile } from "../../state/mvcc/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { Scheduler } from "../../transport/admission/mod.ts";
-import { type Core, loadableSizeMax, newKeyspace, newMembership } from "../core/mod.ts";
+import { type Core, loadableSizeMax, newKeyspace, newMembership, ProgressLog } from "../core/mod.ts";
 import { type DatabaseMeta, readMeta, type Restored, restoreState } from "./restore.ts";
 
 export interface LoadedState extends Restored {
@@ -22,7 +22,8 @@ export async function loadBeside(
   const { options, log } = core;
   const meta = await readMeta(database);
   const state = { keyspace: newKeyspace(options), membership: newMembership(options) };
-  const target = { ...state, log, valueFile, sizeMax: loadableSizeMax(options) };
+  const progress = new ProgressLog(core, "loading the database", { "path": database.file.path });
+  const target = { ...state, log, valueFile, progress, sizeMax: loadableSizeMax(options) };
   const restored = await restoreState(database, meta, target, () => yieldToOthers(core));
   return { ...state, ...restored, meta };
 }

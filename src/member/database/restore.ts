@@ -16,7 +16,9 @@ import {
   type CompactionJob,
   isRevisionKey,
   mainOfKey,
+  REVISION_KEY_SIZE,
   revisionKey,
+  SEPARATOR,
   type Store,
   subOfKey,
   TOMBSTONE_KEY_SIZE,
@@ -174,8 +176,11 @@ async function restoreRevisions(
   const after = indexed && revisionKey(lastMain, lastSub, indexed.last.isTombstone);
   const scan = (await database.bucket(utf8(Bucket.KEY)))?.scan(after);
   const visit: RowVisitor = (bytes, keyStart, keySize, valueStart, valueSize, position) => {
-    if (!isRevisionKey(bytes, keyStart, keySize)) throw new WireError("a key that is no revision in the bucket key");
     const main = mainOfKey(bytes, keyStart);
+    if (!isRevisionKey(bytes, keyStart, keySize)) {
+      const isBeyond = keySize === REVISION_KEY_SIZE && bytes[keyStart + 8] === SEPARATOR && main >= 2 ** 53;
+      throw isBeyond ? beyondRevisions(database) : new WireError("a key that is no revision in the bucket key");
+    }
     const sub = subOfKey(bytes, keyStart);
     if (main < lastMain || (main === lastMain && sub < lastSub)) throw new WireError("revisions out of order");
     lastMain = main;
@@ -220,6 +225,13 @@ function tooLarge({ file }: BoltDatabase, size: number): DataDirectoryError {
     `the keys and history in ${file.path} do not fit in this member's memory: they take about ${formatSize(size)}; ` +
       `raise the memory limit to ${formatSize(neededMemory(size))}, or discard the history with ` +
       '"keelson defrag --compact --data-dir DIRECTORY"; no data was lost',
+  );
+}
+
+function beyondRevisions({ file }: BoltDatabase): DataDirectoryError {
+  return new DataDirectoryError(
+    `${file.path} has a revision beyond 2^53, which only etcd can serve; if a restore has raised the revision that ` +
+      'far, start etcd on the data, and copy the keys into a new cluster with "etcdctl make-mirror"',
   );
 }
 

@@ -6,6 +6,7 @@ import {
   applyPlan,
   type Cluster,
   type Conflict,
+  currentRevision,
   historySource,
   momentAt,
   planNotes,
@@ -23,6 +24,11 @@ async function putAll(entries: Record<string, string>, lease = 0n): Promise<numb
   }
   return await world.revision();
 }
+
+test("a revision of etcd beyond 2^53 is refused, not rounded", async () => {
+  const etcd = { call: () => Promise.resolve({ header: { revision: 2n ** 60n + 21n } }) } as unknown as Cluster;
+  await expect(currentRevision(etcd, utf8("a/"))).rejects.toThrow("is beyond 2^53");
+});
 
 test("keys that change after the preview are left alone and reported; the others are written", async () => {
   const revision = await putAll({ "c/deleted": "1", "c/free": "1", "c/recreated": "1", "c/written": "1" });
