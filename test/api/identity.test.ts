@@ -1,12 +1,13 @@
 /** Who callers are whose proof comes from elsewhere: an identity provider's token, a certificate. */
 import { afterEach, expect, test } from "bun:test";
-import { utf8 } from "../../src/base/bytes.ts";
+import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
 import { metadataFromPairs } from "../../src/transport/rpc/call/local.ts";
+import { Inspect } from "../../src/gen/keelson/v1/inspect_pb.ts";
 import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import type { Person, ProviderTokens } from "../../src/io/tokens.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
@@ -156,6 +157,32 @@ test("usage is shown, and a lease is charged, by all groups of a caller", async 
     utf8("/red/"),
     1n,
   ]]);
+});
+
+test("leases count for a caller's team, not for the folder of a group that everyone is in", async () => {
+  server = await TestMember.start({ clock, member: { providerTokens: provider() } });
+  await server.call(Namespaces.method.create, { name: utf8("teams"), prefix: utf8("/"), each: true });
+  const own = (name: string) => [`rw /${name}/-/${name}0`];
+  const groups = Object.fromEntries(["all", "blue", "red", "web"].map((name) => [`oidc-group:${name}`, own(name)]));
+  await enableAccess(server, { ...groups, "red-service": own("red"), "blue-service": own("blue") });
+  const root = await logIn(server, "root");
+  // The first caller's connection decides. From the second team on, it is known which group is everyone's.
+  for (const [team, used] of [["red", "red"], ["blue", "all"], ["web", ""], ["red", "all"]]) {
+    const caller = withToken(`x.someone.all ${team}`);
+    for (let i = 0; i < 20; i++) await server.errorOf(KV.method.put, { key: utf8(`/${used}/key`) }, caller);
+    await server.call(Lease.method.leaseGrant, { TTL: 60n }, caller);
+  }
+  const { tenants } = await server.call(Namespaces.method.usage, {}, root);
+  expect(tenants.flatMap(({ prefix, usage }) => Array(Number(usage!.leases)).fill(utf8Text(prefix))))
+    .toEqual(["/blue/", "/red/", "/red/", "/web/"]);
+});
+
+test("WhoAmI has the roles of all groups, and the caller may read each", async () => {
+  server = await TestMember.start({ clock, member: { providerTokens: provider() } });
+  await enableAccess(server, { "oidc-group:a": ["r a"], "oidc-group:b": ["r b"] });
+  const bob = withToken("x.bob.a b"), { roles } = await server.call(Inspect.method.whoAmI, {}, bob);
+  expect(roles).toEqual(["oidc-group:a", "oidc-group:b"]);
+  for (const role of roles) await server.call(Auth.method.roleGet, { role }, bob);
 });
 
 test("callers are one client only if all their groups are the same", async () => {

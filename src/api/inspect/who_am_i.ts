@@ -2,7 +2,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
 import { ConsoleMode, WhoAmIRequestSchema, WhoAmIResponseSchema } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { UnaryCall } from "../../transport/rpc/call/mod.ts";
-import type { Caller, Member } from "../../member/mod.ts";
+import { type Caller, type Member, usersOf } from "../../member/mod.ts";
 import { decodeMessage } from "../request.ts";
 
 /** What is served at /console/, and what its pages may do. */
@@ -20,8 +20,8 @@ export function whoAmI(
 ): void {
   decodeMessage(WhoAmIRequestSchema, bytes);
   const { access } = member.facade;
-  const requester = caller.identify();
-  const user = access.checkUser(caller) === undefined && typeof requester !== "string" ? requester.username : "";
+  const users = access.checkUser(caller) === undefined ? usersOf(caller) : [];
+  const names = typeof users === "string" ? [] : users.map(({ username }) => username), [user = ""] = names;
   const isKnown = !access.isEnabled || user !== "";
   const response = create(WhoAmIResponseSchema, {
     user,
@@ -34,7 +34,7 @@ export function whoAmI(
     clusterId: member.clusterId,
     memberId: member.id,
     memberName: isKnown ? member.name : "",
-    roles: user === "" ? [] : [...access.rolesOf(user)],
+    roles: user === "" ? [] : [...new Set(names.flatMap((name) => [...access.rolesOf(name)]))],
   });
   call.reply(toBinary(WhoAmIResponseSchema, response));
 }

@@ -18,7 +18,7 @@ export interface Caller {
 }
 
 /** Every user that the caller may act as. For showing and charging; a request needs one user. */
-function usersOf(caller: Caller): Requester[] | AuthError {
+export function usersOf(caller: Caller): Requester[] | AuthError {
   const users: Requester[] = [], first = caller.identify((user) => (users.push(user), false));
   if (typeof first === "string") return first;
   return users.length > 0 ? users : [first];

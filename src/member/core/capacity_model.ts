@@ -57,7 +57,7 @@ export interface FileSizes {
   /** What an append would add, and the file after a rewrite, about. */
   readonly pendingSize: number;
   readonly freshSize: number;
-  /** What counts against the quota. */
+  /** The retained rows and the leases. Unlike the quota, this counts tombstones. */
   readonly usedSize: number;
   readonly quotaSize: number;
   /** What database files can take on their disk: its free space, the present files, and the index file. */

@@ -20,6 +20,7 @@ export {
   type Patience,
   permittedSpans,
   type Proof,
+  usersOf,
   type WaitingCall,
 } from "./caller.ts";
 export * from "./capacity_model.ts";

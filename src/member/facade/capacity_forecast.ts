@@ -10,12 +10,12 @@ import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { PutRequest } from "../../transport/wire/mod.ts";
 import type { Core, MemberOptions } from "../core/mod.ts";
 import {
+  chargedSizeOf,
   type KeyedLoad,
   type NamespaceGate,
   putCountOf,
-  rowsSizeOf,
+  storedSizeOf,
   sumOf,
-  withoutDeletes,
 } from "../namespaces/mod.ts";
 import { type Capacity, HistorySurvey } from "../space/mod.ts";
 import type { MaintenanceWrites } from "./maintenance_writes.ts";
@@ -77,22 +77,17 @@ function judge(parts: CapacityParts, { loads, isMaintenance }: Demand, historySi
     };
   }
   const compacts = historySize !== undefined, compactedSize = compacts ? historySize + total.replacedBytes : 0;
-  // No quota refuses a delete, so tombstones matter only if they stay and stop clients that can write now.
-  const addedSize = rowsSizeOf(hasAlarm || compacts ? withoutDeletes(total) : total);
-  const cost = addedSize - compactedSize + EMPTY_PUT_COST * Math.min(putCount, PUTS_AT_ONCE);
-  const added = { stored: rowsSizeOf(total), memory: total.putKeyBytes + ROW_MEMORY_SIZE * putCount };
-  const refusal = capacity.refusalAfter(added, compactedSize);
-  const freedSize = compacts ? compactedSize : undefined;
+  // A compaction also removes the tombstones, which frees only the disk.
+  const freedSize = compacts ? Math.max(0, compactedSize - (quota.grossSize - quota.used)) : undefined;
   const tenants = gate.forecast(loads), others = tenants.othersRefused(freedSize);
   const obstacles: string[] = [], warnings = warningsOf(tenants.ownRefused(freedSize), others === "some");
-  const need = `The changes need ${formatSize(addedSize)}`;
-  const used = `${formatSize(quota.used)} of its ${formatSize(quota.limit)} are used`;
   // Deleting is how space is freed, so it is never an obstacle.
-  if (putCount === 0) {
-    const fills = `The deletes add ${formatSize(addedSize)} of tombstones to the cluster's quota: ${used}. ` +
-      "Afterwards other clients' puts will be refused, until a compaction.";
-    return { obstacles, warnings: others === "all" || (cost > 0 && !quota.hasRoomFor(cost)) ? [fills] : warnings };
-  }
+  if (putCount === 0) return { obstacles, warnings };
+  const cost = chargedSizeOf(total) - (freedSize ?? 0) + EMPTY_PUT_COST * Math.min(putCount, PUTS_AT_ONCE);
+  const added = { stored: storedSizeOf(total), memory: total.putKeyBytes + ROW_MEMORY_SIZE * putCount };
+  const refusal = capacity.refusalAfter(added, compactedSize);
+  const need = `The changes need ${formatSize(chargedSizeOf(total))}`;
+  const used = `${formatSize(quota.used)} of its ${formatSize(quota.limit)} are used`;
   // Maintenance may exceed the quota, but that raises the alarm, which stops all other clients.
   if (!(hasAlarm ? maintenance : quota).hasRoomFor(cost)) {
     obstacles.push(`${need}, which the cluster's quota does not have: ${used}. ${QUOTA_ADVICE}`);

@@ -77,7 +77,7 @@ export function* measureSpace(reader: Reader, query: SpaceQuery): Generator<Spac
         if (counters.size === SPACE_FOLDERS_MAX) counters = new Map(largest(SPACE_FOLDERS_MAX / 2));
         counters.set(id, counter = counterOf(name.slice(), end !== undefined));
       }
-      const size = store.storedSizeOf(row);
+      const size = store.chargedSizeOf(row);
       for (const one of [counter, total]) add(one, size, store.isLive(row));
     }
     yield { countedRevisions, totalRevisions: Math.max(totalRevisions, countedRevisions), uses, total };

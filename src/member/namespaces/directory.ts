@@ -5,7 +5,6 @@ import type { Job, JobState } from "../../base/steps.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Logger } from "../../io/log.ts";
 import { NO_ROW, RecordView, type RowObserver, type Store, ValueWindow } from "../../state/mvcc/mod.ts";
-import type { MemberOptions } from "../core/mod.ts";
 import {
   decodeDefinition,
   DEFINITIONS_END,
@@ -26,7 +25,6 @@ export interface DirectoryParts {
   readonly log: Logger;
   readonly entropy: Entropy;
   readonly runJob: (job: Job) => void;
-  readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
 /** One key under the reserved prefix. */
@@ -46,10 +44,6 @@ export class Directory implements RowObserver {
   readonly store: Store;
   /** A definition was written since the last `reload`. */
   isStale = false;
-  /** Shares keep space for future tombstones, unless a compaction makes that space when it is needed. */
-  readonly countsTombstones: boolean;
-  /** The sum over all tenants. */
-  tombstonesSize = 0;
   readonly #parts: DirectoryParts;
   readonly #record = new RecordView();
   /** By name in Latin-1, in the order of the names. */
@@ -72,7 +66,6 @@ export class Directory implements RowObserver {
     this.#onLoaded = onLoaded;
     this.store = store;
     this.#parts = parts;
-    this.countsTombstones = parts.options.quotaAutoCompaction !== true;
     store.observe(this);
   }
 
@@ -134,7 +127,6 @@ export class Directory implements RowObserver {
       assert(compareBytes(first, second) < 0 && !overlap(first, second), "namespaces are ordered and do not overlap");
     }
     this.#namespaces = namespaces;
-    this.tombstonesSize = namespaces.reduce((sum, one) => sum + one.tombstonesSize, 0);
     this.#table = new PrefixTable(namespaces);
     this.#withReadOnly = namespaces.filter(({ hasReadOnly }) => hasReadOnly);
     this.#uncounted = namespaces.filter(({ isCounting }) => isCounting);
@@ -234,10 +226,10 @@ export class Directory implements RowObserver {
       if (previous.redefine(definition)) return previous;
     }
     const seed = new DataView(this.#parts.entropy.fill(new Uint8Array(4)).buffer).getInt32(0);
-    return new Namespace(definition, this.store.walkRows(definition.prefix), seed, this.countsTombstones);
+    return new Namespace(definition, this.store.walkRows(definition.prefix), seed);
   }
 
-  // --- usage
+  // --- usage; as in the cluster's quota, tombstones do not count
 
   #countStep(): JobState {
     const { store } = this;
@@ -245,12 +237,12 @@ export class Directory implements RowObserver {
     for (let left = JOB_STEP_BUDGET; left > 0 && this.#uncounted.length > 0;) {
       const namespace = this.#uncounted.at(-1)!;
       left = namespace.stepWalk(left, (row) => {
-        const stored = store.storedSizeOf(row);
+        if (store.isTombstone(row)) return;
+        const stored = store.chargedSizeOf(row);
         store.readHead(row, record);
         const { bytes, keyStart, keyEnd } = record;
-        if (store.isLive(row)) {
-          this.tombstonesSize += namespace.count(bytes, keyStart, keyEnd, sizeOf(record), 1, 0, stored);
-        } else namespace.count(bytes, keyStart, keyEnd, 0, 0, sizeOf(record), stored);
+        if (store.isLive(row)) namespace.count(bytes, keyStart, keyEnd, sizeOf(record), 1, 0, stored);
+        else namespace.count(bytes, keyStart, keyEnd, 0, 0, sizeOf(record), stored);
       });
       if (!namespace.isCounting) this.#uncounted.pop();
     }
@@ -261,30 +253,28 @@ export class Directory implements RowObserver {
     const end = key.length;
     const namespace = this.#written(key, 0, end, row);
     if (namespace === undefined) return;
-    const stored = this.store.storedSizeOf(row);
+    const stored = this.store.chargedSizeOf(row);
     if (replacedRow === NO_ROW || !namespace.hasCounted(key, 0, end, replacedRow)) {
-      this.tombstonesSize += namespace.count(key, 0, end, end + size, 1, 0, stored);
+      namespace.count(key, 0, end, end + size, 1, 0, stored);
     } else namespace.count(key, 0, end, size - replacedSize, 0, end + replacedSize, stored);
   }
 
   onDeleted(bytes: Uint8Array, start: number, end: number, row: number, deletedRow: number): void {
     const namespace = this.#written(bytes, start, end, row);
-    if (namespace === undefined) return;
-    namespace.count(bytes, start, end, 0, 0, end - start, this.store.storedSizeOf(row));
-    if (!namespace.hasCounted(bytes, start, end, deletedRow)) return;
+    if (!namespace?.hasCounted(bytes, start, end, deletedRow)) return;
     this.store.readHead(deletedRow, this.#record);
     const size = sizeOf(this.#record);
-    this.tombstonesSize += namespace.count(bytes, start, end, -size, -1, size, 0);
+    namespace.count(bytes, start, end, -size, -1, size, 0);
   }
 
   onCompacting(row: number): void {
-    if (this.#namespaces.length === 0) return;
+    if (this.#namespaces.length === 0 || this.store.isTombstone(row)) return;
     const record = this.#record;
     this.store.readHead(row, record);
     const { bytes, keyStart, keyEnd } = record;
     const namespace = this.#table.find(bytes, keyStart, keyEnd);
     if (!namespace?.hasCounted(bytes, keyStart, keyEnd, row)) return;
-    namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record), -this.store.storedSizeOf(row));
+    namespace.count(bytes, keyStart, keyEnd, 0, 0, -sizeOf(record), -this.store.chargedSizeOf(row));
   }
 
   /** The namespace that has to count a new row now. If its walk has yet to reach that, it will count all of the key. */

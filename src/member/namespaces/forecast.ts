@@ -1,6 +1,5 @@
 /** What the gate would say to a series of writes, of which only the totals are known. Nothing is counted or held. */
 import { startsWith } from "../../base/bytes.ts";
-import { storedTombstoneSize } from "../../state/mvcc/mod.ts";
 import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
 import { refusalText, tenantText } from "./refusal.ts";
@@ -9,7 +8,6 @@ import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 
 /** What a row takes of the cluster's quota besides its key and value, about. */
 const ROW_OVERHEAD = 64;
-const TOMBSTONE_OVERHEAD = storedTombstoneSize(1) - 1;
 
 /** The totals of some changes to keys: see keelson.v1.PlanPart. */
 export const NO_LOAD = {
@@ -41,31 +39,25 @@ export function putCountOf({ creates, updates }: Load): number {
   return creates + updates;
 }
 
-/** Bytes of the cluster's quota that its rows take. A delete adds a tombstone. */
-export function rowsSizeOf(load: Load): number {
-  return load.putBytes + ROW_OVERHEAD * putCountOf(load) + load.deletedKeyBytes + TOMBSTONE_OVERHEAD * load.deletes;
+/** Bytes of the cluster's quota that it takes. */
+export function chargedSizeOf(load: Load): number {
+  return load.putBytes + ROW_OVERHEAD * putCountOf(load);
 }
 
-export function withoutDeletes(load: Load): Load {
-  return { ...load, deletes: 0, deletedBytes: 0, deletedKeyBytes: 0 };
+/** The same for the disk, where a delete adds a tombstone. */
+export function storedSizeOf(load: Load): number {
+  return chargedSizeOf(load) + load.deletedKeyBytes + ROW_OVERHEAD * load.deletes;
 }
 
-/** By how much it changes the future tombstones. */
-function tombstonesSizeOf(load: Load): number {
-  const createdKeyBytes = load.putKeyBytes * load.creates / Math.max(1, putCountOf(load));
-  return createdKeyBytes - load.deletedKeyBytes + TOMBSTONE_OVERHEAD * (load.creates - load.deletes);
-}
-
-/** A tombstone counts as history too. */
-function historySizeOf({ replacedBytes, deletedBytes, deletedKeyBytes }: Load): number {
-  return replacedBytes + deletedBytes + deletedKeyBytes;
+function historySizeOf({ replacedBytes, deletedBytes }: Load): number {
+  return replacedBytes + deletedBytes;
 }
 
 /** What is written up to the last put. Deletes follow the puts, unless the puts do not fit without them. */
 function upToLastPut(tenant: Tenant, load: Load): Load {
   const { addedBytes: size, creates: keyCount } = load;
   const growth = { ...NO_GROWTH, size, keyCount, grossSize: size, grossKeyCount: keyCount };
-  return tenant.exceededBy(growth) === undefined ? withoutDeletes(load) : load;
+  return tenant.exceededBy(growth) === undefined ? { ...load, deletes: 0, deletedBytes: 0 } : load;
 }
 
 /** The namespaces within `prefix`, and the one with `each` whose children it selects. The prefixes are relative to it. */
@@ -86,18 +78,19 @@ export class TenantForecast {
   readonly #shares: Shares;
   readonly #nowMs: number;
   readonly #loads = new Map<Tenant, Load>();
-  /** The loads of no tenant. */
-  readonly #outside: Load[] = [];
+  /** Of all loads, also those of no tenant. */
+  readonly #chargedSize: number;
 
   constructor(directory: Directory, shares: Shares, nowMs: number, loads: readonly KeyedLoad[]) {
     this.#directory = directory;
     this.#shares = shares;
     this.#nowMs = nowMs;
+    this.#chargedSize = chargedSizeOf(sumOf(loads));
     for (const load of loads) {
       const tenant = directory.find(load.key)?.obtain(load.key);
-      if (tenant === undefined) this.#outside.push(load);
-      else this.#loads.set(tenant, sumOf([this.#loads.get(tenant) ?? NO_LOAD, load]));
-      tenant?.owner.release(tenant);
+      if (tenant === undefined) continue;
+      this.#loads.set(tenant, sumOf([this.#loads.get(tenant) ?? NO_LOAD, load]));
+      tenant.owner.release(tenant);
     }
   }
 
@@ -153,20 +146,14 @@ export class TenantForecast {
   }
 
   #outlook(compactedSize: number | undefined, loads: ReadonlyMap<Tenant, Load>): Outlook {
-    const { namespaces, countsTombstones } = this.#directory, total = sumOf([...this.#outside, ...loads.values()]);
-    const usedSize = compactedSize === undefined
-      ? rowsSizeOf(total)
-      : rowsSizeOf(withoutDeletes(total)) - compactedSize;
-    const futureSizeOf = (load: Load): number => countsTombstones ? tombstonesSizeOf(load) : 0;
+    const usedSize = this.#chargedSize - (compactedSize ?? 0);
     return {
       usedSize,
-      tombstonesSize: futureSizeOf(sumOf([...loads.values()])),
-      survey: this.#shares.survey(namespaces, this.#nowMs, usedSize),
+      survey: this.#shares.survey(this.#directory.namespaces, this.#nowMs, usedSize),
       changeOf: (tenant) => {
-        const load = loads.get(tenant) ?? NO_LOAD, history = historySizeOf(load), tombstonesSize = futureSizeOf(load);
+        const load = loads.get(tenant) ?? NO_LOAD, history = historySizeOf(load);
         const compacted = compactedSize === undefined ? 0 : tenant.historySize + history;
-        const storedSize = rowsSizeOf(load) + tombstonesSize - compacted;
-        return { storedSize, transientSize: history - compacted, tombstonesSize };
+        return { storedSize: chargedSizeOf(load) - compacted, transientSize: history - compacted };
       },
     };
   }

@@ -1,17 +1,17 @@
 import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
 import { putCost } from "../../state/apply/mod.ts";
 import { type Keyspace, LEASE_COST } from "../../state/keyspace/mod.ts";
 import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport/wire/mod.ts";
-import type { Caller, Replica, WaitingCall } from "../core/mod.ts";
+import type { Caller, MemberOptions, Replica, WaitingCall } from "../core/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
+import { Grantors } from "./grantors.ts";
 import { LeaseOwners } from "./holdings.ts";
 import { Permissions } from "./permissions.ts";
-import { spanReachesInto } from "./ranges.ts";
 import { type NamespaceRefusal, refuse, RESERVED, tenantText } from "./refusal.ts";
 import { type NamespaceReport, reportOf } from "./report.ts";
 import { Shares } from "./shares.ts";
@@ -21,6 +21,7 @@ import { deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn
 export interface NamespaceGateParts extends DirectoryParts {
   readonly clock: Clock;
   readonly replica: Replica;
+  readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
 }
 
 /** What a tenant's usage needs besides its own counts. */
@@ -83,6 +84,7 @@ export class NamespaceGate {
   readonly #parts: NamespaceGateParts;
   readonly #keyspace: Keyspace;
   readonly #shares: Shares;
+  readonly #grantors: Grantors;
   #directory: Directory | undefined = undefined;
   #leases = new LeaseOwners();
   /** There is or was a namespace, so connections may belong to tenants. */
@@ -92,8 +94,8 @@ export class NamespaceGate {
   constructor(parts: NamespaceGateParts) {
     this.#parts = parts;
     this.#keyspace = parts.replica.keyspace;
-    const compacts = parts.options.quotaAutoCompaction === true;
-    this.#shares = new Shares(this.#keyspace, compacts, () => this.directory.tombstonesSize);
+    this.#shares = new Shares(this.#keyspace, parts.options.quotaAutoCompaction === true);
+    this.#grantors = new Grantors(this.#keyspace);
     this.permissions = new Permissions(this.#keyspace);
   }
 
@@ -265,7 +267,8 @@ export class NamespaceGate {
     if (!this.#isUsed || this.#keyspace.lessor.has(id) || leases.has(id)) return undefined;
     const key = call.part?.leaseKey;
     const isForPut = key !== undefined && this.permissions.may(caller, "write", key, EMPTY_BYTES);
-    const tenant = isForPut ? directory.find(key)?.obtain(key) : this.#grantingTenant(directory, caller, call);
+    const charged = isForPut ? key : this.#grantors.prefixOf(directory, caller, tenantOf(call)?.prefix);
+    const tenant = charged && directory.find(charged)?.obtain(charged);
     if (tenant === undefined) return undefined;
     assign(call, tenant);
     // The key's present lease is revoked only after the put, and that can fail. So each lease may have one successor.
@@ -283,24 +286,6 @@ export class NamespaceGate {
     return new AdmittedWrite(this.#shares, tenant, LEASE_GROWTH, {
       end: () => void (this.#keyspace.lessor.has(id) || leases.delete(id)),
     });
-  }
-
-  /**
-   * A grant names no key. Of the tenants for which the user has a permission, it counts for the one that the fewest users
-   * share, so that a common folder does not pay for a team. The connection's tenant decides a tie, and where a permission
-   * spans several tenants.
-   */
-  #grantingTenant(directory: Directory, caller: Caller, call: WaitingCall): Tenant | undefined {
-    const { permissions } = this, spans = permissions.spansOf(caller, "write"), usual = tenantOf(call)?.prefix;
-    let choices = spans.flatMap(({ start }) => directory.find(start)?.tenantPrefix(start) ?? []);
-    if (usual !== undefined && spans.some((span) => spanReachesInto(span, usual))) {
-      choices = choices.some((prefix) => equalBytes(prefix, usual)) ? [usual, ...choices] : [usual];
-    }
-    if (choices.length === 0) return undefined;
-    const key = choices.reduce((best, one) =>
-      equalBytes(one, best) || permissions.writerCount(best) <= permissions.writerCount(one) ? best : one
-    );
-    return directory.find(key)?.obtain(key);
   }
 
   #open(): Directory {

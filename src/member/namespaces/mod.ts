@@ -8,13 +8,13 @@
  * 2. The namespaces in effect do not overlap, whatever the reserved prefix contains.
  * 3. Once a namespace's walk is done, its usage equals a recount of the store's rows after every change.
  * 4. A request without permission is neither counted nor refused here.
- * 5. A tenant's write never raises NOSPACE: it is refused for its share first (`shares.ts`).
+ * 5. A tenant never raises NOSPACE: a put is refused for its share first (`shares.ts`), and a delete adds no usage.
  *
  * Read: definition, tenant, namespace, directory, shares, gate, forecast, administration.
  */
 
 export { type Changed, NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";
-export { type KeyedLoad, NO_LOAD, putCountOf, rowsSizeOf, scopesOf, sumOf, withoutDeletes } from "./forecast.ts";
+export { chargedSizeOf, type KeyedLoad, NO_LOAD, putCountOf, scopesOf, storedSizeOf, sumOf } from "./forecast.ts";
 export { type AdmittedWrite, type Measures, NamespaceGate, type NamespaceGateParts } from "./gate.ts";
 export { TenantWatchers } from "./holdings.ts";
 export type { Namespace } from "./namespace.ts";

@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { concatBytes } from "../../base/bytes.ts";
-import { type RowWalk, storedTombstoneSize } from "../../state/mvcc/mod.ts";
+import type { RowWalk } from "../../state/mvcc/mod.ts";
 import { Children } from "./children.ts";
 import { CHILD_NAME_SIZE_MAX, type NamespaceDefinition, SLASH } from "./definition.ts";
 import { reachesInto, staysWithin } from "./ranges.ts";
@@ -15,9 +15,6 @@ export class Namespace implements TenantOwner {
   readonly prefix: Uint8Array;
   /** The only tenant; with `each`, the tenant of the keys that belong to no child. */
   readonly rest: Tenant;
-  /** The sum over its tenants. */
-  tombstonesSize = 0;
-  readonly #countsTombstones: boolean;
   /** Counts the rows that existed before this object. Undefined once it has. */
   #walk: RowWalk | undefined;
   #definition: NamespaceDefinition;
@@ -30,8 +27,7 @@ export class Namespace implements TenantOwner {
    */
   #overflowSize = 0;
 
-  constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number, countsTombstones: boolean) {
-    this.#countsTombstones = countsTombstones;
+  constructor(definition: NamespaceDefinition, walk: RowWalk, hashSeed: number) {
     this.#definition = definition;
     this.prefix = definition.prefix;
     this.rest = new Tenant(this, this.prefix, definition.limits);
@@ -138,7 +134,7 @@ export class Namespace implements TenantOwner {
       .find(({ limits, prefix }) => limits.readOnly > 0 && reachesInto(key, rangeEnd, prefix));
   }
 
-  /** Changes the usage of the tenant of the key `bytes[keyStart, keyEnd)`. Returns the change of `tombstonesSize`. */
+  /** Changes the usage of the tenant of the key `bytes[keyStart, keyEnd)`. */
   count(
     bytes: Uint8Array,
     keyStart: number,
@@ -147,7 +143,7 @@ export class Namespace implements TenantOwner {
     keyCount: number,
     historySize: number,
     rowsSize: number,
-  ): number {
+  ): void {
     const childEnd = this.#childEnd(bytes, keyStart, keyEnd);
     const tenant = this.#obtain(bytes, keyStart, childEnd);
     if (childEnd !== NO_CHILD && tenant === this.rest) this.#overflowSize += rowsSize;
@@ -155,14 +151,10 @@ export class Namespace implements TenantOwner {
     tenant.keyCount += keyCount;
     tenant.historySize += historySize;
     tenant.rowsSize += rowsSize;
-    const tombstonesSize = this.#countsTombstones ? keyCount * storedTombstoneSize(keyEnd - keyStart) : 0;
-    tenant.tombstonesSize += tombstonesSize;
-    this.tombstonesSize += tombstonesSize;
     assert(tenant.liveSize >= tenant.keyCount && tenant.keyCount >= 0, "a tenant loses only keys that it has counted");
     assert(tenant.historySize >= 0, "a tenant loses only history that it has counted");
     assert(tenant.rowsSize >= tenant.liveSize + tenant.historySize, "a tenant's rows hold its keys and its history");
     this.release(tenant);
-    return tombstonesSize;
   }
 
   #obtain(bytes: Uint8Array, start: number, childEnd: number): Tenant {

@@ -1,18 +1,14 @@
 /** What callers may do, as far as namespaces need to know it. */
-import { latin1 } from "../../base/bytes.ts";
 import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { type Caller, permittedSpans, type WaitingCall } from "../core/mod.ts";
-import { spanReachesInto } from "./ranges.ts";
 
 export type AccessKind = "read" | "write";
 
 export class Permissions {
   readonly #keyspace: Keyspace;
-  /** By a tenant's prefix in Latin-1, as of one auth revision. Only tenants in which a permission begins are asked about. */
-  #writers = { revision: 0, counts: new Map<string, number>() };
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -47,18 +43,6 @@ export class Permissions {
   spansOf(caller: Caller, kind: AccessKind): readonly KeySpan[] {
     const spans = permittedSpans(this.#keyspace.auth, caller, kind);
     return typeof spans === "string" ? [] : spans;
-  }
-
-  /** How many users may write some key with the prefix. */
-  writerCount(prefix: Uint8Array): number {
-    const { auth } = this.#keyspace, { revision } = auth, id = latin1(prefix);
-    if (this.#writers.revision !== revision) this.#writers = { revision, counts: new Map() };
-    const count = this.#writers.counts.get(id) ?? auth.userNames().filter((username) => {
-      const spans = auth.permittedKeys({ username, authRevision: revision }, "write");
-      return typeof spans !== "string" && spans.some((span) => spanReachesInto(span, prefix));
-    }).length;
-    this.#writers.counts.set(id, count);
-    return count;
   }
 
   #permits(requester: Requester, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): boolean {

@@ -5,11 +5,6 @@
  *     | nobody | see below           | the largest excess,  | every tenant       | every tenant    | NOSPACE
  *     |        |                     | then smaller ones    | beyond its share   |                 |
  *
- * No quota refuses a delete, yet each adds a tombstone. So a key's future tombstone counts in its tenant's share, and towards
- * the start. Otherwise one tenant's cleanup could take the cluster past the end. Tombstones that do not exist must not stop
- * every tenant, as they would where keys were written without this rule. So the end counts only what is stored, and if no
- * tenant is within its share, each is refused only for its own tombstones.
- *
  * The shares add up to the space below the start, so at least one tenant has an excess once the cluster is past it.
  *
  * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So the space that the
@@ -39,7 +34,6 @@ const SURVEY_MS_MAX = 1000;
 export class Division {
   /** The most by which a tenant exceeds its share. */
   readonly excessMax: number = 0;
-  readonly isAnyWithinShare: boolean = false;
   /** What tenants will add within their shares, at their recent rates, until they hold `historyMs` of history. */
   readonly reservedSize: number = 0;
   /** The part of its share up to which a tenant may add history and leases. Infinity if there is space for all needs. */
@@ -49,7 +43,7 @@ export class Division {
   readonly #claimFactor: number;
   readonly #equalPart: number;
 
-  /** `used` has no future tombstones. `addedSize`: counts as used, but for no tenant's share. */
+  /** `addedSize`: counts as used, but for no tenant's share. */
   constructor(
     namespaces: readonly Namespace[],
     used: number,
@@ -60,7 +54,7 @@ export class Division {
   ) {
     const tenants = namespaces.flatMap((namespace) => [...namespace.tenants()].filter((one) => one.storedSize > 0));
     const sum = (valueOf: (tenant: Tenant) => number): number => tenants.reduce((sum, one) => sum + valueOf(one), 0);
-    this.#space = tenantsSpace(limit, Math.max(0, used - sum((one) => one.storedSize - one.tombstonesSize)));
+    this.#space = tenantsSpace(limit, Math.max(0, used - sum(({ storedSize }) => storedSize)));
     this.#count = Math.max(1, tenants.length);
     const claimed = sum((tenant) => this.#claimOf(tenant));
     this.#claimFactor = claimed === 0 ? 1 : Math.min(1, claimableSize(this.#space) / claimed);
@@ -73,7 +67,6 @@ export class Division {
       const history = isCounting ? 0 : tenant.growthRate.sample(stored, nowMs) * historyMs;
       const size = Math.min(share - stored, history - transientSize);
       this.excessMax = Math.max(this.excessMax, stored - share);
-      this.isAnyWithinShare ||= stored <= share;
       if (size <= 0) continue;
       needs.push({ stored, share, size });
       this.reservedSize += size;
@@ -116,23 +109,20 @@ function levelOf(needs: readonly Need[], free: number): number {
 /** The cluster after writes that have not been made. Sizes are changes, and may be negative. */
 export interface Outlook {
   readonly usedSize: number;
-  readonly tombstonesSize: number;
   readonly survey: Division;
-  readonly changeOf: (tenant: Tenant) => Pick<Tenant, "storedSize" | "transientSize" | "tombstonesSize">;
+  readonly changeOf: (tenant: Tenant) => Pick<Tenant, "storedSize" | "transientSize">;
 }
 
 export class Shares {
   /** Of all tenants' writes in flight. */
   pendingCost = 0;
   readonly #keyspace: Keyspace;
-  readonly #tombstonesSize: () => number;
   /** `--quota-auto-compaction` takes space back when it is needed, so none is reserved, and history counts for no share. */
   readonly #compactsForSpace: boolean;
   readonly #pace = new CompactionPace();
   #last: { survey: Division; namespaces: readonly Namespace[]; used: number; atMs: number } | undefined = undefined;
 
-  constructor(keyspace: Keyspace, compactsForSpace: boolean, tombstonesSize: () => number) {
-    this.#tombstonesSize = tombstonesSize;
+  constructor(keyspace: Keyspace, compactsForSpace: boolean) {
     this.#compactsForSpace = compactsForSpace;
     this.#keyspace = keyspace;
   }
@@ -144,9 +134,7 @@ export class Shares {
     this.#pace.observe(store.compactRevision, nowMs);
     const ahead = outlook?.usedSize ?? 0, isPastEnd = this.#isPast(SHARE_END_RATIO, ahead + cost);
     const startRatio = this.#compactsForSpace ? SHARE_START_RATIO : SHARE_RESERVE_RATIO;
-    const tombstonesSize = this.#tombstonesSize() + (outlook?.tombstonesSize ?? 0);
-    if (!(isPastEnd || this.#isPast(startRatio, ahead + tombstonesSize))) return false;
-    if (alarms.isRaised(AlarmType.NOSPACE)) return false;
+    if (!(isPastEnd || this.#isPast(startRatio, ahead)) || alarms.isRaised(AlarmType.NOSPACE)) return false;
     if (isPastEnd) return true;
     const survey = outlook?.survey ?? this.#recentSurvey(namespaces, nowMs), share = survey.shareOf(tenant);
     const change = outlook?.changeOf(tenant), transientSize = tenant.transientSize + (change?.transientSize ?? 0);
@@ -154,10 +142,8 @@ export class Shares {
     const compactedSize = this.#compactsForSpace ? tenant.historySize + (change?.transientSize ?? 0) : 0;
     const excess = tenant.storedSize + (change?.storedSize ?? 0) + tenant.pendingCost - compactedSize - share;
     const reserved = !this.#compactsForSpace && transientSize > share ? survey.reservedSize : 0;
-    const ownSize = tenant.tombstonesSize + (change?.tombstonesSize ?? 0);
-    const futureSize = ahead + reserved + (survey.isAnyWithinShare ? tombstonesSize : ownSize);
-    if (excess <= 0 || !this.#isPast(SHARE_START_RATIO, futureSize)) return false;
-    return excess >= refusedExcess(survey.excessMax, (quota.used + this.pendingCost + futureSize) / quota.limit);
+    if (excess <= 0 || !this.#isPast(SHARE_START_RATIO, ahead + reserved)) return false;
+    return excess >= refusedExcess(survey.excessMax, (quota.used + this.pendingCost + ahead + reserved) / quota.limit);
   }
 
   /** Whether shares are enforced now, but a write of this cost passes if it adds only history: a compaction will free that. */

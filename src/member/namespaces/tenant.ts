@@ -60,8 +60,6 @@ export class Tenant {
   keyCount = 0;
   /** Its rows, as the cluster's quota counts them. */
   rowsSize = 0;
-  /** What deleting its keys would add to that; 0 unless `Directory.countsTombstones`. */
-  tombstonesSize = 0;
   /** Those created through this member since it loaded its state. */
   leaseCount = 0;
   watcherCount = 0;
@@ -110,7 +108,7 @@ export class Tenant {
 
   /** What counts against its share of the cluster's quota. */
   get storedSize(): number {
-    return this.rowsSize + this.tombstonesSize + this.leaseCount * LEASE_COST;
+    return this.rowsSize + this.leaseCount * LEASE_COST;
   }
 
   /** What a compaction and the end of its leases would free, at least. */

@@ -349,8 +349,9 @@ export class Capacity {
   #needs(): Need[] {
     const { keyspace: { store, quota, alarms }, tenantsCost } = this.#parts, { file, memory } = this.#view.sizes;
     const cost = this.#awaitedCost, isAwaited = cost > 0 || alarms.isRaised(AlarmType.NOSPACE);
+    // Tombstones count here, so that the file stays within the quota, as etcd's members and alerts expect.
     const needs: Need[] = [
-      { resource: "quota", ...quotaUse(quota.used + cost, quota.limit, tenantsCost() !== undefined), isAwaited },
+      { resource: "quota", ...quotaUse(quota.grossSize + cost, quota.limit, tenantsCost() !== undefined), isAwaited },
       { resource: "disk", ...diskUse(file), isAwaited: false },
       { resource: "memory", ...memoryUse(memory), isAwaited: false },
     ];

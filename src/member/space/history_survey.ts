@@ -6,7 +6,7 @@ const ROWS_PER_STEP = JOB_STEP_BUDGET / 4;
 /** The revision to compact is found to within this share of the rows, and of their size. */
 const MARK_SHARE = 1 / 1024;
 
-/** Bytes as the quota counts them, and of memory that cannot be evicted. */
+/** Bytes of `Store.storedSize`, and of memory that cannot be evicted. */
 export interface Sizes {
   stored: number;
   memory: number;

@@ -20,8 +20,6 @@ const SLASHES_MAX = 3;
 const PREFIX_SIZE_MAX = 64;
 /** Reading a row costs several units of a job's budget. */
 const ROWS_PER_STEP = JOB_STEP_BUDGET / 8;
-/** Beside a KeyValue: its key in etcd's database and the header of the element. */
-const ROW_OVERHEAD = 17 + 16;
 
 interface Counter {
   size: number;
@@ -59,16 +57,16 @@ export class PrefixSurvey implements Job {
         return "done";
       }
       this.#row = row;
+      if (store.isTombstone(row)) continue;
       store.readHead(row, record);
-      this.#add(record);
+      this.#add(record, store.chargedSizeOf(row));
     }
     return "running";
   }
 
-  #add(record: RecordView): void {
+  #add(record: RecordView, size: number): void {
     const { bytes, keyStart } = record;
     const prefix = latin1(bytes.subarray(keyStart, prefixEnd(bytes, keyStart, record.keyEnd)));
-    const size = record.size + ROW_OVERHEAD;
     const counter = this.#sizes.get(prefix);
     if (counter !== undefined) {
       counter.size += size;

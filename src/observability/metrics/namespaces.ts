@@ -51,7 +51,7 @@ export function namespaceMetrics(report: NamespaceReport, namesTenants: boolean)
     ),
     gauge(
       "keelson_namespace_stored_bytes",
-      "Bytes of the cluster's quota that a namespace uses, with its history, leases and future tombstones.",
+      "Bytes of the cluster's quota that a namespace uses, with its history and leases.",
       samples(({ tenant }) => tenant.storedSize),
     ),
     gauge(

@@ -3,6 +3,8 @@
  * access control is enabled. If a requester lacks the right to one part of a request, nothing of the request is done;
  * every member finds the same reason.
  */
+import { fromBinary } from "@bufbuild/protobuf";
+import { AuthRoleGetRequestSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { AuthError, AuthStore, Requester } from "../auth/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
@@ -42,6 +44,9 @@ export function checkAccess(keyspace: Keyspace, request: EntryRequest, requester
  * which of several users it is proposed.
  */
 export function mayPropose(keyspace: Keyspace, operation: number, body: Uint8Array, requester: Requester): boolean {
+  if (operation === RaftOperation.AUTH_ROLE_GET) {
+    if (keyspace.auth.hasRole(requester.username, fromBinary(AuthRoleGetRequestSchema, body).role)) return true;
+  }
   if (changesAccess(operation)) return keyspace.auth.checkAdmin(requester) === undefined;
   const request = operation === RaftOperation.TXN ? beginningOf(body) : readRequest(operation, body);
   return request !== undefined && isPermittedSoFar(checkAccess(keyspace, request, requester));

@@ -3,6 +3,10 @@
  * fragmentation and shrink only by a defragmentation. Here the records themselves are counted: what the live keys,
  * their history and the leases need in etcd's database, without unused space. Deleting and compacting therefore free
  * quota at once.
+ *
+ * Tombstones do not count. No quota may refuse a delete, so a delete must not raise the usage: it would stop all other
+ * clients. Reserving their space instead would refuse data that fitted before. They stay limited, since each is smaller
+ * than the put that it ends, and a compaction removes both or leaves the tombstone to the next.
  */
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { Lessor } from "../lease/mod.ts";
@@ -26,7 +30,7 @@ export class Quota {
   readonly #store: Store;
   readonly #lessor: Lessor;
   /** The bytes of the rows up to `row` that a compaction at `revision` keeps, and whether a pass has reached the end. */
-  #kept = { revision: -1, row: 0, size: 0, isComplete: true };
+  #kept = { revision: -1, row: 0, size: 0, chargedSize: 0, isComplete: true };
 
   /** `setting` as `--quota-backend-bytes`: 0 for the default, negative for no limit. */
   constructor(setting: number, store: Store, lessor: Lessor) {
@@ -41,8 +45,13 @@ export class Quota {
     return this.#store.isCompacting && this.measure() ? this.#kept.size : this.#store.storedSize;
   }
 
-  /** Bytes that count: the retained rows and the leases. */
+  /** Bytes that count: the retained rows other than tombstones, and the leases. */
   get used(): number {
+    return (this.#store.isCompacting && this.measure() ? this.#kept : this.#store).chargedSize + this.#leasesSize;
+  }
+
+  /** The same with the tombstones: what a database file has to hold. */
+  get grossSize(): number {
     return this.retainedSize + this.#leasesSize;
   }
 
@@ -54,11 +63,11 @@ export class Quota {
   /** Whether a request of that cost fits. One that stores nothing always does. */
   hasRoomFor(cost: number): boolean {
     const spareSize = this.limit - this.#leasesSize - cost;
-    if (cost === 0 || this.#store.storedSize < spareSize) return true;
+    if (cost === 0 || this.#store.chargedSize < spareSize) return true;
     if (!this.#store.isCompacting) return false;
     // The alarm stops the whole cluster, so only rows that are known to be retained may raise it.
     this.measure();
-    return this.#kept.size < spareSize;
+    return this.#kept.chargedSize < spareSize;
   }
 
   /**
@@ -72,7 +81,7 @@ export class Quota {
     // A pass continues while its compaction runs, or frequent compactions would keep the quota from being enforced.
     const isOutdated = this.#kept.isComplete || this.#kept.revision <= store.finishedCompactRevision;
     if (isOutdated && this.#kept.revision !== compactRevision) {
-      this.#kept = { revision: compactRevision, row: 0, size: 0, isComplete: false };
+      this.#kept = { revision: compactRevision, row: 0, size: 0, chargedSize: 0, isComplete: false };
     }
     const kept = this.#kept;
     for (let count = 0; count < MEASURE_STEP_ROWS; count++) {
@@ -83,6 +92,7 @@ export class Quota {
       }
       kept.row = row;
       kept.size += store.storedSizeOf(row);
+      kept.chargedSize += store.chargedSizeOf(row);
     }
     return false;
   }

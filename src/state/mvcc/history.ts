@@ -23,7 +23,17 @@
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
-import { COPIED, EVICTABLE, firstRows, HAS_LEASE, HistoryChunk, HOT, REMOVED, STUB } from "./history_chunk.ts";
+import {
+  COPIED,
+  EVICTABLE,
+  firstRows,
+  HAS_LEASE,
+  HistoryChunk,
+  HOT,
+  REMOVED,
+  STUB,
+  TOMBSTONE,
+} from "./history_chunk.ts";
 import { Loads } from "./values/loads.ts";
 import { framedSize, recordSizeAt, RecordView } from "./record.ts";
 import { ValueFiles } from "./values/value_files.ts";
@@ -44,6 +54,8 @@ export class History {
   /** The main revision of the newest row, 0 before the first. */
   lastMain = 0;
   rowCount = 0;
+  /** The rows that are tombstones, and the bytes of their records. */
+  readonly tombstones = { count: 0, size: 0 };
   /** Bytes of memory that the chunks take. */
   size = 0;
   /** Where the last successful `find` found its row. */
@@ -87,7 +99,7 @@ export class History {
     tail.push(main, sub, flags | firstRows(tail, tail.count, previous), previous, slab, offset);
     if ((flags & (EVICTABLE | STUB)) === EVICTABLE) {
       this.cache.onWritten(this.nextRow, slab, recordSizeAt(this.slabs.buffers[slab], offset));
-    }
+    } else if ((flags & TOMBSTONE) !== 0) this.#countTombstone(1, recordSizeAt(this.slabs.buffers[slab], offset));
     this.rowCount++;
     this.lastMain = main;
     return this.nextRow++;
@@ -305,10 +317,16 @@ export class History {
     }
     if ((chunk.flagsAt(position) & COPIED) !== 0) this.cache.dropCopy(chunk, position);
     if (this.files.damaged.size > 0) this.files.damaged.delete(chunk.rowAt(position));
+    if ((chunk.flagsAt(position) & TOMBSTONE) !== 0) this.#countTombstone(-1, size);
     this.slabs.markDead(slab, size);
     chunk.setFlags(position, chunk.flagsAt(position) | REMOVED);
     chunk.alive--;
     this.rowCount--;
+  }
+
+  #countTombstone(sign: 1 | -1, size: number): void {
+    this.tombstones.count += sign;
+    this.tombstones.size += sign * size;
   }
 
   /** The chunk that holds ids from `row` on, or the next one that exists; undefined past the end. */

@@ -29,7 +29,7 @@
  * the loads, and `restore` fills an empty store from a database or an index file.
  */
 export * from "./types.ts";
-export { Store, storedTombstoneSize } from "./store.ts";
+export { Store } from "./store.ts";
 export { SlabPool } from "./slab.ts";
 export { RecordView } from "./record.ts";
 export { WriteTransaction } from "./write_transaction.ts";

@@ -51,11 +51,6 @@ export interface CompactOptions {
  */
 const DATABASE_ROW_OVERHEAD = 17 + 16 - 2;
 
-/** What deleting a key adds to `Store.storedSize`. */
-export function storedTombstoneSize(keySize: number): number {
-  return framedSize(tombstoneSize(keySize)) + DATABASE_ROW_OVERHEAD;
-}
-
 export class Store {
   /** For each state of an index file that this store has written or was restored from: the rows in the file. */
   readonly indexedRows: WeakMap<object, RowNumbers> = new WeakMap();
@@ -110,6 +105,12 @@ export class Store {
   get storedSize(): number {
     const { slabs, history } = this.#state;
     return slabs.live - history.cache.copiedSize + history.files.size + history.rowCount * DATABASE_ROW_OVERHEAD;
+  }
+
+  /** `storedSize` without tombstones, which the quota does not charge. */
+  get chargedSize(): number {
+    const { count, size } = this.#state.history.tombstones;
+    return this.storedSize - size - count * DATABASE_ROW_OVERHEAD;
   }
 
   /** Bytes of memory outside the value cache: stubs, records that are not evictable, rows, locations and the index. */
@@ -205,6 +206,11 @@ export class Store {
   /** The part of `storedSize` that a row takes. */
   storedSizeOf(row: number): number {
     return this.#state.recordSize(row, RECORD_FULL) + DATABASE_ROW_OVERHEAD;
+  }
+
+  /** The same for `chargedSize`. */
+  chargedSizeOf(row: number): number {
+    return this.isTombstone(row) ? 0 : this.storedSizeOf(row);
   }
 
   /** Whether the put created its key: version 1. */

@@ -81,7 +81,7 @@ test("a quota refuses growth only, also when it is below the usage", async () =>
   expect(await txn(deleteOp("/a/2"), putOp("/a/4", 20))).toBe(OK);
   await member.call(Lease.method.leaseRevoke, { ID: 1n });
   await member.call(KV.method.deleteRange, { key: bytes("/a/3") });
-  expect(await usage()).toEqual([20, 1, 50 + 50 + 30 + 30 + 40 + 5 + 3 * 4]);
+  expect(await usage()).toEqual([20, 1, 50 + 50 + 30 + 30 + 40 + 5]);
   expect(member.member.facade.alarms).toEqual([]);
 });
 
@@ -96,7 +96,7 @@ test("a transaction counts with its worse branch in every namespace that it touc
   expect(await txn(nested([], [deleteOp("/a/1")]), putOp("/a/2", 41))).toBe(over("100 bytes"));
   expect(await txn(deleteOp("/a/9", "/c"), putOp("/a/2", 41))).toBe(over("100 bytes"));
   expect(await txn(deleteOp("/a/0", "/a/2"), putOp("/a/2", 100))).toBe(OK);
-  expect(await usage()).toEqual([100, 1, 64]);
+  expect(await usage()).toEqual([100, 1, 60]);
 });
 
 test("writes in flight count, so one member never overshoots", async () => {

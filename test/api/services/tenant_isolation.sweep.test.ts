@@ -169,7 +169,7 @@ test("leaked leases count for their user's tenant, as the cluster's quota counts
     await logIn(member, "root"),
   ];
   const stored = async () => (await usage(root)).reduce((sum, { usage }) => sum + Number(usage!.storedBytes), 0);
-  const charged = () => facade.usage.quotaUsed + facade.namespaces.directory.tombstonesSize, outside = charged();
+  const charged = () => facade.usage.quotaUsed, outside = charged();
   expect(await untilRefused(() => grant(leaky))).toStartWith(SHARE);
   expect([await put("/t/quiet/key", 100, quiet), await grant(quiet)]).toEqual([OK, OK]);
   expect(await stored()).toBe(charged() - outside);

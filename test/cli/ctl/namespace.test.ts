@@ -42,7 +42,7 @@ test("usage and history are shown beside the limits, and an update keeps the lim
     limits: { bytes: 2 ** 31, keys: 1, historyBytes: 0, leases: 0, watchers: 0, requestsPerSecond: 0, readOnly: false },
     usage: {
       ...{ bytes: 20, keys: 2, historyBytes: 10, leases: 0, watchers: 0, requestsPerSecond: expect.any(Number) },
-      ...{ storedBytes: 3 * 53 + 2 * 42, shareBytes: expect.any(Number) },
+      ...{ storedBytes: 3 * 53, shareBytes: expect.any(Number) },
     },
     isCounting: false,
   });

@@ -62,14 +62,14 @@ test.each([
   expect(await failureOf(world.ann, plan) === "").toBe(obstacles === "");
 });
 
-test("the tombstones of early deletes count as history", async () => {
+test("early deletes count as history", async () => {
   await start();
   const planned = await planOf(world.ann, keys("old", 100, 1), keys("new", 90, 1));
   await world.call(KV.compact, { revision: BigInt(planned.baseRevision), physical: true });
-  // Each delete adds 17 bytes of the key and its value, and 16 of the tombstone.
-  await world.limit({ keys: 100n, history_bytes: 2000n });
-  expect(await obstaclesOf(world.ann, planned)).toContain("2000 bytes of history");
-  expect(await failureOf(world.ann, planned)).toContain("2000 bytes of history");
+  // Each delete adds 17 bytes of the key and its value.
+  await world.limit({ keys: 100n, history_bytes: 1000n });
+  expect(await obstaclesOf(world.ann, planned)).toContain("1000 bytes of history");
+  expect(await failureOf(world.ann, planned)).toContain("1000 bytes of history");
 });
 
 test.each([
@@ -120,16 +120,13 @@ test("a tenant is told of its share, and root of the other tenants and of the qu
   expect(await obstacles(world.root, 62)).toContain("the cluster's quota does not have");
 });
 
-test.each([
-  [{ quotaBackendBytes: 60_000 }, /^The deletes add .* other clients' puts will be refused/],
-  [{ quotaBackendBytes: 60_000, quotaAutoCompaction: true }, /^$/],
-  [{ quotaBackendBytes: 600_000 }, /^$/],
-])("deletes alone are no obstacle, but a warning if their tombstones fill the quota (%j)", async (options, text) => {
-  await start(options);
+test("deletes alone are no obstacle, and stop no other tenant", async () => {
+  await start({ quotaBackendBytes: 60_000 });
   await world.set("/teams/blue/", { key: "" });
   const plan = await planOf(world.root, {}, keys("junk", 650, 1));
-  const { obstacles, warnings } = await world.run(checkPlan(world.root, plan));
-  expect([obstacles, warnings.join("\n")]).toEqual([[], expect.stringMatching(text)]);
+  expect(await world.run(checkPlan(world.root, plan))).toMatchObject({ obstacles: [], warnings: [] });
+  expect(await failureOf(world.root, plan)).toBe("");
+  await world.call(KV.put, { key: utf8("/teams/blue/key") });
 });
 
 test.each([

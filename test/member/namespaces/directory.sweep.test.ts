@@ -6,7 +6,7 @@ import { definitionKey, encodeDefinition } from "../../../src/member/namespaces/
 import { Directory } from "../../../src/member/namespaces/directory.ts";
 import { CHILDREN_MAX } from "../../../src/member/namespaces/namespace.ts";
 import { PrefixTable } from "../../../src/member/namespaces/prefix_table.ts";
-import { type CompactionJob, RecordView, Store, storedTombstoneSize } from "../../../src/state/mvcc/mod.ts";
+import { type CompactionJob, Store } from "../../../src/state/mvcc/mod.ts";
 import { seededEntropy } from "../../harness/member.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedRandom } from "../../harness/simulated_disk.ts";
@@ -20,7 +20,6 @@ class World {
     log: this.log,
     entropy: seededEntropy(1),
     runJob: (job) => this.jobs.push(job),
-    options: {},
   }, () => {});
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -60,12 +59,6 @@ class World {
     while (this.jobs.length > 0) this.step();
     const { namespaces } = this.directory;
     expect(usagesOf(namespaces)).toEqual(recount(this.store, namespaces));
-    const live = this.store.liveRows(Uint8Array.of(0), Uint8Array.of(0), Infinity, Infinity).map((row) => {
-      const record = new RecordView();
-      this.store.readHead(row, record);
-      return this.directory.find(record.key()) === undefined ? 0 : storedTombstoneSize(record.key().length);
-    });
-    expect(this.directory.tombstonesSize).toBe(live.reduce((sum, size) => sum + size, 0));
   }
 }
 

@@ -20,7 +20,7 @@ export function recount(store: Store, namespaces: readonly Namespace[]): Usages 
     store.readRecord(row, record);
     const key = latin1(record.key());
     const owner = namespaces.find(({ prefix }) => key.startsWith(latin1(prefix)));
-    if (owner === undefined) continue;
+    if (owner === undefined || store.isTombstone(row)) continue;
     const childEnd = owner.definition.isEach ? key.indexOf("/", owner.prefix.length) + 1 : 0;
     const usage = usages[key.slice(0, childEnd || owner.prefix.length)] ??= [0, 0, 0, 0];
     const size = key.length + record.value().length;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
 import type { MemberOptions } from "../../../src/member/mod.ts";
@@ -69,56 +70,61 @@ describe("compacted rows do not count", () => {
   });
 });
 
-describe("tenants' future tombstones", () => {
-  async function started(quotaAutoCompaction: boolean) {
-    const server = await TestMember.start({ member: { quotaBackendBytes: QUOTA, quotaAutoCompaction } });
-    let count = 0;
-    /** Resolves to whether a new key was accepted. */
-    const put = (name: string, keySize = 100) =>
-      server.call(KV.method.put, { key: utf8(`/${name}/${count++}`.padEnd(keySize)), value: VALUE.subarray(0, 100) })
-        .then(() => true, ({ message }) => (expect(message).toContain("share exceeded"), false));
-    const define = () => server.call(Namespaces.method.create, { name: utf8("teams"), prefix: utf8("/"), each: true });
-    const { quota, store, alarms } = server.member.keyspace;
-    return { server, put, define, quota, store, alarms };
-  }
+describe.each([false, true])("tombstones do not count (--quota-auto-compaction: %p)", (quotaAutoCompaction) => {
+  const member = { quotaBackendBytes: QUOTA, quotaAutoCompaction };
 
+  // Each letter is a tenant. `early` write 70% of the quota before there are shares, `filling` until they are refused, and
+  // "b" then adds `grown` keys within its share.
   test.each([
-    [["red"], 100, false],
-    [["red"], 1000, false],
-    [["red", "green", "white"], 100, false],
-    [["red"], 100, true],
-  ])("leave space for others when %j delete keys of %i bytes (flag: %p)", async (names, keySize, compacts) => {
-    const { server, put, define, alarms } = await started(compacts);
-    await define();
-    if (names.length > 1) await put("blue");
-    for (let left = names; left.length > 0;) {
-      for (const name of left) if (!await put(name, keySize)) left = left.filter((one) => one !== name);
-    }
-    for (const name of names) {
-      await server.call(KV.method.deleteRange, { key: utf8(`/${name}/`), rangeEnd: utf8(`/${name}0`) });
-    }
-    await server.call(KV.method.put, { key: utf8("outside") });
-    expect([await put("blue"), alarms.isEmpty]).toEqual([true, true]);
-    await server.stop();
-  });
+    { filling: "a", deleting: "a" },
+    { filling: "a", deleting: "a", keySize: 1000 },
+    { filling: "a", deleting: "a", grown: 30 },
+    { filling: "a", deleting: "a", grown: 30, isLeased: true },
+    { filling: "acd", deleting: "acd" },
+    { early: "abcd", deleting: "ac" },
+    { early: "aaab", deleting: "a" },
+    { early: "aaab", filling: "a", deleting: "a" },
+  ].map((row) => ({ early: "", filling: "", keySize: 100, grown: 0, isLeased: false, ...row })))(
+    "so a delete stops no other client: %j",
+    async ({ early, filling, deleting, keySize, grown, isLeased }) => {
+      let server = await TestMember.start({ member }), count = 0;
+      const { quota, store } = server.member.keyspace, ID = 1n;
+      const entry = (name: string) => ({
+        key: utf8(`/${name}/${count++}`.padEnd(name === "b" ? 100 : keySize)),
+        value: VALUE.subarray(0, 100),
+        lease: isLeased && name === "a" ? ID : 0n,
+      });
+      const put = (name: string) => server.errorOf(KV.method.put, entry(name));
+      await server.call(Lease.method.leaseGrant, { ID, TTL: 600n });
+      while (early !== "" && quota.usedRatio < 0.7) for (const name of early) await put(name);
+      await server.call(Namespaces.method.create, { name: utf8("teams"), prefix: utf8("/"), each: true });
+      await server.clock.advance(1000);
+      for (const name of `${early}b`) expect(await put(name)).toBe("no error");
+      for (let left = [...filling]; left.length > 0;) {
+        for (const name of left) if (await put(name) !== "no error") left = left.filter((one) => one !== name);
+      }
+      for (let i = 0; i < grown; i++) expect(await put("b")).toBe("no error");
+      expect([quota.usedRatio > (filling === "" ? 0.7 : 0.85), store.compactRevision]).toEqual([true, -1]);
 
-  test.each([
-    ["equal tenants", "abcd", false, "abcd"],
-    ["a tenant beyond its share", "aaab", false, "b"],
-    ["automatic compaction", "aaab", true, "ab"],
-  ])("of keys that were written without shares stop few: %s", async (_, names, compacts, expected) => {
-    const { server, put, define, quota, store } = await started(compacts);
-    while (quota.usedRatio < 0.7) for (const name of names) await put(name);
-    await define();
-    await server.clock.advance(1000);
-    let writing = "";
-    for (const name of new Set(names)) if (await put(name)) writing += name;
-    expect(writing).toBe(expected);
-    // Updates take the quota many times over.
-    if (compacts) await write(server, 1, 300, "/b/");
-    expect(store.compactRevision > 0).toBe(compacts);
-    await server.stop();
-  });
+      // The put is admitted before the deletes are applied, and applied after them.
+      const { used } = quota, rangeOf = (name: string) => ({ key: utf8(`/${name}/`), rangeEnd: utf8(`/${name}0`) });
+      const deletes = isLeased
+        ? [server.startCall(Lease.method.leaseRevoke, { ID })]
+        : [...deleting].map((name) => server.startCall(KV.method.deleteRange, rangeOf(name)));
+      const calls = [...deletes, server.startCall(KV.method.put, entry("b"))];
+      await server.clock.run(Promise.all(calls.map(({ response }) => response)));
+      expect(quota.used).toBeLessThan(used + 300);
+      if (!quotaAutoCompaction && filling !== "") expect(store.storedSize).toBeGreaterThan(QUOTA);
+      for (const isRestarted of [false, true]) {
+        if (isRestarted) server = await TestMember.start({ disk: server.disk.kill({ seed: 1 }), member });
+        await server.call(KV.method.put, { key: utf8("outside") });
+        expect([await put("b"), server.member.facade.alarms]).toEqual(["no error", []]);
+      }
+      // Updates take the quota many times over.
+      if (quotaAutoCompaction) await write(server, 1, 200, "/b/");
+      await server.stop();
+    },
+  );
 });
 
 describe("--quota-auto-compaction", () => {
@@ -217,7 +223,7 @@ describe("--quota-auto-compaction", () => {
     await server.call(KV.method.deleteRange, { key: utf8("k"), rangeEnd: utf8("l") });
     await server.clock.advance(5000);
     expect(store.compactRevision).toBe(-1);
-    expect(quota.usedRatio).toBeWithin(0.8, 0.95);
+    expect(quota.grossSize / QUOTA).toBeWithin(0.8, 0.95);
     await server.stop();
   });
 
@@ -228,7 +234,7 @@ describe("--quota-auto-compaction", () => {
       await server.call(KV.method.put, { key });
       await server.call(KV.method.deleteRange, { key });
       await server.clock.advance(200);
-      expect(quota.usedRatio).toBeLessThan(0.78);
+      expect(quota.grossSize / QUOTA).toBeLessThan(0.78);
     }
     expect(store.compactRevision).toBeGreaterThan(1);
     await server.stop();

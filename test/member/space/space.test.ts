@@ -257,8 +257,7 @@ describe("the survey of prefixes", () => {
     let size = 0;
     const survey = new PrefixSurvey(store, 1, (largest) => size = largest[0].size);
     while (survey.step() !== "done");
-    // A tombstone's key is one byte longer in the database, which neither of them counts.
-    expect(size).toBe(store.storedSize);
+    expect(size).toBe(store.chargedSize);
   });
 
   test("finds a large prefix among more than it can count", () => {

@@ -140,7 +140,9 @@ export class Clients {
   async #checkFileSize(machine: Machine, isConfirming = false): Promise<void> {
     const site = this.#site, { quotaSize } = site.setup;
     const status = await site.call(machine, Maintenance.status, {});
-    const isFull = status instanceof EtcdError || Number(status.dbSizeInUse) >= RETAINED_SHARE * quotaSize;
+    // The file holds tombstones, which `dbSizeInUse` leaves out.
+    const isFull = status instanceof EtcdError ||
+      Number(status.dbSizeInUse) + machine.tombstonesSize >= RETAINED_SHARE * quotaSize;
     // A rewrite needs a disk that works, and space on it.
     if (isFull || site.episode.hadFault || site.setup.features.has("disk")) {
       for (const other of site.machines) this.#fullMs.set(other, site.nowMs);

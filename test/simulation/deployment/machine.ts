@@ -46,6 +46,11 @@ export class Machine {
     return this.#process?.exit === undefined ? this.#process : undefined;
   }
 
+  get tombstonesSize(): number {
+    const store = this.process?.store;
+    return store === undefined ? 0 : store.storedSize - store.chargedSize;
+  }
+
   /** The name or address that it advertises. */
   get host(): string {
     return this.#site.setup.discovery === "addresses" && !this.isStaging ? this.computer.address : this.name;

@@ -40,7 +40,7 @@ test("what is counted is key, value and element header of every record in etcd's
   expect(keyspace.quota.used).toBe(17 + 16 + 5 + 6 + 7 + 64);
 });
 
-test("history counts until it is compacted, a deleted key until its tombstone is", () => {
+test("history counts until it is compacted, and a tombstone never", () => {
   const keyspace = keyspaceOf(0);
   put(keyspace, "a", "x".repeat(1000));
   const one = keyspace.quota.used;
@@ -49,15 +49,18 @@ test("history counts until it is compacted, a deleted key until its tombstone is
   compact(keyspace);
   expect(keyspace.quota.used).toBe(one);
   remove(keyspace, "a");
-  expect(keyspace.quota.used).toBeGreaterThan(one);
-  compact(keyspace);
+  expect(keyspace.quota.used).toBe(one);
   // etcd keeps a tombstone at the compacted revision itself.
-  expect(keyspace.quota.used).toBeLessThan(50);
+  const job = keyspace.store.compact(keyspace.store.revision),
+    sizes = () => [keyspace.quota.used, keyspace.quota.grossSize];
+  expect([...sizes(), keyspace.quota.hasRoomFor(keyspace.quota.limit - 1)]).toEqual([0, 36, true]);
+  while (typeof job !== "string" && job.step(1000) !== "done");
+  expect(sizes()).toEqual([0, 36]);
   put(keyspace, "b", "");
   remove(keyspace, "b");
   put(keyspace, "c", "");
   compact(keyspace);
-  expect(keyspace.store.keyCount).toBe(1);
+  expect([keyspace.store.keyCount, ...sizes()]).toEqual([1, 42, 42]);
 });
 
 test("a cost must leave something of the quota; what costs nothing always may go ahead", () => {

@@ -94,7 +94,7 @@ export type NamespaceUsage = Message<"keelson.v1.NamespaceUsage"> & {
   keys: bigint;
 
   /**
-   * Keys and values of superseded revisions and tombstones that have not been compacted.
+   * Keys and values of superseded and deleted revisions that have not been compacted.
    *
    * @generated from field: uint64 history_bytes = 3;
    */
@@ -120,7 +120,7 @@ export type NamespaceUsage = Message<"keelson.v1.NamespaceUsage"> & {
   requestsPerSecond: bigint;
 
   /**
-   * Keys, history and leases, as the cluster's quota counts them, and the tombstones that deleting the keys would add.
+   * Keys, history and leases, as the cluster's quota counts them.
    *
    * @generated from field: uint64 stored_bytes = 7;
    */

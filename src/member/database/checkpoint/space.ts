@@ -33,7 +33,7 @@ export class DatabaseSpace {
   get sizes(): FileSizes {
     const { replica: { keyspace: { quota } }, directory: { database: { size } }, file } = this.#parts;
     const { pendingSize, freshSize } = file;
-    return { size, pendingSize, freshSize, usedSize: quota.used, quotaSize: quota.limit, ...this.#measured };
+    return { size, pendingSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit, ...this.#measured };
   }
 
   /** Call it while the database is not being written. A later call cancels an earlier one. Never rejects. */

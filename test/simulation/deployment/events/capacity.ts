@@ -22,13 +22,14 @@ async function deleteBulk({ site, clients, machine, random }: Scene): Promise<vo
   const deleted = await site.call(machine, KV.deleteRange, prefixRange(BULK_PREFIX), 8000);
   const isOnlyQuota = !setup.features.has("disk") && !setup.features.has("memory") && !setup.features.has("tenants");
   if (!(deleted instanceof EtcdError) && isOnlyQuota && !setup.hasCompactor && random.chance(0.5)) {
-    const status = await site.call(machine, Maintenance.status, {});
+    const status = await site.call(machine, Maintenance.status, {}), { tombstonesSize } = machine;
     const revision = deleted.header!.revision - 1n;
     const readOld = () => site.call(machine, KV.range, { ...prefixRange(BULK_PREFIX), revision, count_only: true });
     const before = await readOld();
     await site.sleep(NOTICE_MS);
     const after = await readOld();
-    const isRoomy = !(status instanceof EtcdError) && Number(status.dbSizeInUse) < ROOMY_SHARE * setup.quotaSize;
+    const isRoomy = !(status instanceof EtcdError) &&
+      Number(status.dbSizeInUse) + tombstonesSize < ROOMY_SHARE * setup.quotaSize;
     const isCompacted = after instanceof EtcdError && after.code.includes("compacted");
     if (isCompacted && isRoomy && !(before instanceof EtcdError) && episode.isWhole && !episode.hadCompaction) {
       site.fail("history", `the revision before a delete is gone after a minute, at ${status.dbSizeInUse} bytes`);

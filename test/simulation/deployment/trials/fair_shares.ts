@@ -11,8 +11,6 @@ const QUOTA = 600_000;
 const VALUE_SIZE = QUOTA / 120;
 /** What the quota counts for a put, at most. */
 const COST = (VALUE_SIZE + 300) / QUOTA;
-/** What the future tombstone of a key counts, at most. */
-const TOMBSTONE = 50 / QUOTA;
 const STEP_COUNT = 200;
 const COMPACTION_STEP_COUNT = 50;
 const NAMES = ["first", "second", "modest"] as const;
@@ -21,7 +19,6 @@ type Name = typeof NAMES[number];
 /** Sizes are parts of the quota. */
 interface Usage {
   readonly used: number;
-  readonly keyCount: number;
   readonly tenants: Record<Name, { stored: number; history: number; share: number; isExceeded: boolean }>;
 }
 
@@ -138,8 +135,7 @@ class Shares {
   }
 
   #mayRefuse(name: Name, usage: Usage): boolean {
-    const { tenants, keyCount } = usage, { weights, updates } = this.#plan, excess = excessOf(name, usage);
-    const used = usage.used + keyCount * TOMBSTONE;
+    const { tenants, used } = usage, { weights, updates } = this.#plan, excess = excessOf(name, usage);
     const excessMax = Math.max(...NAMES.map((one) => excessOf(one, usage)));
     // The further tenants follow evenly between 85 and 91 %.
     if (used >= 0.849 && excess > 0 && excess >= excessMax * (0.9 - used) / 0.06) return true;
@@ -204,8 +200,7 @@ class Shares {
       const [stored, history, share] = [usage.stored_bytes, usage.history_bytes, usage.share_bytes].map(partOfQuota);
       return { stored, history, share, isExceeded: usage.is_share_exceeded };
     });
-    const keyCount = response.tenants.reduce((sum, { usage }) => sum + Number(usage!.keys), 0);
-    return { used: partOfQuota(response.quota_used_bytes), keyCount, tenants };
+    return { used: partOfQuota(response.quota_used_bytes), tenants };
   }
 }
 
