@@ -24,6 +24,7 @@ export {
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readFileSettings,
+  readOrigins,
   reportIgnoredEnvironment,
   Settings,
   variableName,

@@ -1,3 +1,5 @@
+import { readOrigins } from "../../config/mod.ts";
+import { BUFFERED_BYTES_MIN } from "../../transport/admission/mod.ts";
 import type { FlagValues } from "../../terminal/command_line/mod.ts";
 
 const TLS_VERSIONS = ["", "TLS1.2", "TLS1.3"];
@@ -20,6 +22,15 @@ export function flagProblem(flags: FlagValues): string | undefined {
   if (most !== "" && least > most) return `min version (${least}) is greater than max version (${most})`;
   if (least === "TLS1.3" && flags.strings("listen-cipher-suites").length > 0) {
     return "cipher suites cannot be configured when only TLS1.3 is enabled";
+  }
+  const bytesMax = flags.integer("max-buffered-bytes");
+  if (bytesMax > 0n && bytesMax < BUFFERED_BYTES_MIN) {
+    return `--max-buffered-bytes must be at least ${BUFFERED_BYTES_MIN}, or 0 for its default`;
+  }
+  try {
+    readOrigins(flags.string("cors"));
+  } catch (error) {
+    return `--cors is invalid: ${(error as Error).message}`;
   }
   return undefined;
 }

@@ -11,7 +11,7 @@ import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod
 import { GrpcProxy, PROXY_WINDOW_SIZE, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
 import type { Security } from "../../transport/tls/mod.ts";
 import { ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
-import { tellConnectionRefused } from "../../config/mod.ts";
+import { readOrigins, tellConnectionRefused } from "../../config/mod.ts";
 import { connectionsFor, processVars, type RunningServer, runUntilEnd, tellReady } from "../../server/mod.ts";
 import { locationUrl } from "../../config/discovery/mod.ts";
 import type { ProcessLogger } from "../../observability/log/mod.ts";
@@ -68,7 +68,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
 
   const scheme = toClients === undefined ? "http" : "https";
   const url = { scheme, text: listenText, host: listenAt.host, port: String(listenAt.port), path: "" } as const;
-  const front = await open(url, toClients, log);
+  const front = await open(url, toClients, log, flags);
   log.info("listening for gRPC proxy client requests", { address: listenText });
   const metricsFront = await openMetrics(flags.string("metrics-addr"), toClients, log);
 
@@ -96,7 +96,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   const shared = {
     clock: systemClock,
     pages: operationsPages({ proxy, client, upstream, tls: toMembers.security.client(), log }),
-    cors: ["own"],
+    cors: readOrigins(flags.string("cors")),
     hostWhitelist: ["own"],
     ownHosts: [addressOf(withoutScheme(flags.string("advertise-client-url")))?.host ?? ""],
     log,
@@ -175,9 +175,20 @@ function advertisedAddress(flags: FlagValues): ProxyAddress | undefined {
   };
 }
 
-async function open(url: ListenUrl, security: Security | undefined, log: ProcessLogger): Promise<ClientServer> {
+/** `flags` give the limits. Default: the usual ones. */
+async function open(
+  url: ListenUrl,
+  security: Security | undefined,
+  log: ProcessLogger,
+  flags?: FlagValues,
+): Promise<ClientServer> {
+  const limitOf = (name: string): number | undefined => Number(flags?.integer(name)) || undefined;
   // Half of them, since calls need connections to members, too.
-  const budget = new Budget(undefined, { connectionsMax: Math.floor(connectionsFor(descriptorLimit()) / 2) });
+  const connectionsMax = Math.min(
+    Math.floor(connectionsFor(descriptorLimit()) / 2),
+    limitOf("max-connections") ?? Infinity,
+  );
+  const budget = new Budget(limitOf("max-buffered-bytes"), { connectionsMax });
   try {
     return await ClientServer.open({
       network: systemNetwork,

@@ -178,7 +178,7 @@ function readSize(text: string): number {
 }
 
 /** URLs, and the words that stand for several origins. Unlike in etcd, an origin may lack its port, as in a browser. */
-function readOrigins(text: string): string[] {
+export function readOrigins(text: string): string[] {
   const { words = [], urls } = Object.groupBy(
     text.split(","),
     (item) => ["*", "own", "localhost"].includes(item) ? "words" : "urls",

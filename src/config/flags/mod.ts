@@ -19,7 +19,7 @@ export {
   variableNames,
 } from "./environment.ts";
 export { fileKey, readFileSettings } from "./file.ts";
-export { defaultValue, type Flag, type FlagValue } from "./flag.ts";
+export { defaultValue, type Flag, type FlagValue, readOrigins } from "./flag.ts";
 export { type FlagConfig, readFlagConfig } from "./flag_config.ts";
 export { helpText } from "./help.ts";
 export type { Note } from "./note.ts";

@@ -12,7 +12,7 @@ import type { Client } from "../../../src/client/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { Authority, type Identity } from "../../harness/certificates.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
-import { ask, startServer, type TestServer } from "../../http/support.ts";
+import { ask, RawConnection, startServer, type TestServer } from "../../http/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
 
@@ -148,4 +148,16 @@ test("a proxy that would call itself does not start", async () => {
       `should not resolve to the gateway listen addr (${listenAt})`,
     );
   }
+});
+
+test("it has the flags that its refusals name", async () => {
+  const origin = "https://app.example";
+  const proxy = await start(`--cors=${origin}`, "--max-connections=1", "--max-buffered-bytes=16777216");
+  const url = `http://${proxy.addresses[0]}`, held = new RawConnection(Number(new URL(url).port));
+  held.send(
+    `POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nOrigin: ${origin}\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}`,
+  );
+  expect(await held.until((text) => text.includes("\r\n\r\n"))).toStartWith("HTTP/1.1 200");
+  expect((await ask(url, "/v3/kv/range", { method: "POST" })).body).toContain("--max-connections");
+  held.socket.destroy();
 });
