@@ -183,7 +183,10 @@ class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
     if (!this.#asksProgress && this.#pendingCount === 0 && !this.#isPaused) {
       this.#asksProgress = true;
       this.#request(PROGRESS_REQUEST);
-    } else if (silentMs >= BROWSER_WATCH_HEARTBEAT_MS && !this.mustWait()) this.#heartbeat(0);
+    }
+    // On a busy member a visit of all streams takes seconds, so one that is overdue cannot wait for the next.
+    const isOverdue = this.#heartbeats.nowMs - this.#lastSentMs >= BROWSER_WATCH_HEARTBEAT_MS;
+    if (isOverdue && !this.isClosed && !this.mustWait()) this.#heartbeat(0);
     return true;
   }
 

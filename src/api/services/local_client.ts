@@ -147,7 +147,10 @@ export class LocalClient {
     await this.#services.scheduler.wait(this.#call.budget.time);
     this.throwIfCancelled();
     const method = this.#services.stream("/etcdserverpb.Watch/Watch", this.#caller);
-    const stream = startStream(method, undefined, this.#options());
+    // Its watcher counts as part of the open call, so that a member full of watches still serves locks and elections.
+    const share = this.#call.budget;
+    const budget = { tryReserve: share.tryReserve.bind(share), release: share.release.bind(share), time: share.time };
+    const stream = startStream(method, undefined, { ...this.#options(), budget });
     this.#watch = stream;
     try {
       const message = create(WatchRequestSchema, { requestUnion: { case: "createRequest", value: request } });

@@ -3,7 +3,7 @@ import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
-import { ownError, type RpcError, type StreamCall } from "../../transport/rpc/call/mod.ts";
+import { ownError, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   NamespaceRefusal,
@@ -27,13 +27,16 @@ const RESPONSE_COST = 512;
 
 const tooMany = (detail: string): RpcError => ownError("TOO_MANY_WATCHERS", { detail });
 const NO_ROOM: Record<LastingLimit, RpcError> = {
-  server: tooMany("on this member; use another member, or raise --max-buffered-bytes"),
+  server: tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" }),
   share: tooMany("of this client; cancel some of them first, or raise --max-buffered-bytes"),
   client: tooMany("of this client; cancel some of them first, or raise --max-client-buffered-bytes"),
 };
 
 /** Clients resume their watchers after UNAVAILABLE, and give them up after any other code or a cancel response. */
 const REAUTHENTICATE = ownError("WATCH_CREDENTIALS_EXPIRED");
+const NOT_RESUMED = tryLater("WATCH_NOT_RESUMED");
+/** For so long after a stream began, a watcher with a start revision is taken to continue one from a stream that was lost. */
+const RESUMING_MS = 5000;
 
 export interface WatchOptions {
   /** `--max-request-bytes`: fragments are as large as etcd makes them. */
@@ -73,12 +76,14 @@ class WatchSession implements WatchOwner {
   /** Space for the next response, from the wait for it until it is used. */
   #room: Reservation | undefined = undefined;
   #isWaiting = false;
+  readonly #resumesUntilMs: number;
 
   constructor(facade: StateFacade, caller: Caller, options: WatchOptions, call: StreamCall) {
     this.#facade = facade;
     this.#caller = caller;
     this.#options = options;
     this.#call = call;
+    this.#resumesUntilMs = options.clock.monotonicMs() + RESUMING_MS;
     this.#watchers = new Reservation(call.budget, Use.LASTING);
     this.#stream = facade.watch({
       owner: this,
@@ -209,18 +214,20 @@ class WatchSession implements WatchOwner {
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
+    const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
+    if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream(request);
     const tenant = denied === undefined ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
     const isOver = tenant instanceof NamespaceRefusal;
-    const refusal = denied !== undefined
-      ? fromApply(denied)
-      : isOver
-      ? fromRefusal(tenant)
-      : hasRoom
-      ? undefined
-      : NO_ROOM[this.#call.budget.lastingLimit?.(cost) ?? "share"];
+    const refusal = denied !== undefined ? fromApply(denied) : isOver ? fromRefusal(tenant) : limit && NO_ROOM[limit];
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
     const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
     if (!isOver) this.#tenantWatchers.add(id, tenant);
+  }
+
+  /** Another member may have space, but clients take a cancellation as final. So this throws, unless watchers run on the stream. */
+  #refuseStream({ startRevision }: WatchCreateRequest): void {
+    if (startRevision > 0 && this.#options.clock.monotonicMs() < this.#resumesUntilMs) throw NOT_RESUMED;
+    if (this.#stream.watcherCount === 0) throw NO_ROOM.server;
   }
 
   /** Gives back what was counted for watchers that were refused or cancelled. */

@@ -162,16 +162,23 @@ export const REASONS = {
   TOO_MANY_STREAMS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
-    text: "keelson: no memory is left for another stream (#); retry later, or use another member",
-    cause: "The open streams over HTTP fill the memory for clients, or this client's share of it.",
+    text: "keelson: no memory is left for another watch (#); retry later, or use another member",
+    cause: "Watches fill the memory for clients, or this client's share of it.",
     remedy: "Raise the flag that the text names, or spread the clients over more members.",
   },
   TOO_MANY_WATCHERS: {
     status: "RESOURCE_EXHAUSTED",
     applied: "no",
     text: "keelson: too many watchers #",
-    cause: "Watchers fill the memory for clients, or this client's share of it.",
+    cause: "The watchers of one client fill its share of the memory for clients.",
     remedy: "Watch a prefix instead of each key, use more members, or raise the flag that the text names.",
+  },
+  WATCH_NOT_RESUMED: {
+    status: "UNAVAILABLE",
+    applied: "no",
+    text: "keelson: no memory is left to resume a watch (--max-buffered-bytes); retry later, or use another member",
+    cause: "A new stream has more watchers with a start revision than the member has memory for.",
+    remedy: "Raise --max-buffered-bytes, or spread the clients over more members.",
   },
   WATCH_STREAM_BUSY: {
     status: "RESOURCE_EXHAUSTED",

@@ -23,6 +23,7 @@ const EARLIER_TEXTS: readonly (readonly [start: string, reason: OwnReason, appli
   ["the response would", "RESPONSE_TOO_LARGE", "maybe"],
   ["the request was applied", "RESPONSE_DROPPED", "yes"],
   ["too many watchers", "TOO_MANY_WATCHERS"],
+  ["no memory is left for another watch", "TOO_MANY_STREAMS"],
   ["namespace quota", "NAMESPACE_QUOTA_EXCEEDED"],
   ["namespace share", "NAMESPACE_SHARE_EXCEEDED"],
   ["namespace rate", "NAMESPACE_RATE_LIMIT_EXCEEDED"],

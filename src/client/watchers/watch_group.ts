@@ -78,7 +78,8 @@ export class WatchGroup implements WatcherOwner {
           this.#endpoints.moveOn(transport);
           for (const watcher of this.watchers) this.#endIfHopeless(watcher, error);
         }
-        await pause(CLIENT_RETRY_MS * Math.min(PAUSE_STEPS_MAX, 2 ** failures), signal);
+        const pauseMs = CLIENT_RETRY_MS * Math.min(PAUSE_STEPS_MAX, 2 ** failures);
+        await pause(Math.max(pauseMs, error.retryAfterMs ?? 0), signal);
       }
     }
   }

@@ -9,11 +9,16 @@ export class WatchRoutes {
   readonly #ids = new Map<Watcher, bigint>();
   /** Requested and not yet confirmed, in the order in which servers respond. Undefined if it has been closed. */
   readonly #asked: (Watcher | undefined)[] = [];
-  readonly #onOldToken: ((watcher: Watcher) => void) | undefined;
+  readonly #onRejected: (watcher: Watcher) => void;
+  readonly #keepsToken: boolean;
 
-  /** `onOldToken` gets a watcher that is refused for the stream's token, while others are running. */
-  constructor(onOldToken?: (watcher: Watcher) => void) {
-    this.#onOldToken = onOldToken;
+  /**
+   * `onRejected` gets a watcher that needs another stream while others are running: the member is full, or the stream's token
+   * is old. `keepsToken`: the stream cannot use a newer one.
+   */
+  constructor(onRejected: (watcher: Watcher) => void, keepsToken: boolean) {
+    this.#onRejected = onRejected;
+    this.#keepsToken = keepsToken;
   }
 
   get isWaiting(): boolean {
@@ -49,12 +54,13 @@ export class WatchRoutes {
   receive(response: WatchResponse, size: number): bigint | undefined {
     const { watch_id: id, created, canceled } = response;
     const refusal = canceled && refusalOf(response.cancel_reason);
-    if (refusal && isTokenError(refusal)) {
-      if (!created || this.#ids.size === 0 || this.#onOldToken === undefined) throw refusal;
+    const isOldToken = refusal && isTokenError(refusal), isFull = refusal && refusal.reason === "TOO_MANY_STREAMS";
+    if (created && this.#ids.size > 0 && (isFull || isOldToken && this.#keepsToken)) {
       const watcher = this.#asked.shift();
-      if (watcher !== undefined) this.#onOldToken(watcher);
+      if (watcher !== undefined) this.#onRejected(watcher);
       return undefined;
     }
+    if (isOldToken) throw refusal;
     if (created) {
       const watcher = this.#asked.shift();
       if (canceled) watcher?.onCanceled(response);

@@ -59,7 +59,7 @@ function failureOf(error: unknown): EtcdError {
 class EtcdWatchStream implements WatchStream, CallListener {
   readonly #call: TransportCall;
   readonly #listener: WatchStreamListener;
-  readonly #routes = new WatchRoutes((watcher) => this.#listener.onRejected([watcher]));
+  readonly #routes = new WatchRoutes((watcher) => this.#listener.onRejected([watcher]), true);
   /** To be asked for when the server has responded. */
   readonly #waiting = new Set<Watcher>();
   #lastId = 0n;
@@ -145,7 +145,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
   readonly #waiting = new Set<Watcher>();
   #cancels: bigint[] = [];
   #call: TransportCall | undefined;
-  #routes = new WatchRoutes();
+  #routes = this.#newRoutes();
   #lastId = 0n;
   /** What `Change` needs. Without `member_id` the server has not offered it. */
   #address: { stream_id: Uint8Array; sequence: bigint; member_id?: bigint } | undefined;
@@ -182,6 +182,10 @@ class ConnectWatchStream implements WatchStream, CallListener {
 
   #forget(id: bigint | undefined): void {
     if (id !== undefined) this.#cancels.push(id);
+  }
+
+  #newRoutes(): WatchRoutes {
+    return new WatchRoutes((watcher) => this.#listener.onRejected([watcher]), false);
   }
 
   #update(): void {
@@ -229,7 +233,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
   #reopenAfter(delayMs: number): void {
     this.cancel();
     this.#timer = setTimeout(() => {
-      this.#routes = new WatchRoutes();
+      this.#routes = this.#newRoutes();
       this.#cancels = [];
       // With equal IDs, the server encodes an event once for all its clients.
       this.#lastId = 0n;

@@ -41,6 +41,17 @@ describe("a lock", () => {
     expect(await keys(server)).toBe("a/1a b/-1a");
   });
 
+  test("is waited for on a member that has no memory left for watches", async () => {
+    const server = await withLeases(1n, 2n);
+    const { furtherPool, lastingLeftSize } = server.budget;
+    furtherPool.add(lastingLeftSize);
+    await server.call(Lock.method.lock, { name: utf8("a"), lease: 1n });
+    const waiting = await startLock(server, "a", 2n);
+    furtherPool.add(-lastingLeftSize);
+    await unlock(server, "a/1");
+    expect(utf8Text((await server.clock.run(waiting.response)).key)).toBe("a/2");
+  });
+
   test("may be taken again by the lease that holds it", async () => {
     const server = await withLeases(1n);
     await server.call(Lock.method.lock, { name: utf8("a"), lease: 1n });
