@@ -34,7 +34,7 @@ const RPC_HEADERS = [
   "client-api-version",
   "idempotency-key",
 ].filter((name, index, names) => names.indexOf(name) === index).join(", ");
-const RPC_EXPOSED_HEADERS = cors.exposedHeaders.map((name) => name.toLowerCase()).join(", ");
+const RPC_EXPOSED_HEADERS = [...cors.exposedHeaders, "retry-after"].map((name) => name.toLowerCase()).join(", ");
 
 /** The same for keys over plain HTTP. `EventSource` sends the last two. */
 const KEYS_HEADERS = `${ETCD_HEADERS}, if-match, if-none-match, last-event-id, cache-control`;
@@ -165,6 +165,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
     response.set("access-control-allow-origin", isEchoed ? origin! : ALL);
     response.set("access-control-allow-headers", [allowed, ...tracing].join(", "));
     if (isNamed) response.set("access-control-allow-credentials", "true");
+    if (response.has("retry-after")) response.set("access-control-expose-headers", "retry-after");
     if (kind === "etcd") return;
     response.set("access-control-expose-headers", PAGE_HEADERS[kind].exposed);
     response.set("access-control-max-age", PREFLIGHT_SECONDS);

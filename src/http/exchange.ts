@@ -1,6 +1,6 @@
 /** An exchange of the HTTP/2 engine as a fetch request and response. */
 
-import type { MemoryBudget } from "../transport/admission/mod.ts";
+import { type MemoryBudget, STALL_PROGRESS_MIN } from "../transport/admission/mod.ts";
 import { utf8 } from "../base/bytes.ts";
 import {
   HTTP2_CONNECTION_COST,
@@ -42,9 +42,10 @@ export async function serveExchange(app: HttpApp, exchange: Http2Exchange, budge
       isBrowser: isFromBrowser((name) => request.headers.get(name)),
       budget,
     });
-    const kept = HTTP2_STREAM_COST + (exchange.isAlone ? HTTP2_CONNECTION_COST : 0);
-    const cost = response instanceof StreamResponse ? exchange.releaseRequest() + kept : 0;
-    await sendResponse(response, new ExchangeOutlet(exchange, cost));
+    const outlet = response instanceof StreamResponse
+      ? new StreamOutlet(exchange, budget)
+      : new ExchangeOutlet(exchange);
+    await sendResponse(response, outlet);
   } catch {
     // The application handles its own failures.
     exchange.abort();
@@ -119,7 +120,7 @@ class ExchangeOutlet implements Outlet {
   readonly cost: number;
   readonly #exchange: Http2Exchange;
 
-  constructor(exchange: Http2Exchange, cost: number) {
+  constructor(exchange: Http2Exchange, cost = 0) {
     this.#exchange = exchange;
     this.cost = cost;
   }
@@ -150,5 +151,40 @@ class ExchangeOutlet implements Outlet {
 
   abort(): void {
     this.#exchange.abort();
+  }
+}
+
+/** What cannot be sent at once is queued without a copy, so the paused watchers of an event share it. */
+class StreamOutlet extends ExchangeOutlet {
+  readonly #exchange: Http2Exchange;
+  readonly #budget: MemoryBudget;
+
+  constructor(exchange: Http2Exchange, budget: MemoryBudget) {
+    super(exchange, exchange.releaseRequest() + HTTP2_STREAM_COST + (exchange.isAlone ? HTTP2_CONNECTION_COST : 0));
+    this.#exchange = exchange;
+    this.#budget = budget;
+  }
+
+  override write(bytes: Uint8Array): boolean {
+    if (this.#exchange.tryWriteNow(bytes)) return true;
+    this.#queue(bytes);
+    return false;
+  }
+
+  #queue(bytes: Uint8Array): void {
+    const unsent = this.#budget.holdUnsent?.(() => {
+      this.#exchange.abort();
+      this.#exchange.abortListener?.();
+    });
+    unsent?.keep(bytes.buffer, bytes.buffer.byteLength);
+    let position = 0;
+    const read = (target: Uint8Array): number => {
+      const part = bytes.subarray(position, position + target.length);
+      target.set(part);
+      if (position % STALL_PROGRESS_MIN + part.length >= STALL_PROGRESS_MIN) unsent?.noteProgress();
+      position += part.length;
+      return part.length;
+    };
+    this.#exchange.writeBody({ size: bytes.length, read, close: () => unsent?.end() });
   }
 }

@@ -43,6 +43,10 @@ class HeldStream implements ByteStream, FrontClient {
     return this.#stream.write(bytes);
   }
 
+  keepCopy(): number | undefined {
+    return this.#stream.keepCopy?.();
+  }
+
   end(): void {
     this.#stream.end();
   }

@@ -28,7 +28,7 @@ import { ChunkedOutlet } from "./chunked_outlet.ts";
 import { isBetweenRequests, noteUpgradeOffer, parseBeyondDeclinedUpgrades } from "./declined_upgrades.ts";
 import { SocketDuplex } from "./duplex.ts";
 import { serveWebSocket } from "./gateway/mod.ts";
-import { lastResponse, refusalOf, TOO_MANY_REQUESTS } from "./refusals.ts";
+import { lastResponse, TOO_MANY_REQUESTS } from "./refusals.ts";
 import { Http1Socket } from "./socket.ts";
 import { StreamResponse } from "./stream/mod.ts";
 import { isTunnel, serveTunnel, WebSocketConnection } from "./websocket/mod.ts";
@@ -63,7 +63,7 @@ interface Connection {
   incoming: IncomingMessage | undefined;
   /** The response that node:http waits for while a stream is sent in its place. */
   outgoing: ServerResponse | undefined;
-  isWebSocket: boolean;
+  webSocket: WebSocketConnection | undefined;
   /** When the connection last made progress or did not wait for its client, and the bytes that it had moved by then. */
   movedMs: number;
   movedSize: number;
@@ -179,7 +179,7 @@ export class Http1Server {
       idleSize: -1,
       incoming: undefined,
       outgoing: undefined,
-      isWebSocket: false,
+      webSocket: undefined,
       movedMs: nowMs,
       movedSize: 0,
       waiting: [],
@@ -254,7 +254,7 @@ export class Http1Server {
   #refuse(socket: Http1Socket, { method = "", url = "", headers }: IncomingMessage): void {
     const get = (name: string) => headers[name]?.toString() ?? null;
     const request = { method, rawPath: url, isSecure: socket.isSecure, headers: { get } };
-    socket.write(lastResponse(refusalOf(TOO_MANY_REQUESTS, request, this.#app.access)));
+    socket.write(lastResponse(TOO_MANY_REQUESTS, request, this.#app.access));
     socket.end();
     socket.reader = { onInput: () => true, onInputEnd: () => socket.destroySoon() };
   }
@@ -329,16 +329,15 @@ export class Http1Server {
   #sweepConnections(): void {
     const nowMs = performance.now();
     const isStuck = this.#budget.isStuck(this.#clock.monotonicMs());
+    this.#budget.unsent.review(this.#clock.monotonicMs());
     const areCallsWaiting = this.#budget.waitingCount > 0;
     const isFull = ++this.#sweepCount % STREAM_SWEEP_COUNT === 0 || areCallsWaiting;
     for (const [socket, connection] of isFull ? this.#connections : this.#timed) {
       // A stream has no time limit, unless it is in the way.
       if (connection.requestCost === 0 && socket.mayStall) this.#timed.delete(socket);
       const isUnread = socket.isBlocked;
-      // The messages of a WebSocket are a body without an end. It may be idle while it holds nothing that others wait for.
-      const isIncomplete = connection.isWebSocket ? socket.budget.isInTransit : connection.incoming?.complete === false;
-      const waitsForClient = isUnread || isIncomplete && socket.wantsInput;
-      const movedSize = isUnread ? socket.bytesWritten : socket.bytesRead;
+      const waitsForClient = isUnread || awaitsInput(socket, connection);
+      const movedSize = socket.bytesWritten + (isUnread ? 0 : socket.bytesRead);
       if (!waitsForClient || Math.abs(movedSize - connection.movedSize) >= STALL_PROGRESS_MIN) {
         connection.movedMs = nowMs;
         connection.movedSize = movedSize;
@@ -379,10 +378,10 @@ export class Http1Server {
         return Array.isArray(value) ? value.join(", ") : value;
       },
     };
-    connection.isWebSocket = socket.mayStall = true;
+    socket.mayStall = true;
     this.#detach(connection);
     socket.unread(head);
-    const webSocket = new WebSocketConnection(socket, {
+    const webSocket = connection.webSocket = new WebSocketConnection(socket, {
       onStream: releaseRequest.bind(undefined, socket, connection),
       onEnd: this.#served.bind(this, socket),
     });
@@ -392,6 +391,14 @@ export class Http1Server {
 }
 
 function ignore(): void {}
+
+/** The further requests of a stream are not awaited: its client may be silent, also while the stream waits for memory. */
+function awaitsInput(socket: Http1Socket, { webSocket, incoming, outgoing }: Connection): boolean {
+  if (!socket.wantsInput) return false;
+  // A WebSocket may be idle while it holds nothing that others wait for.
+  if (webSocket !== undefined) return webSocket.awaitsClient && socket.budget.isInTransit;
+  return incoming?.complete === false && outgoing === undefined;
+}
 
 /** The request still counts as an open call, but its memory is gone. */
 function releaseRequest({ budget, isClosed }: Http1Socket, connection: Connection): void {

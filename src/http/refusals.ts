@@ -7,7 +7,7 @@ import { CLIENT_WAIT_MS } from "../transport/admission/mod.ts";
 import { retryAfterHeader, type RpcError, tryLater } from "../transport/rpc/call/mod.ts";
 import type { AccessControl, RouteKind } from "./access.ts";
 import { connectErrorJson, envelopedError } from "./connect/mod.ts";
-import { statusJson } from "./gateway/mod.ts";
+import { statusJson, webSocketRefusal } from "./gateway/mod.ts";
 import { endText, isKeysTarget, problemOf } from "./keys/mod.ts";
 
 const TOO_MANY_CONNECTIONS = tryLater("TOO_MANY_CONNECTIONS");
@@ -32,8 +32,7 @@ interface Refusal {
 
 /** The error in the form that the request's client reads, with the headers that let its page do so. */
 export function refusalOf(error: RpcError, request: RefusedRequest, access: AccessControl | undefined): Refusal {
-  const { method, rawPath, isSecure, headers: given } = request;
-  const kind = isKeysTarget(rawPath) ? "keys" : /^\/v3(?:beta)?\//.test(rawPath) ? "etcd" : "rpc";
+  const kind = kindOf(request);
   const [status, type, body] = contentOf(error, request, kind);
   const headers = new Headers({
     "content-type": type,
@@ -41,9 +40,16 @@ export function refusalOf(error: RpcError, request: RefusedRequest, access: Acce
     "cache-control": "no-store",
     "retry-after": retryAfterHeader(CLIENT_WAIT_MS),
   });
-  const isAllowed = access?.allowsOrigin(given.get("origin"), { host: given.get("host") ?? "", isSecure });
-  if (isAllowed) access!.addHeaders(headers, given, kind);
-  return { status, headers, body: method === "HEAD" ? EMPTY_BYTES : body };
+  if (isAllowed(request, access)) access!.addHeaders(headers, request.headers, kind);
+  return { status, headers, body: request.method === "HEAD" ? EMPTY_BYTES : body };
+}
+
+function kindOf({ rawPath }: RefusedRequest): RouteKind {
+  return isKeysTarget(rawPath) ? "keys" : /^\/v3(?:beta)?\//.test(rawPath) ? "etcd" : "rpc";
+}
+
+function isAllowed({ headers, isSecure }: RefusedRequest, access: AccessControl | undefined): boolean {
+  return access?.allowsOrigin(headers.get("origin"), { host: headers.get("host") ?? "", isSecure }) === true;
 }
 
 /** Any status but 200 would fail a preflight, end an EventSource for good, and hide the text from the readers of envelopes. */
@@ -63,7 +69,12 @@ function contentOf(
 }
 
 /** The last bytes of an HTTP/1.1 connection. */
-export function lastResponse({ status, headers, body }: Refusal): Uint8Array {
+export function lastResponse(error: RpcError, request: RefusedRequest, access: AccessControl | undefined): Uint8Array {
+  if (kindOf(request) === "etcd" && isAllowed(request, access)) {
+    const bytes = webSocketRefusal({ header: (name) => request.headers.get(name) ?? undefined }, error);
+    if (bytes !== undefined) return bytes;
+  }
+  const { status, headers, body } = refusalOf(error, request, access);
   let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n`;
   for (const [name, value] of headers) head += `${name}: ${value}\r\n`;
   return concatBytes([bytesFromLatin1(`${head}\r\n`), body]);
@@ -75,6 +86,6 @@ export function refuseConnection(stream: ByteStream, head: Uint8Array, access: A
   const headers = { get: (name: string) => new RegExp(`^${name}:([ -~]*)$`, "im").exec(text)?.[1].trim() ?? null };
   const request = { method, rawPath, headers, isSecure: stream.security !== undefined };
   stream.listen({ onData() {}, onEnd: () => stream.destroy(), onDrain() {}, onClose() {} });
-  stream.write(lastResponse(refusalOf(TOO_MANY_CONNECTIONS, request, access)));
+  stream.write(lastResponse(TOO_MANY_CONNECTIONS, request, access));
   stream.end();
 }

@@ -3,7 +3,7 @@
 import process from "node:process";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import type { ByteStream, ByteStreamListener } from "../io/net.ts";
-import { type BudgetShare, type ClientJob, Reservation, type Scheduler, Use } from "../transport/admission/mod.ts";
+import type { BudgetShare, ClientJob, Scheduler, Unsent } from "../transport/admission/mod.ts";
 import { HTTP_READ_SIZE } from "./connect/mod.ts";
 import type { OutletListener } from "./stream/mod.ts";
 
@@ -62,9 +62,8 @@ export class Http1Socket implements ByteStreamListener, ClientJob {
   // Sending.
   /** Writes behind the one that the stream has not taken in full. Undefined: it has taken all. */
   #unsent: Uint8Array[] | undefined = undefined;
-  /** What they count for, if they may stall: lasting memory while there is space, and the call's own beyond it. */
-  #lasting: Reservation | undefined = undefined;
-  #forcedSize = 0;
+  /** Counts them if they may stall. Any other response is counted by its call. */
+  #held: Unsent | undefined = undefined;
 
   constructor(stream: ByteStream, budget: BudgetShare, scheduler: Scheduler, onClosed: (socket: Http1Socket) => void) {
     this.budget = budget;
@@ -121,7 +120,7 @@ export class Http1Socket implements ByteStreamListener, ClientJob {
   write(bytes: Uint8Array): boolean {
     if (this.#state !== "open") return true;
     if (gatherer !== this || gatheredSize + bytes.length > GATHERED_SIZE_MAX) Http1Socket.#flush();
-    if (this.isBlocked || bytes.length > GATHERED_SIZE_MAX) return this.#send(bytes, bytes.length);
+    if (this.isBlocked || bytes.length > GATHERED_SIZE_MAX) return this.#send(bytes);
     gatherer = this;
     gathered.set(bytes, gatheredSize);
     gatheredSize += bytes.length;
@@ -161,6 +160,7 @@ export class Http1Socket implements ByteStreamListener, ClientJob {
 
   onDrain(): void {
     if (this.#unsent === undefined) return;
+    this.#held?.noteProgress();
     while (this.#unsent.length > 0) if (!this.#sendNow(this.#unsent.shift()!)) return;
     this.#forgetUnsent();
     if (this.#state !== "open") this.#finish(this.#state);
@@ -224,21 +224,24 @@ export class Http1Socket implements ByteStreamListener, ClientJob {
     gatherer = undefined;
     gatheredSize = 0;
     if (gatheredView.length !== size) gatheredView = gathered.subarray(0, size);
-    if (socket.#send(gatheredView, GATHERED_SIZE_MAX)) return;
-    // A stream holds on to what it has not taken.
+    if (socket.#sendNow(gatheredView)) return;
+    const copySize = socket.#stream.keepCopy?.();
+    socket.#count({}, copySize ?? GATHERED_SIZE_MAX);
+    if (copySize !== undefined) return;
+    // The stream holds on to the buffer.
     gathered = new Uint8Array(GATHERED_SIZE_MAX);
     gatheredView = EMPTY_BYTES;
   }
 
-  /** `heldSize`: the memory that `bytes` keep alive while they wait. */
-  #send(bytes: Uint8Array, heldSize: number): boolean {
+  #send(bytes: Uint8Array): boolean {
     if (this.#unsent !== undefined) this.#unsent.push(bytes);
     else if (this.#sendNow(bytes)) return true;
-    // Any other response is counted by its call.
-    if (!this.mayStall || (this.#lasting ??= new Reservation(this.budget, Use.LASTING)).tryHold(heldSize)) return false;
-    this.budget.reserve(heldSize);
-    this.#forcedSize += heldSize;
+    this.#count(bytes.buffer, bytes.buffer.byteLength);
     return false;
+  }
+
+  #count(owner: object, size: number): void {
+    if (this.mayStall) (this.#held ??= this.budget.holdUnsent(() => this.destroy())).keep(owner, size);
   }
 
   /** Returns whether the stream has taken all of `bytes`. */
@@ -255,9 +258,7 @@ export class Http1Socket implements ByteStreamListener, ClientJob {
 
   #forgetUnsent(): void {
     this.#unsent = undefined;
-    this.#lasting = this.#lasting?.end();
-    if (this.#forcedSize > 0) this.budget.release(this.#forcedSize);
-    this.#forcedSize = 0;
+    this.#held = this.#held?.end();
   }
 
   #finish(state: "ending" | "closing" | "closed"): void {

@@ -34,6 +34,8 @@ export interface ByteStream {
    * buffer, and nothing more may be written, until `onDrain`.
    */
   write(bytes: Uint8Array): boolean;
+  /** After `write` returned false: keeps only a copy of the unsent bytes, and returns their number. Undefined: it cannot. */
+  keepCopy?(): number | undefined;
   /** Sends the end of the stream after everything written; reading continues. */
   end(): void;
   /** Drops the stream and everything unsent. `onClose` follows. */

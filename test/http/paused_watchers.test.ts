@@ -1,8 +1,10 @@
 /** A watcher that pauses in a large response holds a few pieces of it, over every protocol that HTTP carries. */
 import { Buffer } from "node:buffer";
+import { connect as connectHttp2 } from "node:http2";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { WatchRequestSchema, WatchResponseSchema } from "../../src/gen/keelson/v1/watch_pb.ts";
+import { STALL_MS } from "../../src/transport/admission/mod.ts";
 import { until } from "../harness/until.ts";
 import { ask, RawConnection, startServer, type TestServer } from "./support.ts";
 
@@ -132,7 +134,7 @@ test("paused watchers hold a small part of a response, and get every event whole
   const protocols = Object.values(PROTOCOLS);
   const watchers = await Promise.all(protocols.map(pausedWatcher));
   await putValues();
-  expect(server.budget.used / watchers.length).toBeLessThan(500_000);
+  expect(server.budget.used / watchers.length).toBeLessThan(150_000);
   const webSocket = watchers[protocols.indexOf(PROTOCOLS.webSocket)];
   webSocket.send(PING);
   for (const [i, { valuesIn }] of protocols.entries()) {
@@ -163,4 +165,34 @@ test("a watcher whose unsent events are compacted loses its connection or is tol
   }
   await until(() => server.budget.used === 0);
   expect(printed).not.toHaveBeenCalled();
+});
+
+test("paused watchers share an event, and are ended only when others need their memory", async () => {
+  const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
+  const streams = Array.from(
+    { length: 20 },
+    () =>
+      session.request({ ":method": "POST", ":path": "/v3/watch" }).on("error", () => {}).end(GATEWAY_REQUEST).resume(),
+  );
+  await Promise.all(streams.map((stream) => new Promise((resolve) => stream.once("data", resolve))));
+  const sockets = await Promise.all([PROTOCOLS.gateway, PROTOCOLS.webSocket].map(pausedWatcher));
+  for (const stream of streams) stream.pause();
+  const { lastingLeftSize } = budget, value = Buffer.alloc(200_000).toString("base64");
+  await call("/v3/kv/put", { key: KEY, value });
+  await until(() => budget.unsent.moving.used > value.length && budget.transitPool.used === 0);
+  expect(budget.unsent.moving.used).toBeLessThan(2 * value.length);
+  expect(lastingLeftSize - budget.lastingLeftSize).toBeLessThan(value.length);
+  await putValues();
+
+  let nowMs = 2 ** 40;
+  const review = (): void => budget.unsent.review(nowMs += STALL_MS);
+  review();
+  review();
+  expect([budget.unsent.paused.used > value.length, budget.refusals.bytes]).toEqual([true, 0]);
+  budget.unsent.paused.add(budget.limit);
+  await until(() => (review(), budget.pooledSize < 4096), "all are ended");
+  budget.unsent.paused.add(-budget.limit);
+  session.destroy();
+  for (const { socket } of sockets) socket.destroy();
+  await until(() => budget.used === 0);
 });

@@ -39,6 +39,7 @@ describe.each([
   ])("names the flag to %s %s %j", async (method, path, headers, status, form) => {
     const response = await send(url, path, { method, headers: { origin: PAGE, ...headers } });
     expect(response).toMatchObject({ status, headers: { "access-control-allow-origin": PAGE } });
+    expect(response.headers["access-control-expose-headers"]).toContain("retry-after");
     expect(response.body).toMatch(form);
     expect(response.body).toContain(flag);
   });
@@ -50,3 +51,17 @@ describe.each([
     expect(other.headers["access-control-allow-origin"]).toBeUndefined();
   });
 });
+
+test.each([lacksConnections.url, lacksMemory.url])(
+  "a page's WebSocket to the gateway is told why it is refused",
+  async (url) => {
+    const socket = new WebSocket(`${url.replace("http", "ws")}/v3/watch`, {
+      protocols: ["Bearer", "t"],
+      headers: { origin: PAGE },
+    });
+    let line = "";
+    socket.onmessage = ({ data }) => line = data;
+    expect(await new Promise((resolve) => socket.onclose = ({ code }) => resolve(code))).toBe(1013);
+    expect(JSON.parse(line).error.message).toContain("--max-");
+  },
+);

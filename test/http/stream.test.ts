@@ -52,17 +52,29 @@ test.each([0, 7, NEXT.length])(
   },
 );
 
-test("a watch that finds no memory is told which flag to raise, and those that run get their events", async () => {
+test("a watch that finds no memory is told which flag to raise, and other streams continue", async () => {
   const server = await startServer({ budget: new Budget(1 << 20) });
   const running: RawConnection[] = [];
   for (;;) {
     const connection = new RawConnection(server.port);
     connection.send(post("/v3/watch", '{"create_request":{"key":"YQ=="}}'));
     const text = await connection.until((text) => text.includes("}\n"));
-    if (text.includes("--max-buffered-bytes")) break;
+    if (text.includes("--max-buffered-bytes")) {
+      expect(text).toContain("access-control-expose-headers: retry-after");
+      break;
+    }
     running.push(connection);
   }
   expect(running.length).toBeGreaterThan(50);
+  expect(running[0].text).toContain("x-accel-buffering: no");
+  // Not even the smallest stream fits among the watches now.
+  const restSize = server.budget.lastingLeftSize;
+  server.budget.furtherPool.add(restSize);
+  await ask(server.url, "/v3/lease/grant", { method: "POST", body: '{"ID":7,"TTL":60}' });
+  expect((await ask(server.url, "/v3/lease/keepalive", { method: "POST", body: '{"ID":7}' })).body).toContain(
+    '"TTL":"60"',
+  );
+  server.budget.furtherPool.add(-restSize);
   const value = btoa("v".repeat(3000));
   expect((await ask(server.url, "/v3/kv/put", { method: "POST", body: `{"key":"YQ==","value":"${value}"}` })).status)
     .toBe(200);

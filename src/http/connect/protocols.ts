@@ -38,7 +38,12 @@ export function refusalOf(
   httpVersion: string,
 ): Response | undefined {
   if (method.methodKind === "bidi_streaming" && httpVersion.startsWith("1.")) {
-    return new Response(null, { status: 505, headers: { connection: "close" } });
+    const text =
+      "this method streams requests, which needs HTTP/2; keelson.v1.Watch/Watch and keelson.v1.Lease/KeepAlive do not\n";
+    return new Response(text, {
+      status: 505,
+      headers: { "content-type": "text/plain; charset=utf-8", "connection": "close" },
+    });
   }
   return request.method === "POST" ? undefined : new Response(null, { status: 405, headers: { allow: "POST" } });
 }

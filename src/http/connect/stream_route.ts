@@ -65,6 +65,7 @@ export class StreamRoute {
     const format = this.#formatOf(`${type} ${isGzip}`, protocol, isGzip);
     const { clock, stopSignal } = this.#options;
     const options = {
+      path: this.#method.path,
       client,
       clock,
       stopSignal,

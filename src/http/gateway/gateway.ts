@@ -153,7 +153,7 @@ async function stream(
   options: GatewayOptions,
 ): Promise<Response> {
   const { clock, stopSignal } = options;
-  const streamOptions = { headers: RESPONSE_HEADERS, client, clock, stopSignal };
+  const streamOptions = { path: method.path, headers: RESPONSE_HEADERS, client, clock, stopSignal };
   if (method.kind === "server_streaming") {
     const room = new RequestRoom(client.budget, request, jsonLimits(options).sizeMax);
     const message = await wholeRequest(descriptor, request, options, room).finally(() => room.end());

@@ -23,6 +23,7 @@ export function lineFormat(output: DescMessage): StreamFormat {
       headers.delete("content-type");
       if (error === undefined) return 200;
       for (const [name, value] of Object.entries(errorHeaders(error))) headers.set(name, value);
+      if (headers.has("retry-after")) headers.set("access-control-expose-headers", "retry-after");
       return httpStatusOf(error.code);
     },
   };

@@ -16,4 +16,4 @@ export { createGateway } from "./gateway.ts";
 export { httpStatusOf, statusJson } from "./responses.ts";
 export { GATEWAY_ROUTES } from "./routes.ts";
 export { goQuoted } from "./json_values.ts";
-export { serveWebSocket } from "./websocket.ts";
+export { serveWebSocket, webSocketRefusal } from "./websocket.ts";

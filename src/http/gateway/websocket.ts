@@ -3,9 +3,20 @@
  * it one line of the response. No subprotocol but "Bearer", which carries a token.
  */
 
+import { concatBytes, utf8 } from "../../base/bytes.ts";
+import type { RpcError } from "../../transport/rpc/call/mod.ts";
 import { WEBSOCKET_STREAM_COST } from "../limits.ts";
 import { type Outlet, type OutletListener, sendResponse, StreamResponse } from "../stream/mod.ts";
-import { Opcode, type WebSocketConnection, type WebSocketRequest } from "../websocket/mod.ts";
+import {
+  CloseCode,
+  closeFrame,
+  frame,
+  handshakeResponse,
+  Opcode,
+  type WebSocketConnection,
+  type WebSocketRequest,
+} from "../websocket/mod.ts";
+import { statusJson } from "./responses.ts";
 
 /** Behind it, among the subprotocols, stands a token. */
 const TOKEN_PROTOCOL = "Bearer,";
@@ -19,11 +30,24 @@ export async function serveWebSocket(
   const protocol = request.header("sec-websocket-protocol");
   const post = postOf(request, protocol, connection);
   if (post === undefined) return connection.refuse();
-  if (!connection.accept(request, protocol?.startsWith("Bearer") ? "Bearer" : undefined)) return;
+  if (!connection.accept(request, chosenProtocol(request))) return;
+  connection.awaitsClient = true;
   let response = await handle(post);
+  connection.awaitsClient = false;
   // No unary request is ever complete here, so any other response is a short error, with or without a line feed.
   if (!(response instanceof StreamResponse)) response = new Response((await response.text()).replace(/\n?$/, "\n"));
   await sendResponse(response, new LineOutlet(connection));
+}
+
+/** All bytes of a WebSocket that only reports `error`: a page cannot read why an upgrade was refused. Undefined: it asks for none. */
+export function webSocketRefusal(request: Pick<WebSocketRequest, "header">, error: RpcError): Uint8Array | undefined {
+  const head = handshakeResponse(request, chosenProtocol(request));
+  const line = utf8(`{"error":${statusJson(error)}}`);
+  return head && concatBytes([head, frame(Opcode.TEXT, line), closeFrame(CloseCode.TRY_AGAIN_LATER)]);
+}
+
+function chosenProtocol(request: Pick<WebSocketRequest, "header">): string | undefined {
+  return request.header("sec-websocket-protocol")?.startsWith("Bearer") ? "Bearer" : undefined;
 }
 
 /** Undefined where the client sent a host, path or token that no request can have. */

@@ -5,7 +5,7 @@ import { EMPTY_BYTES, successor, utf8 } from "../../base/bytes.ts";
 import { KV, type RangeResponse } from "../../gen/etcdserverpb/kv_pb.ts";
 import { WatchRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { Code, retryAfterMs, statusOf, type StreamMethod } from "../../transport/rpc/call/mod.ts";
-import { ConversionRoom, type HttpStream, type StreamFormat, StreamResponse } from "../stream/mod.ts";
+import { type StreamFormat, StreamResponse } from "../stream/mod.ts";
 import type { Calls } from "./calls.ts";
 import { allowConditions } from "./etags.ts";
 import { encodeResponse, endText, isTransient, pageText, type Positions, RESET } from "./events.ts";
@@ -24,8 +24,6 @@ const HEADERS = {
   "content-type": "text/event-stream; charset=utf-8",
   // Chromium makes a second request for a URL wait while it stores the first response.
   "cache-control": "no-store, no-transform",
-  // nginx would hold events back until its buffer is full.
-  "x-accel-buffering": "no",
 };
 
 /** How a stream begins: with the state at `revision`, or behind it. */
@@ -70,12 +68,12 @@ export class Watches {
 
   #stream(calls: Calls, range: KeyRange, start: Start): Response {
     const { clock, methods } = calls.services, { revision } = start;
-    const options = { headers: HEADERS, client: calls, clock, stopSignal: this.#stopSignal };
+    const options = { path: WATCH, headers: HEADERS, client: calls, clock, stopSignal: this.#stopSignal };
     return new StreamResponse(this.#format, options, async (stream) => {
       await stream.write(utf8(retryText() + (start.page === undefined ? "" : RESET)));
       while (start.page !== undefined) {
         const { text, key } = this.#takePage(start);
-        await writeCounted(stream, calls, text);
+        await stream.write(text);
         if (key === undefined) break;
         const next = { ...range, key, revision, limit: PAGE_LENGTH_MAX, serializable: true };
         start.page = await calls.complete(KV.method.range, next).finally(() => calls.release());
@@ -110,17 +108,6 @@ async function startOf(calls: Calls, range: KeyRange, known: bigint | undefined)
   }
   const page = await calls.call(KV.method.range, { ...range, limit: PAGE_LENGTH_MAX });
   return { revision: page.header!.revision, page };
-}
-
-async function writeCounted(stream: HttpStream, { budget }: Calls, text: Uint8Array): Promise<void> {
-  const room = new ConversionRoom(budget, WATCH);
-  try {
-    await room.holdWhole(text);
-    room.awaitClient(text.length);
-    await stream.write(text);
-  } finally {
-    room.end();
-  }
 }
 
 function retryText(waitMs = 0): string {

@@ -4,13 +4,16 @@ import { Buffer } from "node:buffer";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { LocalMessage, RpcError } from "../../transport/rpc/call/mod.ts";
 
-/** A message up to this size is encoded at once. A larger one is encoded while its client reads. */
-export const WHOLE_MESSAGE_SIZE_MAX = 64 * 1024;
+/**
+ * A message up to this size is encoded at once, and shared. A larger one is encoded while its client reads: a watch gives it as
+ * a position in the history, which is all that a paused client then keeps of it.
+ */
+export const WHOLE_MESSAGE_SIZE_MAX = 257 * 1024;
 /** Smaller than the pieces of a unary response, since thousands of paused watchers may hold one each. */
 export const STREAMED_PIECE_SIZE = 16 * 1024;
 /** Bytes of messages and encodings that a thread keeps for other streams, and what each counts for its objects. */
-const SHARED_SIZE_MAX = 1024 * 1024;
-const SHARED_ENTRY_COST = 256;
+const SHARED_SIZE_MAX = 4 * 1024 * 1024;
+const SHARED_ENTRY_COST = 2048;
 /** Bytes at either end of a message that are hashed. They hold a watch response's revision, watch ID and first key. */
 const HASHED_SIZE = 64;
 
@@ -73,7 +76,7 @@ export function sharedEncoding(format: StreamFormat, message: Uint8Array): Uint8
   for (last = known; last !== undefined; last = last.next) if (last.format === format) return last.bytes;
   const bytes = format.encode(message);
   encodings.set(hash, last = { format, message: known?.message ?? message.slice(), bytes, next: known });
-  sharedSize += SHARED_ENTRY_COST + message.length + bytes.length;
+  sharedSize += SHARED_ENTRY_COST + (known === undefined ? message.length : 0) + bytes.length;
   if (sharedSize > SHARED_SIZE_MAX) {
     encodings.clear();
     sharedSize = 0;

@@ -10,7 +10,10 @@ export interface Outlet {
   respond(status: number, headers: Headers): void;
   /** The next `size` bytes are one HTTP chunk or WebSocket message. Otherwise each write is one. */
   beginFrame?(size: number): void;
-  /** `bytes` are not empty and never change, so other outlets may get them too. False: hold back until `onDrain`. */
+  /**
+   * `bytes` are not empty and never change, so other outlets may get them too. False: hold back until `onDrain`. The outlet of a
+   * stream counts what it keeps as unsent.
+   */
   write(bytes: Uint8Array): boolean;
   /** Completes the response after what was written. */
   end(): void;

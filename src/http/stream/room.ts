@@ -1,12 +1,19 @@
 /** How Connect and the JSON gateway wait for memory. */
 
-import { BudgetShare, type MemoryBudget, Reservation, Use } from "../../transport/admission/mod.ts";
+import { BudgetShare, type MemoryBudget, Reservation, type Unsent, Use } from "../../transport/admission/mod.ts";
 import { CALL_EVICTED, CANCELED, type LocalMessage, NO_BUFFER_SPACE, ownError } from "../../transport/rpc/call/mod.ts";
 
 /** What a response that is sent in pieces counts: four pieces of a unary response. */
 const PIECED_RESPONSE_COST = 256 * 1024;
 /** How many times a message counts while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
+/** A message of a stream up to this size never waits for space among the unsent bytes. Its stream counts for more. */
+const UNHELD_SIZE_MAX = 4 * 1024;
+
+/** A promise if a stream may not write a message of this size yet. It has to ask again then. */
+export function unsentRoom(budget: MemoryBudget, size: number): Promise<void> | undefined {
+  return size > UNHELD_SIZE_MAX ? budget.whenUnsentRoom?.() : undefined;
+}
 
 /** Holds `size` more bytes, and returns a promise if it has to wait for them. That rejects if the wait is ended. */
 function hold(reservation: Reservation, size: number, gone?: AbortSignal): Promise<void> | undefined {
@@ -77,14 +84,16 @@ export class ConversionRoom extends Reservation {
   }
 
   /**
-   * The message of a stream now only waits for its client, and takes `size` bytes. They count as lasting if there is space,
-   * so that no other call waits for a paused watcher, and the watcher is not ended as a stalled transfer.
+   * Before a stream writes the message: exchanges this space for `size` unsent bytes, so that no call waits for a paused client.
+   * They count until the end, so a stream that keeps nothing itself ends the room once its outlet has the bytes.
    */
-  awaitClient(size: number): void {
-    const lasting = new Reservation(this.#budget, Use.LASTING);
-    if (this.isOver || !lasting.tryHold(size)) return;
+  async exchange(size: number, onStall: () => void): Promise<Unsent | undefined> {
+    for (let wait; !this.isOver && (wait = unsentRoom(this.#budget, size));) await wait;
+    const unsent = this.#budget.holdUnsent?.(onStall);
+    unsent?.keep(this, size);
     this.give(this.#size);
-    this.keep({ close: () => lasting.end() });
+    this.keep({ close: () => unsent?.end() });
+    return unsent;
   }
 
   async #hold(message: LocalMessage, size: number): Promise<void> {

@@ -2,13 +2,14 @@
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import { type MemoryBudget, Reservation, Scheduler, Use } from "../../transport/admission/mod.ts";
+import { type MemoryBudget, Reservation, Scheduler, type Unsent, Use } from "../../transport/admission/mod.ts";
 import {
   type Call,
   CANCELED,
   gatherMessage,
   type LocalMessage,
   type LocalStreamCall,
+  NO_BUFFER_SPACE,
   type RpcError,
   startStream,
   statusOf,
@@ -20,12 +21,12 @@ import { type CallContext, callOptions, cancelAtDeadline } from "./calls.ts";
 import { sharedEncoding, STREAMED_PIECE_SIZE, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
-import { ConversionRoom } from "./room.ts";
+import { ConversionRoom, unsentRoom } from "./room.ts";
 
 /** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
 const STREAM_COST = 4 * 1024;
-/** What a stream keeps of a large message: the bytes that were read, an encoded piece, and the connection's copy of it. */
-const STREAMED_MESSAGE_COST = 4 * STREAMED_PIECE_SIZE;
+/** What a stream keeps of a large message: the bytes that were read, and an encoded piece. */
+const STREAMED_MESSAGE_COST = 2 * STREAMED_PIECE_SIZE;
 /** Bytes of messages after which a stream continues in its client's next turn. */
 const TURN_SIZE = 64 * 1024;
 /** Bytes of an ordinary response that are given to an outlet at once. */
@@ -35,6 +36,8 @@ const NO_ROOM = tryLater("TOO_MANY_STREAMS", { detail: "--max-buffered-bytes" })
 const NO_ROOM_OF_CLIENT = tryLater("TOO_MANY_STREAMS", { detail: "--max-client-buffered-bytes" });
 
 export interface StreamOptions {
+  /** Of the method that the stream will call. */
+  readonly path: string;
   readonly headers: HeadersInit;
   readonly client: Pick<Call, "peer" | "budget">;
   readonly clock: Clock;
@@ -105,6 +108,7 @@ function streamsOf(stopSignal: AbortSignal): Set<HttpStream> {
 export class HttpStream implements StreamReceiver, OutletListener {
   readonly #outlet: Outlet;
   readonly #format: StreamFormat;
+  readonly #path: string;
   readonly #peer: string;
   readonly #budget: MemoryBudget;
   readonly #clock: Clock;
@@ -120,7 +124,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
   #onDrain: (() => void) | undefined = undefined;
   #turnSize = 0;
 
-  constructor(outlet: Outlet, format: StreamFormat, headers: Headers, { client, clock, stopSignal }: StreamOptions) {
+  constructor(outlet: Outlet, format: StreamFormat, headers: Headers, options: StreamOptions) {
+    const { path, client, clock, stopSignal } = options;
+    this.#path = path;
     this.#outlet = outlet;
     this.#format = format;
     this.#headers = headers;
@@ -154,7 +160,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   /** Sends bytes of this stream alone, before `call`. Resolves when the client takes more. Rejects if the stream is over. */
   async write(bytes: Uint8Array): Promise<void> {
-    if (!this.#write(bytes)) await this.#drained();
+    const { drained } = await this.#writeWithRoom(bytes, (whole) => whole);
+    await drained;
     if (this.#held.isOver) throw CANCELED;
   }
 
@@ -169,12 +176,20 @@ export class HttpStream implements StreamReceiver, OutletListener {
     return call;
   }
 
-  /** Counts memory until the stream is over. Throws if there is no space. */
+  /**
+   * Counts memory until the stream is over. Throws if there is no space. Watches may fill the lasting memory, so any other
+   * stream, such as the renewal of a lease, then counts as an open call.
+   */
   hold(size: number): void {
     if (this.#held.isOver) throw CANCELED;
     if (this.#held.tryHold(size)) return;
-    this.#budget.noteRefusal?.();
-    throw this.#budget.lastingLimit?.(size) === "client" ? NO_ROOM_OF_CLIENT : NO_ROOM;
+    if (this.#path.endsWith(".Watch/Watch")) {
+      this.#budget.noteRefusal?.();
+      throw this.#budget.lastingLimit?.(size) === "client" ? NO_ROOM_OF_CLIENT : NO_ROOM;
+    }
+    const asCall = new Reservation(this.#budget);
+    this.keep(asCall);
+    if (!asCall.tryHold(size)) throw NO_BUFFER_SPACE;
   }
 
   /** Ends `reservation` when the stream is over. */
@@ -191,7 +206,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
   // --- From the call.
 
   take(message: LocalMessage): boolean {
-    if (!(message instanceof Uint8Array) || message.length > WHOLE_MESSAGE_SIZE_MAX) {
+    const isWhole = message instanceof Uint8Array && message.length <= WHOLE_MESSAGE_SIZE_MAX;
+    if (!isWhole || unsentRoom(this.#budget, message.length) !== undefined) {
       void this.#sendLater(message instanceof Uint8Array ? message.slice() : message);
       return false;
     }
@@ -243,7 +259,11 @@ export class HttpStream implements StreamReceiver, OutletListener {
 
   #write(bytes: Uint8Array): boolean {
     if (this.#held.isOver) return true;
-    if (this.#headers !== undefined) this.#respond(200);
+    if (this.#headers !== undefined) {
+      // nginx would hold a stream back until its buffer is full.
+      this.#headers.set("x-accel-buffering", "no");
+      this.#respond(200);
+    }
     return bytes.length === 0 || this.#outlet.write(bytes);
   }
 
@@ -258,35 +278,51 @@ export class HttpStream implements StreamReceiver, OutletListener {
     this.#call!.deliverTo(this);
   }
 
-  /** A message that is large, or whose bytes are not at hand, waits for memory and is encoded in its client's time. */
+  /** No error can follow a part of a message. */
+  #abort(): void {
+    this.onGone();
+    this.#outlet.abort();
+  }
+
+  /** Sends a message that is large, or whose bytes are not at hand, or that has to wait for memory. */
   async #sendLater(message: LocalMessage): Promise<void> {
-    const room = this.#room = new ConversionRoom(this.#budget, this.#call!.path);
     const size = message instanceof Uint8Array ? message.length : message.size;
+    let drained: Promise<void> | undefined;
     try {
-      if (size > WHOLE_MESSAGE_SIZE_MAX) await this.#sendPieces(message, size, room);
-      else {
-        await room.holdWhole(message);
-        const bytes = sharedEncoding(this.#format, await gatherMessage(message));
-        room.awaitClient(bytes.length);
-        await this.write(bytes);
-      }
+      if (size > WHOLE_MESSAGE_SIZE_MAX) await this.#sendPieces(message, size);
+      else ({ drained } = await this.#writeWithRoom(message, (whole) => sharedEncoding(this.#format, whole)));
     } catch (reason) {
       this.end(statusOf(reason));
     }
-    room.end();
-    this.#room = undefined;
-    await this.#continueAfter(undefined);
+    void this.#continueAfter(drained);
+  }
+
+  /** Resolves once the outlet has the bytes, and counts them. */
+  async #writeWithRoom(
+    message: LocalMessage,
+    encode: (whole: Uint8Array) => Uint8Array,
+  ): Promise<{ readonly drained: Promise<void> | undefined }> {
+    const room = this.#room = new ConversionRoom(this.#budget, this.#path);
+    try {
+      await room.holdWhole(message);
+      const whole = await gatherMessage(message);
+      await room.exchange(whole.length, () => this.#abort());
+      return { drained: this.#write(encode(whole)) ? undefined : this.#drained() };
+    } finally {
+      this.#room = room.end();
+    }
   }
 
   /** The client of a watch may pause in the middle of a message for as long as it likes. */
-  async #sendPieces(message: LocalMessage, size: number, room: ConversionRoom): Promise<void> {
+  async #sendPieces(message: LocalMessage, size: number): Promise<void> {
+    const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     const isPosition = !(message instanceof Uint8Array) && message.rewind !== undefined;
-    await (isPosition ? room.holdPieces(message) : room.holdWhole(message));
-    const source = isPosition ? message : await gatherMessage(message);
-    if (!(source instanceof Uint8Array)) room.keep(source);
-    const pieces = this.#format.pieces(source)[Symbol.iterator]();
-    let hasBegun = false;
+    let hasBegun = false, unsent: Unsent | undefined;
     try {
+      await (isPosition ? room.holdPieces(message) : room.holdWhole(message));
+      const source = isPosition ? message : await gatherMessage(message);
+      if (!(source instanceof Uint8Array)) room.keep(source);
+      const pieces = this.#format.pieces(source)[Symbol.iterator]();
       for (;;) {
         await Scheduler.of(this.#clock).wait(this.#budget.time);
         // The message was closed with the room.
@@ -295,16 +331,20 @@ export class HttpStream implements StreamReceiver, OutletListener {
         if (done) return;
         if (piece instanceof Promise) await piece;
         if (piece instanceof Promise || piece === EMPTY_BYTES) continue;
-        if (!hasBegun) room.awaitClient(STREAMED_MESSAGE_COST + (isPosition ? 0 : size));
+        if (!hasBegun) {
+          unsent = await room.exchange(STREAMED_MESSAGE_COST + (isPosition ? 0 : size), () => this.#abort());
+        }
         hasBegun = true;
-        await this.write(typeof piece === "number" ? EMPTY_BYTES : piece);
-        if (typeof piece === "number") this.#outlet.beginFrame?.(piece);
+        if (!this.#write(typeof piece === "number" ? EMPTY_BYTES : piece)) await this.#drained();
+        if (typeof piece === "number" && !room.isOver) this.#outlet.beginFrame?.(piece);
+        unsent?.noteProgress();
       }
     } catch (reason) {
       if (!hasBegun || this.#held.isOver) throw reason;
-      // A compaction has taken the rest of the message, and no error can follow a part of one.
-      this.onGone();
-      this.#outlet.abort();
+      // A compaction has taken the rest of the message.
+      this.#abort();
+    } finally {
+      this.#room = room.end();
     }
   }
 }

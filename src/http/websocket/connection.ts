@@ -16,6 +16,21 @@ export interface WebSocketRequest {
 const HANDSHAKE_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const GONE = new Error("the client went away");
 
+/** Accepts an upgrade. Undefined: the request is no valid one. */
+export function handshakeResponse(
+  request: Pick<WebSocketRequest, "header">,
+  protocol: string | undefined,
+): Uint8Array | undefined {
+  const key = request.header("sec-websocket-key");
+  if (key === undefined || request.header("sec-websocket-version") !== "13") return undefined;
+  const accept = createHash("sha1").update(key + HANDSHAKE_GUID).digest("base64");
+  return bytesFromLatin1(
+    "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
+      `Sec-WebSocket-Accept: ${accept}\r\n` +
+      (protocol === undefined ? "" : `Sec-WebSocket-Protocol: ${protocol}\r\n`) + "\r\n",
+  );
+}
+
 /** Tells the server how far the request of a WebSocket is. */
 export interface WebSocketOwner {
   /** Its response has begun, and counts its own memory. */
@@ -25,6 +40,8 @@ export interface WebSocketOwner {
 }
 
 export class WebSocketConnection implements SocketReader, FrameListener, OutletListener, AsyncIterator<Uint8Array> {
+  /** Set by its user while the request or response cannot continue without a message from the client. */
+  awaitsClient = false;
   readonly #socket: Http1Socket;
   readonly #owner: WebSocketOwner;
   /** It holds the client's messages, and ends when either side has closed. */
@@ -66,17 +83,12 @@ export class WebSocketConnection implements SocketReader, FrameListener, OutletL
 
   /** Responds to the upgrade; false: with a refusal. */
   accept(request: WebSocketRequest, protocol: string | undefined): boolean {
-    const key = request.header("sec-websocket-key");
-    if (key === undefined || request.header("sec-websocket-version") !== "13") {
+    const response = handshakeResponse(request, protocol);
+    if (response === undefined) {
       this.refuse();
       return false;
     }
-    const accept = createHash("sha1").update(key + HANDSHAKE_GUID).digest("base64");
-    this.#socket.write(bytesFromLatin1(
-      "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
-        `Sec-WebSocket-Accept: ${accept}\r\n` +
-        (protocol === undefined ? "" : `Sec-WebSocket-Protocol: ${protocol}\r\n`) + "\r\n",
-    ));
+    this.#socket.write(response);
     this.#socket.reader = this;
     this.#socket.resumeInput();
     return true;

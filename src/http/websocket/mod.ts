@@ -9,6 +9,6 @@
  * Read in this order: frames, connection, tunnel.
  */
 
-export { WebSocketConnection, type WebSocketRequest } from "./connection.ts";
-export { Opcode } from "./frames.ts";
+export { handshakeResponse, WebSocketConnection, type WebSocketRequest } from "./connection.ts";
+export { CloseCode, closeFrame, frame, Opcode } from "./frames.ts";
 export { isTunnel, serveTunnel } from "./tunnel.ts";

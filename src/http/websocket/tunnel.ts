@@ -67,6 +67,7 @@ class TunnelOutlet implements Outlet, OutletListener {
     this.#connection.beginFrame(Opcode.BINARY, bytes.length);
     const isFlowing = this.#connection.write(bytes);
     this.#unacknowledgedSize += bytes.length;
+    this.#connection.awaitsClient = !this.#isWindowOpen;
     return isFlowing && this.#isWindowOpen;
   }
 
@@ -96,6 +97,7 @@ class TunnelOutlet implements Outlet, OutletListener {
       this.#awaitAcknowledgement();
       if (this.#isWindowOpen) return;
       this.#unacknowledgedSize = 0;
+      this.#connection.awaitsClient = false;
       this.onDrain();
     }, () => {});
   }

@@ -23,32 +23,17 @@
  */
 import { assert } from "../../base/assert.ts";
 import { addTo, callsOf, type ClientAccount, firstOf, lastingOf, sharedOf, transitOf } from "./client_account.ts";
-import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, STALL_MS, TRANSIT_FRACTION } from "./pools.ts";
+import { Fraction, STALL_MS } from "./limits.ts";
+import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, TRANSIT_FRACTION } from "./pools.ts";
 import type { LastingLimit } from "./pools.ts";
 import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
+import type { Unsent } from "./unsent.ts";
 import type { WaitQueue } from "./wait_queue.ts";
 
 /** Reservations up to this size do not wait behind large ones. */
 const SMALL_SIZE_MAX = 64 * 1024;
-/**
- * A client gets memory of each kind only while all that it holds stays below a fraction of what the other clients leave.
- * The fractions rise, so a client that has reached its limit for one kind still gets the later kinds.
- */
-const Fraction = {
-  /** Requests beyond the client's part of the transit pool: see `BudgetShare.mayBorrow`. */
-  BORROWED: 0.6,
-  /** Watchers, and responses that wait for a paused watcher. */
-  LASTING: 2 / 3,
-  /** Responses that are copied without a reservation. Above it they wait for one: see `MemoryBudget.isTight`. */
-  LOOSE: 0.68,
-  /** Reservations in transit, above and up to SMALL_SIZE_MAX. */
-  LARGE: 0.7,
-  SMALL: 0.72,
-  /** The bookkeeping and the queues of open calls. */
-  CALLS: 3 / 4,
-} as const;
 /** Responses also wait for a reservation once a client's calls and queues hold this part of the memory open to them. */
 const QUEUED_FRACTION = 1 / 4;
 /** Requests that have not moved for so long are taken to be blocked behind those that wait. */
@@ -69,6 +54,9 @@ export interface MemoryBudget {
   readonly isTight?: boolean;
   /** What keeps the client from `size` more bytes of lasting memory; undefined: nothing. */
   lastingLimit?(size: number): LastingLimit | undefined;
+  /** As `UnsentPool.hold` and `UnsentPool.whenRoom`, for this client. */
+  holdUnsent?(onStall: () => void): Unsent;
+  whenUnsentRoom?(): Promise<void> | undefined;
   /** Counts and logs that the client did not get memory, or lost it. */
   noteRefusal?(): void;
   /** The scheduler's account for the same client. Undefined: work for it is background work. */
@@ -163,7 +151,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   get isTight(): boolean {
-    const { furtherPool, looseSize, limits } = this.#budget;
+    const { furtherPool, looseSize, limits, unsent } = this.#budget;
+    if (unsent.isFull(this.#tenant ?? this.#client)) return true;
     if (furtherPool.used < looseSize) return false;
     // By the client, not the connection: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
@@ -205,8 +194,15 @@ export class BudgetShare implements MemoryBudget {
 
   /** Whether the server has space, whatever this client's share: for a response that cannot be made again. */
   canOverrun(size: number): boolean {
-    const { firstPool, furtherPool, limit } = this.#budget;
-    return firstPool.used + furtherPool.used + size <= limit;
+    return this.#budget.pooledSize + size <= this.#budget.limit;
+  }
+
+  holdUnsent(onStall: () => void): Unsent {
+    return this.#budget.unsent.hold(this.#tenant ?? this.#client, () => (this.noteRefusal(), onStall()));
+  }
+
+  whenUnsentRoom(): Promise<void> | undefined {
+    return this.#budget.unsent.whenRoom(this.#tenant ?? this.#client);
   }
 
   noteRefusal(): void {

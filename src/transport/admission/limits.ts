@@ -2,3 +2,23 @@
 
 /** Bytes that a thread may hold for one client before the other threads learn of it. */
 export const TALLY_UNIT_SIZE = 16 * 1024;
+/** A transfer has stalled if its client has read or sent fewer bytes than this for so long. */
+export const STALL_PROGRESS_MIN = 16 * 1024;
+export const STALL_MS = 10_000;
+/**
+ * A client gets memory of each kind only while all that it holds stays below a fraction of what the other clients leave.
+ * The fractions rise, so a client that has reached its limit for one kind still gets the later kinds.
+ */
+export const Fraction = {
+  /** Requests beyond the client's part of the transit pool: see `BudgetShare.mayBorrow`. */
+  BORROWED: 0.6,
+  /** Watchers and their streams. */
+  LASTING: 2 / 3,
+  /** Responses that are copied without a reservation. Above it they wait for one: see `MemoryBudget.isTight`. */
+  LOOSE: 0.68,
+  /** Reservations in transit, above and up to SMALL_SIZE_MAX. */
+  LARGE: 0.7,
+  SMALL: 0.72,
+  /** The bookkeeping and the queues of open calls. */
+  CALLS: 3 / 4,
+} as const;

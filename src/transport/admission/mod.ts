@@ -11,26 +11,22 @@
  * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
  *    A request does not count as stalled while others of its connection wait their turn, since it may be behind them.
  * 5. What is held stays within the budget and one overdraft per stage and thread. Memory is released once.
+ * 6. What waits for the client of a stream over HTTP is in no pool that calls or watchers need. It gives way to them.
  *
  * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
  * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.
  * Watch fan-out and hashes are charged to no client.
  *
- * Read: client_account (rate_meter), tenancy, wait_queue, pools, budget, reservation, login_attempts, scheduler (time_account).
+ * Read: client_account (rate_meter), tenancy, wait_queue, unsent, pools, budget, reservation, login_attempts, scheduler (time_account).
  */
 
 export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
-export {
-  BUFFERED_BYTES_MIN,
-  type ClientLimits,
-  type LastingLimit,
-  RPC_BUFFERED_BYTES_MAX,
-  STALL_MS,
-  STALL_PROGRESS_MIN,
-} from "./pools.ts";
+export { STALL_MS, STALL_PROGRESS_MIN } from "./limits.ts";
+export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";
 export { clientAddress } from "./client_account.ts";
 export { LoginAttempts } from "./login_attempts.ts";
 export { Reservation, Use } from "./reservation.ts";
 export { type ClientJob, type Pacing, Scheduler } from "./scheduler.ts";
 export { TimeAccount } from "./time_account.ts";
+export type { Unsent } from "./unsent.ts";

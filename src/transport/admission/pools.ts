@@ -1,8 +1,9 @@
 /** The sums and limits of a whole server, and the accounts of its clients. `budget` divides them among connections. */
-import { type ClientAccount, ClientAccounts, clientAddress } from "./client_account.ts";
-import { TALLY_UNIT_SIZE } from "./limits.ts";
+import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
+import { Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 import { RateMeter } from "./rate_meter.ts";
 import type { TimeAccount } from "./time_account.ts";
+import { UnsentPool } from "./unsent.ts";
 import { WaitQueue } from "./wait_queue.ts";
 import { Amount, type Tally } from "../../base/tally.ts";
 
@@ -26,11 +27,10 @@ export const TRANSIT_FRACTION = 1 / 2;
 const LASTING_POOL_FRACTION = 15 / 16;
 /** For each byte of lasting memory that it holds, a client leaves so much for the watches of others. */
 export const LASTING_LEFT_FRACTION = 1 / 32;
+/** The operator is warned while less than this part of the further pool is left for watches. */
+const LASTING_MARGIN_FRACTION = 1 / 32;
 /** An address leaves half as many connections as it has for the others, but no more than these: it may be a proxy. */
 const CONNECTIONS_LEFT_MAX = 2048;
-/** A transfer has stalled if its client has read or sent fewer bytes than this for so long. */
-export const STALL_PROGRESS_MIN = 16 * 1024;
-export const STALL_MS = 10_000;
 /** Clients that are named with what the server holds for them: those with the most, and only from this size on. */
 const CLIENT_METRICS_MAX = 10;
 const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
@@ -93,6 +93,7 @@ export class Pools {
   /** The part of `furtherPool` that is in transit, and what is in transit outside the pools. */
   readonly transitPool: Pool;
   readonly overdrafts: Amount;
+  readonly unsent: UnsentPool;
   /** By the stage of a call: see `Use`. */
   readonly queues: readonly WaitQueue[];
   /** While `furtherPool` holds less, responses need no reservation: see `MemoryBudget.isTight`. */
@@ -124,6 +125,7 @@ export class Pools {
     this.furtherPool = new Pool(limit - firstLimit, tally, 1, TALLY_UNIT_SIZE);
     this.transitPool = new Pool(this.furtherPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
     this.overdrafts = new Amount(tally, 4, TALLY_UNIT_SIZE);
+    this.unsent = new UnsentPool(this, tally);
     this.queues = Array.from({ length: STAGE_COUNT }, (_, stage) => new WaitQueue(stage, this.#counters, tally));
     this.looseSize = Math.min(this.furtherPool.limit, this.limits.clientBytesMax) / 8;
     const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
@@ -135,7 +137,11 @@ export class Pools {
   }
 
   get used(): number {
-    return this.firstPool.used + this.furtherPool.used + this.overdrafts.used;
+    return this.pooledSize + this.overdrafts.used + this.unsent.moving.used + this.unsent.paused.used;
+  }
+
+  get pooledSize(): number {
+    return this.firstPool.used + this.furtherPool.used;
   }
 
   /** What all clients together may still take as lasting memory. */
@@ -143,10 +149,18 @@ export class Pools {
     return LASTING_POOL_FRACTION * this.furtherPool.limit - this.furtherPool.used + this.transitPool.used;
   }
 
-  /** Whether so little is left that a client which holds all the rest would be refused a new watch, or a new connection. */
+  /** Whether a client is close to being refused a watch (see `BudgetShare.lastingLimit`), or a new connection. */
   get isShortOf(): { readonly bytes: boolean; readonly connections: boolean } {
-    const { furtherPool, firstSize, connections: { used, limit } } = this;
-    const bytes = firstSize + LASTING_LEFT_FRACTION * furtherPool.used > this.lastingLeftSize;
+    const { furtherPool, transitPool, connections: { used, limit } } = this;
+    const marginSize = LASTING_MARGIN_FRACTION * furtherPool.limit;
+    const leftSize = furtherPool.limit - furtherPool.used + transitPool.used;
+    const fillsShare = (account: ClientAccount): boolean => {
+      const held = lastingOf(account) - account.firstLasting.used;
+      return held + marginSize > Fraction.LASTING * (leftSize + held);
+    };
+    const bytes = marginSize + LASTING_LEFT_FRACTION * furtherPool.used > this.lastingLeftSize ||
+      leftSize < furtherPool.limit / 2 &&
+        [this.#addresses, this.#users, this.#tenants].some((accounts) => [...accounts.values()].some(fillsShare));
     return { bytes, connections: !mayConnect(used, limit - used) };
   }
 

@@ -335,7 +335,7 @@ test("a bidirectional stream is refused on HTTP/1.1, and native gRPC has another
   const connection = new RawConnection(server.port);
   const head = "POST /etcdserverpb.Watch/Watch HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n";
   connection.send(`${head}Content-Type: application/connect+proto\r\n\r\n`);
-  expect(await connection.until((text) => text.includes("\r\n\r\n"))).toStartWith("HTTP/1.1 505");
+  expect(await connection.until((text) => text.includes("do not"))).toMatch(/^HTTP.1.1 505.*keelson.v1.Watch/s);
   const grpc = await fetch(`${server.url}/etcdserverpb.KV/Put`, {
     method: "POST",
     headers: { "content-type": "application/grpc" },

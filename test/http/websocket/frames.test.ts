@@ -60,7 +60,7 @@ test("a message that its connection has no room for is the last", () => {
 });
 
 /** The socket of a client that takes nothing: no write to it ever ends. */
-function deafClient(): Http1Socket {
+function deafClient(budget = new Budget()): Http1Socket {
   const stream = {
     remoteAddress: "127.0.0.1:1",
     listen() {},
@@ -70,7 +70,7 @@ function deafClient(): Http1Socket {
     pause() {},
     resume() {},
   };
-  const socket = new Http1Socket(stream, new Budget().share(stream.remoteAddress), Scheduler.of(systemClock), () => {});
+  const socket = new Http1Socket(stream, budget.share(stream.remoteAddress), Scheduler.of(systemClock), () => {});
   const headers: Record<string, string> = { "sec-websocket-key": "a", "sec-websocket-version": "13" };
   new WebSocketConnection(socket, { onStream() {}, onEnd() {} }).accept(
     { url: "", header: (name) => headers[name] },
@@ -80,13 +80,13 @@ function deafClient(): Http1Socket {
 }
 
 test("nothing piles up for a client that pings and never reads", async () => {
-  const socket = deafClient();
+  const budget = new Budget(), socket = deafClient(budget);
   socket.mayStall = true;
   const ping = new Uint8Array(6 + 125);
   ping.set([0x89, 0x80 | 125, ...MASK]);
   socket.onData(Buffer.concat(Array(10_000).fill(ping)));
   await until(() => socket.wantsInput);
-  expect(socket.budget.used).toBeWithin(1, 64 * 1024);
+  expect(budget.used).toBeWithin(1, 64 * 1024);
 });
 
 test("a client that breaks the protocol has nothing held for it, even if it stays", async () => {

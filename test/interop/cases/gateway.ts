@@ -134,7 +134,7 @@ const EXCHANGES: Exchange[] = [
  * Headers of an answer that a client may rely on. Lengths are not among them (see `showAnswer`), nor is whether a stream
  * that has ended already comes in chunks.
  */
-const COMPARED_HEADERS = /^(content-type|allow|access-control-|grpc-metadata-|trailer|x-)/;
+const COMPARED_HEADERS = /^(content-type|allow|access-control-|grpc-metadata-|trailer|x-(?!accel-buffering))/;
 
 export const gateway: Case = {
   name: "gateway",

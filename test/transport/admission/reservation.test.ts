@@ -124,6 +124,13 @@ test("15,000 browsers of one address and one user keep their calls and copied ev
   expect(new Budget(undefined, { clientBytesMax: MIB }).share("a:1").lastingLimit(MIB)).toBe("client");
 });
 
+test("the operator is warned before a proxy on shared connections is refused a watch", () => {
+  const budget = new Budget(), held = new Reservation(budget.share("proxy:1"), Use.LASTING);
+  held.tryHold(115 * MIB);
+  expect(budget.isShortOf.bytes).toBe(false);
+  expect([held.tryHold(12 * MIB), budget.isShortOf.bytes, held.tryHold(2 * MIB)]).toEqual([true, true, false]);
+});
+
 test("a waiter that leaves holds nothing, and blocks no other", async () => {
   const budget = new Budget(16 * MIB), share = budget.share("a:1");
   const [first, second, third] = [1, 2, 3].map(() => ask(share, 10 * MIB));

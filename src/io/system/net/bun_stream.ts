@@ -125,6 +125,12 @@ export class BunStream implements ByteStream, SocketOwner {
     return false;
   }
 
+  keepCopy(): number {
+    this.#rest = new Uint8Array(this.#rest!.subarray(this.#restStart));
+    this.#restStart = 0;
+    return this.#rest.length;
+  }
+
   end(): void {
     if (this.#isClosed || this.#isEnding) return;
     this.#isEnding = true;

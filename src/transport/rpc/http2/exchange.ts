@@ -2,6 +2,7 @@ import { AssertionError } from "../../../base/assert.ts";
 import type { MemoryBudget } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { HttpExchange, HttpField, StreamSecurity } from "../../../io/net.ts";
+import type { MessageBody } from "../call/mod.ts";
 import { HeaderList } from "./field.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 import { ErrorCode } from "../common/mod.ts";
@@ -158,6 +159,16 @@ export class Http2Exchange implements HttpExchange {
     this.abort();
     this.abortListener?.();
     return true;
+  }
+
+  /** As `Http2Stream.tryWriteNow`. */
+  tryWriteNow(chunk: Uint8Array): boolean {
+    return !this.isClosed && this.#stream.tryWriteNow(chunk);
+  }
+
+  /** As `write`, without a copy. Not after `end`. */
+  writeBody(body: MessageBody): void {
+    this.#stream.writeBody(EMPTY_BYTES, body);
   }
 
   get pendingSize(): number {

@@ -1,4 +1,4 @@
-import type { BudgetShare } from "../../admission/mod.ts";
+import type { BudgetShare, Unsent } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../../io/net.ts";
@@ -23,6 +23,8 @@ export class FrameWriter {
   hasServed = false;
   /** A flush follows whatever is written now, so that none has to be scheduled. */
   isFlushCertain = false;
+  /** The connection carries streams whose client may stop reading it for as long as it likes. See `Http2Stream.tryWriteNow`. */
+  mayPause = false;
 
   readonly #socket: ByteStream;
   readonly #buffers: BufferPool;
@@ -40,6 +42,8 @@ export class FrameWriter {
   #inFlightSinceMs = 0;
   /** What the budget holds for #inFlight, and for #out where it has to wait behind that. */
   #cost = 0;
+  /** Counts what the socket keeps instead, if the client may pause. */
+  #unsent: Unsent | undefined = undefined;
 
   /** `flush` is called at the end of an event that has written something. */
   constructor(
@@ -247,13 +251,24 @@ export class FrameWriter {
     const size = this.#outSize;
     this.#out = undefined;
     this.#outSize = 0;
-    if (this.#socket.write(out.subarray(0, size))) {
-      this.#buffers.give(out);
-    } else {
-      this.#inFlight = out;
-      this.#inFlightSinceMs = this.#clock.monotonicMs();
-      this.#charge(out.length);
-    }
+    if (this.#socket.write(out.subarray(0, size))) return void this.#buffers.give(out);
+    this.#inFlight = out;
+    this.#inFlightSinceMs = this.#clock.monotonicMs();
+    if (!this.mayPause) return this.#charge(out.length);
+    const copySize = this.#socket.keepCopy?.();
+    this.#unsent = this.#budget.holdUnsent(() => this.#socket.destroy());
+    this.#unsent.keep(this, copySize ?? out.length);
+    if (copySize === undefined) return;
+    this.#buffers.give(out);
+    this.#inFlight = EMPTY_BYTES;
+  }
+
+  /** Writes unless another frame of the usual size fits. A client that may pause gets one at a time, since the rest has to be kept. */
+  writeIfFull(): void {
+    const fullSize = this.mayPause
+      ? DEFAULT_FRAME_SIZE
+      : HTTP2_OUTPUT_BUFFER_SIZE - FRAME_HEADER_SIZE - DEFAULT_FRAME_SIZE;
+    if (this.#outSize >= fullSize) this.write();
   }
 
   /** The socket has taken the last write. */
@@ -261,6 +276,7 @@ export class FrameWriter {
     if (this.#inFlight === undefined) return;
     this.#buffers.give(this.#inFlight);
     this.#inFlight = undefined;
+    this.#unsent = this.#unsent?.end();
     this.#charge(0);
   }
 
@@ -270,6 +286,7 @@ export class FrameWriter {
     this.#inFlight = undefined;
     this.#out = undefined;
     this.#outSize = 0;
+    this.#unsent = this.#unsent?.end();
     this.#charge(0);
   }
 

@@ -2,7 +2,7 @@ import { AssertionError } from "../../../base/assert.ts";
 import { HTTP2_OUTPUT_BUFFER_SIZE, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
 import type { CreditBucket } from "./credit.ts";
 import type { FrameWriter } from "./frame_writer.ts";
-import { DEFAULT_WINDOW_SIZE, FRAME_HEADER_SIZE } from "../common/mod.ts";
+import { DEFAULT_WINDOW_SIZE } from "../common/mod.ts";
 import type { SendQueue } from "./send_queue.ts";
 
 /** Bytes written to one connection in one step. */
@@ -100,7 +100,7 @@ export class SendTurns {
     stream.sendWindow -= size;
     if (stream.queuedSize > 0) this.add(stream);
     stream.onSent();
-    if (writer.waitingSize >= HTTP2_OUTPUT_BUFFER_SIZE - FRAME_HEADER_SIZE - HTTP2_SLICE_SIZE) writer.write();
+    writer.writeIfFull();
     return size;
   }
 }

@@ -1,5 +1,6 @@
 import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
 import type { BufferPool } from "../../../base/buffer_pool.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
 import {
   HTTP2_BLOCK_SIZE,
@@ -13,7 +14,7 @@ import { Block } from "./block.ts";
 import type { HeaderTemplate } from "./encoder.ts";
 import type { HeaderList } from "./field.ts";
 import type { FrameWriter } from "./frame_writer.ts";
-import { ErrorCode, Setting } from "../common/mod.ts";
+import { DEFAULT_FRAME_SIZE, ErrorCode, Setting } from "../common/mod.ts";
 import { SendQueue } from "./send_queue.ts";
 import type { SendTurns } from "./send_turns.ts";
 
@@ -163,6 +164,17 @@ export class Http2Stream extends SendQueue {
       return true;
     }
     return this.enqueue(head, body, !this.endsAtDrain) ? this.#awaitTurn() : undefined;
+  }
+
+  /** For a client that may pause, and should hold no copies: sends `bytes` only if they are few and need not wait. */
+  tryWriteNow(bytes: Uint8Array): boolean {
+    const { turns, writer } = this.#table, size = bytes.length;
+    writer.mayPause = true;
+    if (size > DEFAULT_FRAME_SIZE || size > this.sendWindow || !this.isQueueEmpty) return false;
+    if (writer.isBlocked || !turns.hasRoomFor(size)) return false;
+    turns.send(this, EMPTY_BYTES, bytes);
+    writer.writeIfFull();
+    return true;
   }
 
   /** Sends `head` and then `body`, which is read as the client's window opens. False: hold back until `onDrain`. */

@@ -161,6 +161,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   #drainListener: (() => void) | undefined = undefined;
   /** The cost of messages that the transport is not known to have taken. */
   #sentCost = 0;
+  #windowSize = RELAY_RESPONSE_WINDOW_SIZE;
   #needsDrain = false;
 
   start(method: StreamMethod, request: Uint8Array): void {
@@ -192,7 +193,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
 
   /** The front does not report the last part of a window, so that part counts as taken. */
   get queuedSize(): number {
-    return Math.max(0, this.#sentCost - RELAY_RESPONSE_WINDOW_SIZE * REPORTED_FRACTION);
+    return Math.max(0, this.#sentCost - this.#windowSize * REPORTED_FRACTION);
   }
 
   mustWait(): boolean {
@@ -242,9 +243,12 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
       case ToCore.HALF_CLOSE:
         this.#isHalfCloseHeld = true;
         return this.#deliverHeld();
+      case ToCore.WINDOW:
+        this.#windowSize = number;
+        return;
       case ToCore.CREDIT:
         this.#sentCost -= number;
-        if (!this.#needsDrain || this.#sentCost > RELAY_RESPONSE_WINDOW_SIZE / 2) return;
+        if (!this.#needsDrain || this.#sentCost > this.#windowSize / 2) return;
         this.#needsDrain = false;
         return this.drain();
     }
@@ -258,7 +262,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
   #onSent(size: number): boolean {
     this.metrics.sent(size);
     this.#sentCost += costOf(size);
-    if (this.#sentCost >= RELAY_RESPONSE_WINDOW_SIZE) this.#needsDrain = true;
+    if (this.#sentCost >= this.#windowSize) this.#needsDrain = true;
     return !this.#needsDrain;
   }
 

@@ -12,6 +12,7 @@ export class FrontBody implements MessageBody {
   readonly id: number;
   readonly size: number;
   readonly rewind: (() => void) | undefined;
+  pieceSizeMax = Infinity;
   readonly #lane: Lane;
   readonly #open: IdMap<FrontBody>;
   readonly #pieces: Uint8Array[] = [];
@@ -87,7 +88,7 @@ export class FrontBody implements MessageBody {
   #fetch(): void {
     const { share } = this.#lane;
     const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));
-    let size = Math.min(this.#unfetchedSize, fairSize);
+    let size = Math.min(this.#unfetchedSize, fairSize, this.pieceSizeMax);
     if (!share.hasRoomFor(size)) size = Math.min(size, RELAY_PIECE_SIZE_MIN);
     share.reserve(size);
     this.#heldSize += size;

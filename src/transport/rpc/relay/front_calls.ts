@@ -1,6 +1,12 @@
 /** A transport's calls while the core thread works on them. */
-import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE } from "./limits.ts";
+import {
+  RELAY_NARROW_PIECE_SIZE,
+  RELAY_NARROW_WINDOW_SIZE,
+  RELAY_REQUEST_WINDOW_SIZE,
+  RELAY_RESPONSE_WINDOW_SIZE,
+} from "./limits.ts";
 import { type MessageBody, NO_BUFFER_SPACE, type StreamCall, type UnaryCall } from "../call/mod.ts";
+import type { FrontBody } from "./front_body.ts";
 import type { Lane } from "./lane.ts";
 import { costOf, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 
@@ -9,7 +15,7 @@ export interface FrontCall {
   readonly call: UnaryCall | StreamCall;
   /** A record for this call. */
   take(kind: number, number: number, bytes: Uint8Array): void;
-  takeBody(body: MessageBody): void;
+  takeBody(body: FrontBody): void;
 }
 
 export class FrontUnary implements FrontCall {
@@ -40,15 +46,19 @@ export class FrontStream implements FrontCall {
   /** The cost of responses of which the core thread does not know that the transport has taken them. */
   #takenCost = 0;
   #isBlocked = false;
+  /** Its transport would rather not queue. */
+  readonly #isNarrow: boolean;
 
   constructor(id: number, call: StreamCall, lane: Lane) {
     this.id = id;
     this.call = call;
     this.#lane = lane;
+    this.#isNarrow = call.mustWait !== undefined;
   }
 
   listen(): void {
     const { id, call } = this;
+    if (this.#isNarrow) this.#lane.send(ToCore.WINDOW, id, RELAY_NARROW_WINDOW_SIZE);
     call.onMessage((message) => {
       if (!this.#lane.trySend(ToCore.MESSAGE, id, 0, message)) throw NO_BUFFER_SPACE;
       this.#sentCost += costOf(message.length);
@@ -75,18 +85,20 @@ export class FrontStream implements FrontCall {
     }
   }
 
-  takeBody(body: MessageBody): void {
+  takeBody(body: FrontBody): void {
+    if (this.#isNarrow && body.rewind !== undefined) body.pieceSizeMax = RELAY_NARROW_PIECE_SIZE;
     this.#onSent(body.size, this.call.sendBody(body));
   }
 
   #onSent(size: number, hasRoom: boolean): void {
     this.#takenCost += costOf(size);
-    if (!hasRoom) this.#isBlocked = true;
+    if (!hasRoom || this.call.mustWait?.()) this.#isBlocked = true;
     this.#report();
   }
 
   #report(): void {
-    if (this.#isBlocked || this.#takenCost < RELAY_RESPONSE_WINDOW_SIZE * REPORTED_FRACTION) return;
+    const windowSize = this.#isNarrow ? RELAY_NARROW_WINDOW_SIZE : RELAY_RESPONSE_WINDOW_SIZE;
+    if (this.#isBlocked || this.#takenCost < windowSize * REPORTED_FRACTION) return;
     this.#lane.send(ToCore.CREDIT, this.id, this.#takenCost);
     this.#takenCost = 0;
   }

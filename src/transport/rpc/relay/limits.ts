@@ -7,6 +7,9 @@ export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
 /** Bytes of a stream's messages that may be on their way to its handler, and to its client. */
 export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
 export const RELAY_RESPONSE_WINDOW_SIZE = 256 * 1024;
+/** The latter for a stream over HTTP, and the pieces of its large messages: thousands of paused browsers may each hold that. */
+export const RELAY_NARROW_WINDOW_SIZE = 8 * 1024;
+export const RELAY_NARROW_PIECE_SIZE = 16 * 1024;
 /** Bytes of large responses that a front fetches at once for one connection, and the least for one response. */
 export const RELAY_PIECES_SIZE = 256 * 1024;
 export const RELAY_PIECE_SIZE_MIN = 512;

@@ -31,8 +31,10 @@ export const ToCore = {
   REWIND_BODY: 8,
   /** The RequestPart of the next call, if that has this id: 1 for a follow-up, and the lease's key. */
   PART: 9,
+  /** The window of a stream's responses, if it is not the usual one. */
+  WINDOW: 10,
   /** Plus the position of the method: a call, with its request if it has only one, and the milliseconds that it has. */
-  CALL: 10,
+  CALL: 11,
 } as const;
 
 /** From the core thread. */
