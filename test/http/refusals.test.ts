@@ -55,10 +55,7 @@ describe.each([
 test.each([lacksConnections.url, lacksMemory.url])(
   "a page's WebSocket to the gateway is told why it is refused",
   async (url) => {
-    const socket = new WebSocket(`${url.replace("http", "ws")}/v3/watch`, {
-      protocols: ["Bearer", "t"],
-      headers: { origin: PAGE },
-    });
+    const socket = new WebSocket(`${url.replace("http", "ws")}/v3/watch`, ["Bearer", "t"]);
     let line = "";
     socket.onmessage = ({ data }) => line = data;
     expect(await new Promise((resolve) => socket.onclose = ({ code }) => resolve(code))).toBe(1013);

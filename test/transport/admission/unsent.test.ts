@@ -33,8 +33,10 @@ test("a burst makes only its own client wait, until the largest of those who hav
   reader.unsent.noteProgress();
   budget.unsent.review(STALL_MS);
   await room;
-  expect([small.isEnded, reader.isEnded, large.filter(({ isEnded }) => isEnded).length]).toEqual([false, false, 3]);
-  expect([share.isTight, budget.refusals.bytes]).toEqual([false, 3]);
+  expect([small.isEnded, reader.isEnded]).toEqual([false, false]);
+  expect(large.filter(({ isEnded }) => isEnded)).toHaveLength(3);
+  expect(share.whenUnsentRoom()).toBeUndefined();
+  expect(budget.refusals.bytes).toBe(3);
 });
 
 test("a waiter continues as soon as readers have made space", async () => {
