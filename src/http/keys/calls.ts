@@ -8,16 +8,22 @@ import { Scheduler } from "../../transport/admission/mod.ts";
 import {
   type Call,
   CANCELED,
+  factsOf,
   gatherMessage,
+  type MessageBody,
   type Method,
   type RequestPart,
   startUnary,
+  statusOf,
   type UnaryMethod,
 } from "../../transport/rpc/call/mod.ts";
 import { responseStream } from "../connect/mod.ts";
 import { HTTP_REQUEST_COST } from "../limits.ts";
 import { awaitResponse, ConversionRoom } from "../stream/mod.ts";
 import { SAFE_HEADERS } from "./responses.ts";
+
+/** A call is refused if any user or role changes while it runs. gRPC's clients repeat it; plain HTTP's would take it for a 401. */
+const ATTEMPTS_MAX = 5;
 
 /** What all requests share. */
 export interface Services {
@@ -49,6 +55,10 @@ export class Calls {
     if (trace !== null) this.metadata.set("traceparent", trace);
   }
 
+  get isAbandoned(): boolean {
+    return this.#gone.aborted;
+  }
+
   /** The call is canceled if the client leaves. Rejects with an RpcError. */
   call<In extends DescMessage, Out extends DescMessage>(
     method: DescMethodUnary<In, Out>,
@@ -57,7 +67,7 @@ export class Calls {
     return this.#invoke(method, request, this.#gone);
   }
 
-  /** For a call that completes earlier ones: it is never canceled. */
+  /** For a call whose outcome decides what must be undone: it is never canceled. */
   complete<In extends DescMessage, Out extends DescMessage>(
     method: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
@@ -94,10 +104,19 @@ export class Calls {
     this.release();
     if (gone?.aborted) throw CANCELED;
     const method = this.services.methods.get(`/${parent.typeName}/${name}`) as UnaryMethod;
-    const call = startUnary(method, toBinary(input, create(input, request)), this);
-    // If a limit refuses this call, the request makes no other.
-    this.part = { ...this.part, isFollowUp: true };
-    const message = await awaitResponse(call, gone);
+    const bytes = toBinary(input, create(input, request));
+    const attempt = (count: number): Promise<Uint8Array | MessageBody> => {
+      const call = startUnary(method, bytes, this);
+      // If a limit refuses this call, the request makes no other.
+      this.part = { ...this.part, isFollowUp: true };
+      return awaitResponse(call, gone).catch((reason) => {
+        if (count === ATTEMPTS_MAX || factsOf(statusOf(reason)).reason !== "REVISION_OF_AUTH_STORE_IS_OLD") {
+          throw reason;
+        }
+        return attempt(count + 1);
+      });
+    };
+    const message = await attempt(1);
     if ((message instanceof Uint8Array ? message.length : message.size) > HTTP_REQUEST_COST) {
       this.#room = new ConversionRoom(this.budget, method.path, gone);
       await this.#room.holdWhole(message);

@@ -8,11 +8,14 @@
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { Lease } from "../../gen/etcdserverpb/lease_pb.ts";
 import { Inspect } from "../../gen/keelson/v1/inspect_pb.ts";
-import { factsOf, statusOf } from "../../transport/rpc/call/mod.ts";
+import { CANCELED, factsOf, statusOf } from "../../transport/rpc/call/mod.ts";
 import type { Calls } from "./calls.ts";
 import { isDenial } from "./responses.ts";
 
-/** Returns the revision of `put`. If that may have been applied, its lease stays: revoking it would delete the key. */
+/**
+ * Returns the revision of `put`. If that may have been applied, its lease stays: revoking it would delete the key. So neither the
+ * grant nor `put` may be canceled when the client leaves, or each abandoned attempt would keep a lease of its tenant's limit.
+ */
 export async function withLease(
   calls: Calls,
   key: Uint8Array,
@@ -20,16 +23,21 @@ export async function withLease(
   put: (lease: bigint) => Promise<bigint>,
 ): Promise<bigint> {
   const ID = tagOf(key) << 32n | BigInt(Math.floor(Math.random() * 2 ** 32));
+  const revoke = () => calls.complete(Lease.method.leaseRevoke, { ID }).catch(() => {});
+  const isRefusal = (reason: unknown): boolean => factsOf(statusOf(reason)).applied === "no";
   calls.setLeaseKey(key);
-  await calls.call(Lease.method.leaseGrant, { ID, TTL: BigInt(ttl) }).catch(async (reason) => {
+  await calls.complete(Lease.method.leaseGrant, { ID, TTL: BigInt(ttl) }).catch(async (reason) => {
     // The put is denied too, and the audit log then has its key. It cannot succeed without its lease.
     if (isDenial(reason)) await put(ID).catch(() => {});
+    else if (!isRefusal(reason)) void revoke();
     throw reason;
   });
+  if (calls.isAbandoned) {
+    await revoke();
+    throw CANCELED;
+  }
   const revision = await put(ID).catch(async (reason) => {
-    if (factsOf(statusOf(reason)).applied === "no") {
-      await calls.complete(Lease.method.leaseRevoke, { ID }).catch(() => {});
-    }
+    if (isRefusal(reason)) await revoke();
     throw reason;
   });
   await revokeReplaced(calls, key, revision);

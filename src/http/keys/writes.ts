@@ -33,10 +33,11 @@ export async function put(request: Request, query: Query, calls: Calls, valueSiz
   try {
     const value = await valueOf(request, valueSizeMax, room), compare = await comparisonsOf(request, key, calls);
     const write = async (lease?: bigint): Promise<bigint> => {
+      const call = (lease === undefined ? calls.call : calls.complete).bind(calls);
       // A plain put is no transaction, which would need permission to read.
-      if (compare.length === 0) return (await calls.call(KV.method.put, { key, value, lease })).header!.revision;
+      if (compare.length === 0) return (await call(KV.method.put, { key, value, lease })).header!.revision;
       const success = [{ request: { case: "requestPut" as const, value: { key, value, lease } } }];
-      const { succeeded, header } = await calls.call(KV.method.txn, { compare, success });
+      const { succeeded, header } = await call(KV.method.txn, { compare, success });
       if (!succeeded) throw PRECONDITION_FAILED;
       return header!.revision;
     };
