@@ -1,6 +1,9 @@
 /**
  * Format 1 identified a log by the cluster ID alone. If a cluster was restored under its old ID, its folder holds
  * bases, and sometimes chunks, of two incarnations. Such objects have no links, so terms, revisions and times are the evidence.
+ *
+ * It also does not record when the archiver was down, so a restore to a time may be inexact, and warns with the range
+ * of possible revisions.
  */
 
 import { BackupError, unlessDamaged } from "./error.ts";

@@ -3,6 +3,7 @@
  *
  *   <data-dir>/                           0700
  *     member/
+ *       failover                          the failover log (member/startup/failover_file.ts)
  *       history                           the identity and ancestry of the data (member/startup/incarnation_file.ts)
  *       index                             a cache of the rows of `db`, for a fast start (index_file.ts)
  *       index.tmp                         the same for `snap/tmp-db`, during a rewrite
@@ -13,6 +14,7 @@
  *       snap/db.diverged[.<n>]            what `db` was when it was found to differ
  *       snap/db.quarantine                whether `db` is known to be wrong (integrity/quarantine_record.ts)
  *       snap/tmp*                         being written; removed at the next start
+ *       times                             when revisions were written, for `--to-time`
  *       wal/                              the log, each segment locked; elsewhere with --wal-dir
  *
  * Only one process may use a data directory. etcd locks `db` before it looks at anything else, and then each segment.

@@ -1,6 +1,16 @@
 /**
  * The core thread's own processor time with two front threads: its inverse is what a member can serve on a large machine.
  * etcd has no such thread, so these rows have Keelson alone, with and without fronts.
+ *
+ * With values of 256 bytes and 512 calls in flight, or 1,000 watchers, on two shared AMD EPYC cores. The ceiling is the
+ * ratio of the two times, and is the source of the range in docs/sizing.md.
+ *
+ *     request        light-*    fronts-*   share of the process   ceiling
+ *     get            2.5 µs     1.8 µs     52%                    1.4
+ *     get over TLS   2.7 µs     1.8 µs     51%                    1.5
+ *     put            7.6 µs     6.5 µs     62%                    1.2
+ *     put over TLS   7.8 µs     6.3 µs     63%                    1.2
+ *     watch event    0.30 µs    0.26 µs    46%                    1.1
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";

@@ -10,7 +10,7 @@ import { blocksOf } from "../docs/page.ts";
 import { startServer } from "../http/support.ts";
 
 const root = join(import.meta.dirname, "../..");
-const examples = ["docs/client.md", "docs/start.md"]
+const examples = ["docs/client.md", "docs/start.md", "README.md"]
   .flatMap((page) => blocksOf(readFileSync(join(root, page), "utf8"), "ts"));
 const server = await startServer();
 const directory = mkdtempSync(join(tmpdir(), "keelson-docs-"));

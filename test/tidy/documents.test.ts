@@ -1,4 +1,4 @@
-/** What the documents name is there: pages, headings, flags, metrics, scripts and the tests that they refer to. */
+/** What the documents name is there: pages, headings, flags, metrics and scripts. */
 
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -28,6 +28,7 @@ const FOREIGN_FLAGS = [
   "from-file",
   "data-binary",
   "data-urlencode",
+  "http1",
   "etcd-prefix",
   "etcd-compaction-interval",
 ];
@@ -102,16 +103,9 @@ test("the functions on the way of a request exist", () => {
   expect(functions.filter(([, name, file]) => !isFunction(name!, file!)).map(([text]) => text)).toEqual([]);
 });
 
-test("every script and every test case exists", () => {
+test("every script exists", () => {
   const { scripts } = JSON.parse(readFileSync("package.json", "utf8")) as { scripts: Record<string, string> };
   expect(missing(ALL, /npm run (?:--silent )?([\w:]+)/g, (name) => name in scripts)).toEqual([]);
-  const cases = ["test/interop/cases", "test/robustness/cases"].flatMap((folder) =>
-    readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".ts")).flatMap((file) =>
-      [...readFileSync(join(folder, file), "utf8").matchAll(/^ {2}name: "(\w+)"/gm)].map(([, name]) => name!)
-    )
-  );
-  // The last column of its table names them.
-  expect(missing(["docs/failures.md"], /`(\w+)`(?=[^|]*\|$)/gm, (name) => cases.includes(name))).toEqual([]);
 });
 
 test("the page on monitoring says what to do at every alert", () => {

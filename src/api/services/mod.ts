@@ -5,6 +5,12 @@
  *
  * Read: validation, long_requests, kv, watch, lease, maintenance (snapshot), cluster, auth, namespaces; local_client, lease_queue
  * (queue_claims), lock, election; health, reflection, browser_watch (watch_changes), browser_lease.
+ *
+ * MoveLeader without a deadline times out; etcd waits forever.
+ *
+ * Requests on which etcd panics are refused. These are MemberUpdate with invalid URLs, removing the only voter, and a
+ * transaction that deletes all keys from some key on and then puts one of them with `ignore_value` or `ignore_lease`.
+ * That fails with `key not found`, even in the branch that would not run.
  */
 
 export { authService } from "./auth.ts";

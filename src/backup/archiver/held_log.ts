@@ -2,6 +2,9 @@
  * Hard links to the WAL segments that are not archived yet, so that they outlive the member's purge while the store is
  * unreachable, and the archiver's own exit. A link costs nothing until the member removes its name. When the disk runs
  * short, all links are released: the backup then has a gap, and the member is unharmed.
+ *
+ * New segments are linked once per second. If the member writes more than its `--max-wals` segments in that time, or
+ * while the archiver is down, the backup has a gap too, and continues with a new base.
  */
 
 import { formatSize } from "../../base/text/size.ts";

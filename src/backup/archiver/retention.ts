@@ -1,4 +1,10 @@
-/** Removes what no moment since a cutoff needs: the beginning of the live timeline, and timelines that have ended. */
+/**
+ * Removes what no moment since a cutoff needs: the beginning of the live timeline, and timelines that have ended.
+ *
+ * A timeline expires by the age of its successor. So if a cluster was down for a month and is then re-created empty by
+ * mistake, the old data stays for a whole retention period. Another cluster ID's timelines expire only if this cluster
+ * is known to have replaced it: after `backup restore` and `recover --archive`, or if one archiver saw the ID change.
+ */
 
 import { timeText } from "../../base/text/time_text.ts";
 import type { StoredObject } from "../../io/objects.ts";

@@ -1,4 +1,8 @@
-/** `check`: whether a cluster is fast enough, and how much memory data takes, by etcdctl's measures and in its words. */
+/**
+ * `check`: whether a cluster is fast enough, and how much memory data takes, by etcdctl's measures and in its words.
+ *
+ * `check` deletes its keys when interrupted.
+ */
 
 import { randomBytes } from "node:crypto";
 import { utf8 } from "../../base/bytes.ts";

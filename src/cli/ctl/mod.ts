@@ -9,6 +9,10 @@
  *
  * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, txn, watch, leases, locks, members, endpoints,
  * maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench; namespace/.
+ *
+ * Output: password prompts go to standard error, an invalid `ETCDCTL_*` value draws a warning, and an unknown flag
+ * prints similar ones. On a terminal, control characters are escaped; `keelson`, but not `etcdctl`, also indents JSON
+ * and dumps binary values in hex.
  */
 
 export {

@@ -1,4 +1,8 @@
-/** A second run reads only the new cluster's timelines, so it cannot add what the first one has omitted. It can only say so. */
+/**
+ * A second run reads only the new cluster's timelines, so it cannot add what the first one has omitted. It can only say so.
+ *
+ * Release 0.2.0 recorded no ancestor, so there is no warning if it made the first run.
+ */
 
 import { type Archive, hasForked, readRecordings } from "../../backup/mod.ts";
 import { compareLogs, type Incarnation } from "../../cluster/membership/mod.ts";

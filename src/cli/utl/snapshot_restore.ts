@@ -1,4 +1,9 @@
-/** `snapshot restore`: the data directory of a new member, with the contents of a snapshot. */
+/**
+ * `snapshot restore`: the data directory of a new member, with the contents of a snapshot.
+ *
+ * A restore of a single member drops the former cluster's NOSPACE alarm; etcdutl keeps it. If you restore a cluster of
+ * several members, the alarm stays, and the command warns of it.
+ */
 
 import { join } from "node:path";
 import { systemDisk } from "../../io/system/mod.ts";

@@ -4,6 +4,21 @@
  * Several clusters may write to one backup, and one rule orders them: a cluster `follows` another only if that had ended before it
  * began. A disk is held if a descendant follows it. Empty members restore the only cluster that no relative follows, and so never
  * one that would be held. Addresses select nothing: they change at every start of some containers, and a copy may have the same.
+ *
+ * The backup does not show that a cluster was replaced in these cases, so its disks and the new ones stop each other
+ * only when they meet:
+ * - Of two restores of one backup, neither replaces the other, and a newly founded cluster replaces none.
+ * - A second `snapshot restore` has the command line of the first, or a restore began before the old cluster had
+ *   stopped.
+ * - After several restores, the timelines that link the old cluster to the new one have expired.
+ *
+ * It shows too much in these:
+ * - A copy that began after production had stopped, and writes to its backup, looks like its successor. Empty members
+ *   restore it, unless production's members have kept their peer addresses and the copy has others. The same goes for a
+ *   clone of production's disks, whenever it began.
+ * - Reverted members that serve contradict the backup until their archiver has begun a new timeline. If all restart
+ *   before that, they are held.
+ * - `etcdutl` records no source, so its restore counts as made from every cluster that had ended before it.
  */
 
 import { areRelated, descentOf, isSameIncarnation, type KnownIncarnation, type Witness } from "../membership/mod.ts";

@@ -1,4 +1,10 @@
-/** Objects in a container of Azure Blob Storage. Microsoft's libraries are loaded by the first request. */
+/**
+ * Objects in a container of Azure Blob Storage. Microsoft's libraries are loaded by the first request.
+ *
+ * The tests use Azurite and mocks of Entra ID and the metadata service. Only the real service could show role
+ * assignments, token signatures, immutability policies, throttling, accounts with a hierarchical namespace, and other
+ * clouds than the public one.
+ */
 
 import type { Objects, StoredObject } from "../objects.ts";
 import type { Environment } from "../outbound/mod.ts";
@@ -14,7 +20,7 @@ export class AzureObjects implements Objects {
   readonly #retrier: Retrier;
   #container: AzureContainer | undefined;
 
-  /** `address` is `azblob://container/folder`. docs/backup.md lists the variables of `environment`. */
+  /** `address` is `azblob://container/folder`. docs/object-stores.md lists the variables of `environment`. */
   constructor(address: string, environment: Environment, retries: Partial<RetryPolicy> = {}) {
     this.address = address;
     ({ bucket: this.#name, prefix: this.#prefix } = parseAddress(address));

@@ -1,4 +1,9 @@
-/** Objects in a bucket of Amazon S3 or of a compatible store. */
+/**
+ * Objects in a bucket of Amazon S3 or of a compatible store.
+ *
+ * A store without conditional writes costs one more request per upload. One that cannot list in order from a given key
+ * makes large backups slower.
+ */
 
 import { type Objects, ObjectsError, type StoredObject } from "../objects.ts";
 import type { Environment, HttpResponse } from "../outbound/mod.ts";
@@ -21,7 +26,7 @@ export class S3Objects implements Objects {
   /** Undefined until a listing has shown it. */
   #listsInKeyOrder: boolean | undefined;
 
-  /** `address` is `s3://bucket/folder`. docs/backup.md lists the variables of `environment`. */
+  /** `address` is `s3://bucket/folder`. docs/object-stores.md lists the variables of `environment`. */
   constructor(address: string, environment: Environment, retries: Partial<RetryPolicy> = {}) {
     const { bucket, prefix } = parseAddress(address);
     this.address = address;

@@ -5,6 +5,8 @@
  * On SMB both become the server's byte-range locks (flock(2), "CIFS details"). They then collide with each other, and deny
  * reads and writes of their range through any other descriptor, such as the backup's. So there we hold one lock, on a range
  * that is beyond all data but within etcd's locks.
+ *
+ * SMB shares, such as Azure Files, are tested only against emulated locks.
  */
 
 import { EACCES, EAGAIN, type Libc, UNSUPPORTED } from "./libc.ts";

@@ -14,6 +14,17 @@
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
  * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service (peer_texts,
  * peer_hash, watch_relay); assemble.
+ *
+ * Differences from etcd:
+ * - Concurrent membership changes are executed one after another; etcd executes one, and the others time out. If two
+ *   conflict, such as two removals of one member, the leader refuses the second. A client that sent it to a follower
+ *   gets a timeout.
+ * - MemberPromote at a follower, authenticated by certificate, fails at once with `not leader`; etcd times out.
+ * - Invalid proposals from peers are rejected, or skipped with a warning if already in the WAL; etcd panics at every
+ *   start.
+ * - A removed member exits once a peer confirms the removal, or after a minute; etcd exits after a second. This matters
+ *   when two members shrink to one: if the remaining member crashes before it learns that the removal is committed, it
+ *   needs the removed member's vote.
  */
 
 export { learnersProblem } from "./learners_limit.ts";

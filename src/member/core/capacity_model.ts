@@ -10,6 +10,9 @@
  * The memory limit is divided like this, and the cache shrinks as the rest of the state grows:
  *
  *     | reserve: runtime, Raft log, backlog | state: what cannot be evicted, then the value cache |
+ *
+ * The state's part also leaves space to delete every key, since each delete adds a tombstone to memory. That lowers it
+ * only if the keys are long and have little history: by up to a quarter.
  */
 
 import { assert } from "../../base/assert.ts";

@@ -27,6 +27,13 @@
  *
  * Comparisons begin at the start, at compactions and at differing positions (corruption.ts), and once for each data directory
  * (agreement.ts). The scrub and any failed read report to `Damage`, which rewrites the file unless a value is lost.
+ *
+ * Differences from etcd:
+ * - A compaction's hash equals etcd's, but is computed from stored checksums, without reading the values. Damage on the
+ *   disk is found by the scrub instead, or by HashKV at another revision.
+ * - Comparisons skip revisions at which no key exists, since etcd's hashes can differ there although the data is equal.
+ * - With `InitialCorruptCheck`, a member starts if it agrees with a quorum, or in quarantine if a quorum agrees on
+ *   other data. etcd refuses to start on any difference.
  */
 
 export { assembleIntegrity, type IntegritySubsystem } from "./assemble.ts";

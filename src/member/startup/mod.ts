@@ -9,6 +9,11 @@
  *
  * Read: bootstrap (force_new_cluster, bootstrap_defragment), incarnation_file, failover_file, opened_data,
  * joining (peer_urls), initial_election, publication.
+ *
+ * Differences from etcd:
+ * - An interrupted first start is repeated at the next start. After such an interruption, a single etcd member never
+ *   elects a leader.
+ * - `--force-new-cluster` promotes a learner, and refuses a removed member; etcd panics or never elects a leader.
  */
 
 export { bootstrap, type Bootstrapped, encodeAddMember } from "./bootstrap.ts";

@@ -23,7 +23,7 @@ const rate = (read: (sources: Sources) => number): Reading => ({ kind: "rate", r
 /** Of seconds, in milliseconds. */
 const p99 = (read: (sources: Sources) => Histogram | undefined): Reading => ({ kind: "p99", read });
 
-/** Every line of `Inspect.Series`; docs/console.md says what each one is. */
+/** Every line of `Inspect.Series`. A missing sample is NaN. */
 const READINGS: Readonly<Record<string, Reading>> = {
   calls_per_second: rate(({ host }) => host.callCount),
   failed_calls_per_second: rate(({ host }) => host.failedCallCount),

@@ -8,6 +8,10 @@
  * 3. What never happened has no sample where etcd has none.
  *
  * Read: page (writing it in steps), member, store, disk, peers, calls, process, own, values, namespaces.
+ *
+ * These are always 0: `etcd_debugging_disk_backend_commit_{rebalance,spill}_duration_seconds` and
+ * `etcd_debugging_snap_save_marshalling_duration_seconds`. So are `etcd_debugging_store_*` and `etcd_grpc_proxy_*`, as
+ * in etcd.
  */
 import type { ApiMetrics } from "../../api/mod.ts";
 import type { Budget } from "../../transport/admission/mod.ts";

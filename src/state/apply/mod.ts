@@ -16,6 +16,9 @@
  *
  * Read: outcome, message, request, cost, gates, access, operations, values, txn_writes, txn, response, auth, cluster, applier, admission,
  * old_requests.
+ *
+ * A WAL with v2 requests opens if etcd 3.6 would open it, and is otherwise refused; 3.7 crashes, except on requests for
+ * member attributes and the cluster version. One with a plain-text password (before 3.5) is refused.
  */
 export * from "./outcome.ts";
 export {

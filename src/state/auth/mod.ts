@@ -12,6 +12,13 @@
  * 4. What a user may do is derived from users and roles alone, and derived again after each change.
  *
  * Read: permission, go_sort, record, key_ranges, backward_ranges, password, simple_tokens, store.
+ *
+ * Differences from etcd:
+ * - A `--no-password` user's password is not written to the WAL; etcd writes it in clear text.
+ * - Installing a snapshot drops a member's simple tokens, and clients log in again. etcd keeps them, even if the
+ *   snapshot changed their password.
+ * - A watch ends when its user's stored hash changes. Setting an unchanged password keeps the hash, unless an etcd
+ *   member handles that request or `--bcrypt-cost` has changed.
  */
 export { type AuthError, AuthRecordError } from "./errors.ts";
 export type { KeySpan } from "./key_ranges.ts";

@@ -27,6 +27,8 @@
  *
  * Begin with types, record, history, key_index and store. `range` finds and streams the rows of a range, `values` has the cache and
  * the loads, and `restore` fills an empty store from a database or an index file.
+ *
+ * A compaction works in steps of about 1 ms, with a pause of `--compaction-sleep-interval` (2 ms) between them.
  */
 export * from "./types.ts";
 export { Store } from "./store.ts";

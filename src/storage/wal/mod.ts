@@ -15,6 +15,8 @@
  *
  * Read: record (the format), scanner, segment, directory, wal (append, cut, open), reader, tail (what counts as torn), read_only,
  * scan, follower (a log that another process writes), cursor (committed entries of a running member), entries, purge, error.
+ *
+ * An existing WAL directory is used in place, with its owner and mode; etcd replaces it.
  */
 export { WalError } from "./error.ts";
 export { WalCursor } from "./cursor.ts";

@@ -11,6 +11,15 @@
  * Reading order: `security.ts`; `verification.ts` with `name_constraints.ts` (chains, by Go's rules); `admission.ts`; then
  * `pem_files.ts` and `watched_files.ts`. `certificate.ts`, `chain_certificate.ts` and `der.ts` read bytes.
  * Certificates from a cluster secret: `secret.ts`, `derived_ca.ts`, `secret_credentials.ts`.
+ *
+ * Differences from etcd:
+ * - A revoked certificate is refused with a TLS alert; etcd only closes the connection.
+ * - A refused certificate may be logged only by the side that refused it. etcd's TLS alert tells the other side why.
+ *   With Keelson, the other side may see only a closed connection. That happens if the command line or a member refuses
+ *   a server certificate, or if the connection uses TLS 1.3 with ChaCha20, as on CPUs without AES.
+ * - Stricter than Go: a keyUsage extension must allow `digitalSignature` (over TLS 1.2, the client gets a reset). A
+ *   chain with policy constraints needs its root in the bundle. At most 32 intermediates are tried; Go tries 100.
+ * - Looser than Go: the command line and gRPC proxy accept critical directory name constraints.
  */
 
 export { type Certificate, readCertificate } from "./certificate.ts";

@@ -14,10 +14,10 @@ const SMALL_CACHE_SIZE = 512 * KIB, SMALL_BUFFERS_SIZE = 16 * MIB, DEFAULT_BUFFE
 const GUEST_QUOTA_FACTOR = 8;
 /** Five segments that are kept, the current one and the next. */
 export const WAL_SIZE = 7 * 64_000_000;
-/** What docs/backup.md says that an archiver needs: its reserve, and a margin above it. */
+/** What an archiver needs (backup/archiver/space.ts): its reserve, and a margin above it. */
 const ARCHIVER_SIZE = 256_000_000;
 const ROOMY_SIZE = 1024 * MIB;
-/** The smallest limit that docs/sizing.md names. */
+/** The smallest limit that members are tested with. */
 const SMALL_MEMORY_SIZE = 384 * MIB;
 /** The settings of a package that say where its member is. */
 const PLACE = /^(name|data-dir|initial-cluster)$|-urls$/;

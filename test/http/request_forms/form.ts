@@ -1,4 +1,21 @@
-/** The ways in which one request can be sent. */
+/**
+ * The ways in which one request can be sent.
+ *
+ * Differences from etcd:
+ * - A gRPC request without `:authority` is served, as by etcd 3.7.1. etcd 3.7.5 refuses it.
+ * - Lines that end without a carriage return are accepted only in a connection's first request head, up to 1 KiB.
+ * - Nonstandard HTTP methods get 400.
+ * - HTTP/1 is parsed more strictly. An empty `Expect` gets 417. These get 400, although etcd accepts them: folded
+ *   header lines; a repeated `Content-Length`, or one beside `Transfer-Encoding`; a tab after `Transfer-Encoding:
+ *   chunked`, or a space after a chunk's size; non-ASCII bytes in a URL that are not percent-encoded; a valid request,
+ *   if malformed bytes follow it in the same packet.
+ * - HTTP/1.0 connections are closed after one response, even with `Connection: keep-alive`.
+ * - On Deno, a request with more than 128 header fields gets 431, and a tab after the value of `Content-Length` gets
+ *   400. Native gRPC has no such limit.
+ * - A client that closes its sending side gets a response that is ready within 100 ms; etcd cancels the call at once.
+ * - An offer to upgrade a POST to a WebSocket is ignored; etcd refuses the request.
+ * - Trailers after a gRPC request are ignored; etcd executes the call and closes the connection.
+ */
 import type { Socket } from "node:net";
 
 export type Field = readonly [name: string, value: string];
@@ -25,7 +42,7 @@ export interface Variation<Plan> {
   readonly aspect: string;
   /** Further aspects that it cannot be combined with. */
   readonly excludes?: readonly string[];
-  /** A server may refuse this, or take its client for gone: see docs/differences.md. */
+  /** A server may refuse this, or take its client for gone: see the list above. */
   readonly mayFail?: true;
   readonly plan: Partial<Plan>;
 }

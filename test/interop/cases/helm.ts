@@ -1,4 +1,9 @@
-/** deploy/helm/keelson under the real Helm, API server and controller manager. Only the node is emulated (helm/worker.ts). */
+/**
+ * deploy/helm/keelson under the real Helm, API server and controller manager. Only the node is emulated (helm/worker.ts).
+ *
+ * The emulation runs each container with its arguments, volumes, probes, user and read-only root, and fails if stopping
+ * a pod loses the quorum. It has no scheduler, seccomp profile, `kubectl exec` or disruption budget.
+ */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";

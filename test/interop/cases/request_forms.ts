@@ -49,7 +49,7 @@ const ROUTES: readonly (readonly [Protocol, Forms, Port, reference: ServerKind])
   [GRPC_WEB, HTTP2, "client", "subject"],
 ];
 
-/** On Deno these get an error: see docs/differences.md. */
+/** On Deno these get an error: see test/http/request_forms/form.ts. */
 const REFUSED_ON_DENO = /2,100 fields|tabs around values/;
 
 async function compare(context: Context, choice: "alone" | "pairs"): Promise<string> {

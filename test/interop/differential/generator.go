@@ -388,7 +388,7 @@ func (g *generator) txn(depth int) *pb.TxnRequest {
 	return q
 }
 
-// survivable gives the transaction without what etcd dies of where such a branch is taken (docs/differences.md): after a
+// survivable gives the transaction without what etcd dies of where such a branch is taken (src/api/services/mod.ts): after a
 // deletion "from a key on", a put that keeps the value or the lease. Keelson refuses it, whichever branch would be taken.
 func survivable(q *pb.TxnRequest) *pb.TxnRequest {
 	deleted := false

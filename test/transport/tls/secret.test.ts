@@ -39,7 +39,7 @@ function verify(trusting: Credentials, shown: Credentials, usage: "server" | "cl
 }
 
 test("the derivation is frozen: issued certificates depend on it", async () => {
-  // The names were computed with Python's hmac and openssl, from the description in docs/tls.md.
+  // The names were computed with Python's hmac and openssl, by the derivation in derived_ca.ts.
   const [secret] = read("keelson1-000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f-6c86c6aa");
   expect((await DerivedCa.of(secret, "client")).name).toBe("Keelson client CA 5b748b71bfab");
   expect((await DerivedCa.of(secret, "peer")).name).toBe("Keelson peer CA fc57d1a9aad0");

@@ -1,3 +1,17 @@
+/**
+ * The fields of a line:
+ *
+ *     ts, ms            when the request ended, in UTC; its latency
+ *     user, proof       empty if anonymous; "simple token", "jwt", "oidc", "certificate" or "none"
+ *     method            the gRPC method, whichever protocol was used
+ *     keys              each operation (`do`) on `key`, or up to `end`; `key64` and `end64` if they are not UTF-8
+ *     keySize           of a key over 1 KiB, which is truncated
+ *     keysLeftOut       the operations after 8 KiB of keys, up to 512
+ *     about             the user, role, lease, member, revision or action concerned
+ *     handshake, name   the port that rejected a handshake; the certificate's common name
+ *     leftOut           the rejected handshakes beyond 20 a second
+ *     unheard           the client disconnected before the result
+ */
 import type { AuditLog } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { type Call, Code } from "../../../transport/rpc/call/mod.ts";

@@ -1438,7 +1438,7 @@ export const SeriesResponseSchema: GenMessage<SeriesResponse> = /*@__PURE__*/
  */
 export type Line = Message<"keelson.v1.Line"> & {
   /**
-   * See docs/console.md for all names. "puts": their number a second; names end in their unit, if they have one.
+   * member/stats/readings.ts has all names. "puts": their number a second; names end in their unit, if they have one.
    *
    * @generated from field: string name = 1;
    */

@@ -15,6 +15,11 @@
  *
  * Read in this order: upstream, passed_on, admitted_call, forward, header, namespace, range_cache, leasing, kv, watch_message,
  * watch_group, watch, lease, cluster, message_log, proxy.
+ *
+ * Differences from etcd:
+ * - A slow watcher catches up; etcd's proxy closes it after 50 ms.
+ * - With key leasing, each write is executed once; etcd's proxy executes some twice, so versions advance by two and
+ *   `del` reports 0.
  */
 
 export { GrpcProxy, type ProxyAddress } from "./proxy.ts";

@@ -10,6 +10,8 @@
  *    it has read from a socket once.
  *
  * Read in this order: balancer, joined_streams, gateway.
+ *
+ * With DNS discovery, the gateway uses lower-priority members only while no other responds.
  */
 
 export type { ServiceEndpoint } from "./balancer.ts";

@@ -17,6 +17,8 @@
  * To read in this order: ../common, huffman, static_table, field, hpack, encoder; what is sent: block, flush_queue,
  * frame_writer, send_queue, send_turns; stream; what is read: credit, pings, header_block, frame_handler, frame_reader;
  * connection, shared, server; exchange.
+ *
+ * Pings without open calls are allowed at `--grpc-keepalive-min-time`; etcd sends `too_many_pings`.
  */
 export { HeaderTemplate } from "./encoder.ts";
 export {

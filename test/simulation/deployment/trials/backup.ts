@@ -1,4 +1,4 @@
-/** docs/backup.md#times and #verify-and-monitor: what a backup restores after each event of those tables. */
+/** docs/backup.md#times and #verify-and-monitor: what a backup restores after each disturbance. */
 
 import type { Process } from "../../os/mod.ts";
 import { DATA_DIRECTORY } from "../machine.ts";

@@ -1,4 +1,4 @@
-/** docs/capacity.md#example: a single member's disk or memory fills up, and the operator takes one of the ways back. */
+/** docs/capacity.md#a-quorum-is-full: a single member's disk or memory fills up, and the operator takes one of the ways back. */
 
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV, Lease } from "../../../../src/client/messages/mod.ts";

@@ -1,5 +1,5 @@
 /**
- * docs/capacity.md#automatic-compaction and docs/maintenance.md#defragmentation: a client updates keys that fit, for several
+ * docs/maintenance.md#automatic-compaction and #defragmentation: a client updates keys that fit, for several
  * times the size of the resource. No put fails, and history and file stay between their thresholds.
  */
 

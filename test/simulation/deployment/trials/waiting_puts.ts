@@ -38,7 +38,7 @@ export async function shortStall(rig: Rig): Promise<void> {
   }
 }
 
-/** docs/maintenance.md#defragmentation: puts wait if they would take the disk space that a slow rewrite needs. */
+/** Puts wait if they would take the disk space that a slow rewrite needs. */
 export async function slowRewrite(rig: Rig): Promise<void> {
   const { site, random } = rig, keyCount = random.within(20, 30);
   await rig.start({ "snapshot-count": 10, "max-wals": 1 }, [{ freeSize: 4_000_000 }]);
@@ -69,7 +69,7 @@ export async function slowRewrite(rig: Rig): Promise<void> {
   await rig.eventually("the end of the rewrite", NOTICE_MS, () => Promise.resolve(fileSize() < sizeBefore));
 }
 
-/** docs/capacity.md#automatic-compaction: on any member, a put that needs a compaction waits for nothing else. */
+/** docs/maintenance.md#automatic-compaction: on any member, a put that needs a compaction waits for nothing else. */
 export async function awaitedCompaction(rig: Rig): Promise<void> {
   const { random } = rig, quotaSize = 500_000;
   await rig.start({ "quota-backend-bytes": quotaSize, "quota-auto-compaction": true }, times(3, () => ({})));
