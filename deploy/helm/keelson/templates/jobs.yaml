@@ -12,10 +12,11 @@
 {{- $ca := printf "%s-ca" $name }}
 {{- $metadata := dict "name" $ca "namespace" .Release.Namespace "labels" (include "keelson.labels" . | fromYaml) | toJson }}
 {{- /* The members' ServiceAccount may hold the pull secret. */}}
-{{- $account := .Values.serviceAccountName | default $ca }}
+{{- $named := ternary "" .Values.serviceAccountName (eq (toString .Values.serviceAccountName) "default") }}
+{{- $account := $named | default $ca }}
 {{- $overrides := dict "restartPolicy" "OnFailure" "serviceAccountName" $account "automountServiceAccountToken" true }}
 {{- /* So may "default". But most pods of the namespace have its token, so it must not be permitted to change the CA. */}}
-{{- if not (or .Values.serviceAccountName (include "keelson.pod" . | fromYaml).spec.imagePullSecrets) }}
+{{- if not (or $named (include "keelson.pod" . | fromYaml).spec.imagePullSecrets) }}
   {{- with (lookup "v1" "ServiceAccount" .Release.Namespace "default").imagePullSecrets }}{{ $_ := set $overrides "imagePullSecrets" . }}{{ end }}
 {{- end }}
 {{- /* It runs at every upgrade, since the secret may have been rotated. */}}
@@ -24,7 +25,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata: {{ $metadata }}
-{{- if not .Values.serviceAccountName }}
+{{- if not $named }}
 ---
 apiVersion: v1
 kind: ServiceAccount
