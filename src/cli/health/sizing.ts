@@ -54,7 +54,9 @@ function scaledMemory({ unevictable, cacheMax, data }: MemoryUse, scale: number)
 export function etcdQuotaConditions(page: string): Condition[] {
   const quota = metricOf(page, "etcd_server_quota_backend_bytes");
   const size = metricOf(page, "etcd_mvcc_db_total_size_in_bytes");
-  const needed = Math.max(metricOf(page, "keelson_quota_used_bytes") / QUOTA_COMPATIBLE_RATIO, size + 1);
+  // 0.3.0 counts tombstones as used.
+  const stored = metricOf(page, "keelson_quota_used_bytes") + (metricOf(page, "keelson_tombstone_bytes") || 0);
+  const needed = Math.max(stored / QUOTA_COMPATIBLE_RATIO, size + 1);
   if (!(quota > 0 && needed > quota)) return [];
   const neededQuota = Math.ceil(needed / 1e6) * 1e6;
   return [condition("QUOTA_TOO_SMALL_FOR_ETCD", { fileBytes: size, quotaBytes: quota, neededQuota })];

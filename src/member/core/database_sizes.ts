@@ -10,8 +10,8 @@ export interface DatabaseSizes {
   readonly inUse: number;
 }
 
-export function databaseSizes(fileSize: number, { used }: Quota): DatabaseSizes {
-  return { total: Math.max(fileSize, used), inUse: used };
+export function databaseSizes(fileSize: number, { used, grossSize }: Quota): DatabaseSizes {
+  return { total: Math.max(fileSize, grossSize), inUse: used };
 }
 
 /** The fields by which etcd's log tells of them. */

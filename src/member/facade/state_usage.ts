@@ -33,6 +33,8 @@ export interface StateUsage {
   };
   /** Bytes that count against the quota: live keys, their history and leases. */
   readonly quotaUsed: number;
+  /** The quota does not count them, but the file holds them. */
+  readonly tombstoneSize: number;
   /** As etcd reports it: the setting where there is no limit. */
   readonly quotaLimit: number;
 }
@@ -64,6 +66,7 @@ export function usageOf({ auth, store, lessor, watchHub, quota }: Keyspace): Sta
       unwrittenSize: store.unwrittenSize,
     },
     quotaUsed: quota.used,
+    tombstoneSize: quota.grossSize - quota.used,
     quotaLimit: quota.limit === Infinity ? quota.setting : quota.limit,
   };
 }

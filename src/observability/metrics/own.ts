@@ -44,6 +44,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
       "Bytes that count against the quota: live keys, their history and leases.",
       usage.quotaUsed,
     ),
+    gauge("keelson_tombstone_bytes", "Bytes of tombstones, which the quota does not count.", usage.tombstoneSize),
     gauge(
       "keelson_quota_warning_ratio",
       "Highest quota warning threshold that usage currently exceeds: 0, 0.8 or 0.9.",
