@@ -21,13 +21,21 @@ const ownLeases = new WeakMap<Caller, OwnLeases>();
 
 /** Milliseconds that a closed client spends on revoking, of the two seconds that `close` promises. */
 const REVOKE_MS_MAX = 1900;
+/** Revocations at a time with `fetch`. Each may need a connection, and hundreds of TLS handshakes would use up that time. */
+const FETCHED_REVOCATIONS_MAX = 16;
 
 /** Revokes the leases of a `caller` that is closed. Those that are left end with their TTL. Never rejects. */
 export async function revokeAll(caller: Caller): Promise<void> {
   const leases = leasesOf(caller);
   if (leases.size === 0) return;
   const last = caller.reopen(), timer = setTimeout(() => last.close(), REVOKE_MS_MAX);
-  await Promise.allSettled([...leases.keys()].map((id) => revoke(last, id).then(() => leases.delete(id))));
+  const ids = [...leases.keys()], length = last.transport.isBidirectional ? ids.length : FETCHED_REVOCATIONS_MAX;
+  await Promise.all(Array.from({ length }, async () => {
+    for (let id; !last.closed.aborted && (id = ids.pop()) !== undefined;) {
+      const revoked = id;
+      await revoke(last, revoked).then(() => leases.delete(revoked), () => {});
+    }
+  }));
   clearTimeout(timer);
   last.close();
 }

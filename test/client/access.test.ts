@@ -34,6 +34,7 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     }
     await expect(alice.get("other")).rejects.toMatchObject({ code: "etcdserver: permission denied" });
     await expect(alice.watch("other").next()).rejects.toMatchObject({ code: "etcdserver: permission denied" });
+    await expect(alice.watch("other").begun).rejects.toMatchObject({ code: "etcdserver: permission denied" });
     await alice.put("app/a", "last");
     expect((await watch.next()).value).toMatchObject({ type: "put" });
     alice.close();

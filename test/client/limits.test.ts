@@ -114,6 +114,22 @@ test("release and close revoke through a rate limit", async () => {
   }
 });
 
+test("close revokes many leases on few connections", async () => {
+  let count = 0, countMax = 0;
+  const etcd = connect(server.url, {
+    fetch(url, init) {
+      if (!url.endsWith("/LeaseRevoke")) return fetch(url, init);
+      countMax = Math.max(countMax, ++count);
+      return fetch(url, init).finally(() => count--);
+    },
+  });
+  await Promise.all(
+    Array.from({ length: 40 }, async (_, i) => etcd.put(`many/${i}`, "", { lease: await etcd.lease(600) })),
+  );
+  await etcd.close();
+  expect([countMax <= 16, await other.count("many/")]).toEqual([true, 0]);
+});
+
 test("after a lost request, tryLock still takes a lock that its own lease has just released", async () => {
   let isLost = false;
   await using etcd = connect(server.url, {

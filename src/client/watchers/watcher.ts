@@ -171,6 +171,7 @@ export class Watcher {
   onCanceled(response: WatchResponse): void {
     if (!this.#hasBegun || !isAtWatcherLimit(response)) {
       this.#push(response, 0);
+      if (!this.#hasBegun && response.compact_revision === 0n) this.#settle.reject(refusalOf(response.cancel_reason));
       return this.fail(undefined);
     }
     this.onInterrupted();
