@@ -166,10 +166,10 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
     response.set("access-control-allow-headers", [allowed, ...tracing].join(", "));
     if (isNamed) response.set("access-control-allow-credentials", "true");
     if (response.has("retry-after")) response.set("access-control-expose-headers", "retry-after");
+    if (isEchoed) response.append("vary", "origin");
     if (kind === "etcd") return;
     response.set("access-control-expose-headers", PAGE_HEADERS[kind].exposed);
     response.set("access-control-max-age", PREFLIGHT_SECONDS);
-    if (isEchoed) response.append("vary", "origin");
   }
 
   /** Whether a Host header names this server for certain: "*" in the list does not help. */

@@ -74,7 +74,9 @@ test("every allowed page may send tracing headers, and only one that is named ma
     for (const path of ["/v3/kv/put", "/etcdserverpb.KV/Put", "/kv/a"]) {
       const preflight = async (origin: string) => {
         const headers = { origin, "access-control-request-headers": "b3,sentry-trace,traceparent,x-user" };
-        return corsOf(await ask(server.url, path, { method: "OPTIONS", headers }));
+        const response = await ask(server.url, path, { method: "OPTIONS", headers });
+        if (response.headers["access-control-allow-origin"] !== "*") expect(response.headers.vary).toBe("origin");
+        return corsOf(response);
       };
       const matched = await preflight("http://localhost:3000");
       expect(matched["access-control-allow-headers"]).toEndWith(", b3, sentry-trace, traceparent");
