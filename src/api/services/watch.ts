@@ -37,6 +37,10 @@ const REAUTHENTICATE = ownError("WATCH_CREDENTIALS_EXPIRED");
 const NOT_RESUMED = tryLater("WATCH_NOT_RESUMED");
 /** For so long after a stream began, a watcher with a start revision is taken to continue one from a stream that was lost. */
 const RESUMING_MS = 5000;
+/** Go's client hides NOT_RESUMED and tries again. A connection that has come back for so long finds no other member. */
+const RETRYING_MS = 3000;
+/** The latest series of such refusals, by the budget of a connection. */
+const retries = new WeakMap<object, { readonly firstMs: number; readonly lastMs: number }>();
 
 export interface WatchOptions {
   /** `--max-request-bytes`: fragments are as large as etcd makes them. */
@@ -76,7 +80,7 @@ class WatchSession implements WatchOwner {
   /** Space for the next response, from the wait for it until it is used. */
   #room: Reservation | undefined = undefined;
   #isWaiting = false;
-  readonly #resumesUntilMs: number;
+  #resumesUntilMs: number;
 
   constructor(facade: StateFacade, caller: Caller, options: WatchOptions, call: StreamCall) {
     this.#facade = facade;
@@ -211,11 +215,13 @@ class WatchSession implements WatchOwner {
   #create(request: WatchCreateRequest, bytes: Uint8Array): void {
     const cost = watcherCost(request.key, request.rangeEnd);
     const hasRoom = this.#watchers.tryHold(cost);
+    // Clients resume their watchers before they add new ones.
+    if (request.startRevision <= 0) this.#resumesUntilMs = 0;
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
-    if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream(request);
+    if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
     const tenant = denied === undefined ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
     const isOver = tenant instanceof NamespaceRefusal;
     const refusal = denied !== undefined ? fromApply(denied) : isOver ? fromRefusal(tenant) : limit && NO_ROOM[limit];
@@ -225,8 +231,15 @@ class WatchSession implements WatchOwner {
   }
 
   /** Another member may have space, but clients take a cancellation as final. So this throws, unless watchers run on the stream. */
-  #refuseStream({ startRevision }: WatchCreateRequest): void {
-    if (startRevision > 0 && this.#options.clock.monotonicMs() < this.#resumesUntilMs) throw NOT_RESUMED;
+  #refuseStream(): void {
+    const nowMs = this.#options.clock.monotonicMs(), { budget, path } = this.#call;
+    if (nowMs < this.#resumesUntilMs) {
+      const known = retries.get(budget);
+      const firstMs = known !== undefined && nowMs - known.lastMs < RETRYING_MS ? known.firstMs : nowMs;
+      // The clients of keelson.v1.Watch see the error, and many may share a proxy's connection.
+      if (path.startsWith("/etcdserverpb.")) retries.set(budget, { firstMs, lastMs: nowMs });
+      if (nowMs - firstMs < RETRYING_MS) throw NOT_RESUMED;
+    }
     if (this.#stream.watcherCount === 0) throw NO_ROOM.server;
   }
 
