@@ -179,20 +179,45 @@ test("paused watchers share an event, and are ended only when others need their 
   for (const stream of streams) stream.pause();
   const { lastingLeftSize } = budget, value = Buffer.alloc(200_000).toString("base64");
   await call("/v3/kv/put", { key: KEY, value });
-  await until(() => budget.unsent.moving.used > value.length && budget.transitPool.used === 0);
-  expect(budget.unsent.moving.used).toBeLessThan(2 * value.length);
+  await until(() => budget.unsent.size.used > value.length && budget.transitPool.used === 0);
+  expect(budget.unsent.size.used).toBeLessThan(2 * value.length);
   expect(lastingLeftSize - budget.lastingLeftSize).toBeLessThan(value.length);
   await putValues();
 
-  let nowMs = 2 ** 40;
-  const review = (): void => budget.unsent.review(nowMs += STALL_MS);
-  review();
-  review();
-  expect([budget.unsent.paused.used > value.length, budget.refusals.bytes]).toEqual([true, 0]);
-  budget.unsent.paused.add(budget.limit);
-  await until(() => (review(), budget.pooledSize < 4096), "all are ended");
-  budget.unsent.paused.add(-budget.limit);
+  budget.unsent.trim();
+  expect(budget.refusals.bytes).toBe(0);
+  budget.unsent.size.add(budget.limit);
+  await until(() => (budget.unsent.trim(), budget.pooledSize < 4096), "all are ended");
+  budget.unsent.size.add(-budget.limit);
   session.destroy();
   for (const { socket } of sockets) socket.destroy();
+  await until(() => budget.used === 0);
+});
+
+test("a watcher that reads, and a large get, do not wait for paused watchers that fill the space", async () => {
+  const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
+  const refusedBefore = budget.refusals.bytes, takenSize = budget.limit / 2 - 2_000_000;
+  // Their IDs differ, so they share no encoding.
+  const streams = Array.from(
+    { length: 40 },
+    (_, i) =>
+      session.request({ ":method": "POST", ":path": "/v3/watch" }).on("error", () => {})
+        .end(JSON.stringify({ create_request: { key: KEY, watch_id: i + 1 } })).resume(),
+  );
+  await Promise.all(streams.map((stream) => new Promise((resolve) => stream.once("data", resolve))));
+  for (const stream of streams) stream.pause();
+  const reader = await pausedWatcher(PROTOCOLS.gateway);
+  reader.socket.resume();
+  budget.unsent.size.add(takenSize);
+  for (const [i, size] of [200_000, 8000, 300_000].entries()) {
+    await call("/v3/kv/put", { key: KEY, value: Buffer.alloc(size).toString("base64") });
+    await until(() => PROTOCOLS.gateway.valuesIn(reader.text).length > i, "the event", { timeoutMs: STALL_MS / 2 });
+    await call("/v3/kv/range", { key: KEY });
+  }
+  expect(budget.refusals.bytes).toBeGreaterThan(refusedBefore);
+  expect(budget.unsent.size.used).toBeLessThan(budget.limit / 2 + 1_000_000);
+  budget.unsent.size.add(-takenSize);
+  session.destroy();
+  reader.socket.destroy();
   await until(() => budget.used === 0);
 });

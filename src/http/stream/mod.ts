@@ -7,7 +7,7 @@
  * 1. A small message reaches the outlet within the handler's call of `send`, without a promise or a web stream.
  * 2. Equal messages are encoded once per format. Each stream is given its own messages, so sharing grants no access.
  * 3. A client that does not read holds back its handler. It keeps one shared encoding, or a few pieces of a large message. They
- *    count in the `UnsentPool`, never as memory in transit.
+ *    count in the `UnsentPool`, never as memory in transit, and no other stream waits for them.
  * 4. A stream is admitted or refused when it begins. No later stream can take that memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *

@@ -7,13 +7,6 @@ import { CALL_EVICTED, CANCELED, type LocalMessage, NO_BUFFER_SPACE, ownError } 
 const PIECED_RESPONSE_COST = 256 * 1024;
 /** How many times a message counts while it is converted whole: read, converted, encoded and framed. */
 const CONVERSION_COPIES = 4;
-/** A message of a stream up to this size never waits for space among the unsent bytes. Its stream counts for more. */
-const UNHELD_SIZE_MAX = 4 * 1024;
-
-/** A promise if a stream may not write a message of this size yet. It has to ask again then. */
-export function unsentRoom(budget: MemoryBudget, size: number): Promise<void> | undefined {
-  return size > UNHELD_SIZE_MAX ? budget.whenUnsentRoom?.() : undefined;
-}
 
 /** Holds `size` more bytes, and returns a promise if it has to wait for them. That rejects if the wait is ended. */
 function hold(reservation: Reservation, size: number, gone?: AbortSignal): Promise<void> | undefined {
@@ -83,12 +76,8 @@ export class ConversionRoom extends Reservation {
     return this.#hold(message, PIECED_RESPONSE_COST);
   }
 
-  /**
-   * Before a stream writes the message: exchanges this space for `size` unsent bytes, so that no call waits for a paused client.
-   * They count until the end, so a stream that keeps nothing itself ends the room once its outlet has the bytes.
-   */
-  async exchange(size: number, onStall: () => void): Promise<Unsent | undefined> {
-    for (let wait; !this.isOver && (wait = unsentRoom(this.#budget, size));) await wait;
+  /** Exchanges this space for `size` unsent bytes, which count until the end, so that no call waits for a paused client. */
+  exchange(size: number, onStall: () => void): Unsent | undefined {
     const unsent = this.#budget.holdUnsent?.(onStall);
     unsent?.keep(this, size);
     this.give(this.#size);

@@ -21,12 +21,17 @@ import { type CallContext, callOptions, cancelAtDeadline } from "./calls.ts";
 import { sharedEncoding, STREAMED_PIECE_SIZE, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
-import { ConversionRoom, unsentRoom } from "./room.ts";
+import { ConversionRoom } from "./room.ts";
 
 /** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
 const STREAM_COST = 4 * 1024;
 /** What a stream keeps of a large message: the bytes that were read, and an encoded piece. */
 const STREAMED_MESSAGE_COST = 2 * STREAMED_PIECE_SIZE;
+/**
+ * A large message keeps its memory in transit, which limits how many are converted at once, until a write is blocked for so long.
+ * HTTP/2 queues a piece briefly even if the client takes it.
+ */
+const BLOCKED_MS = 5;
 /** Bytes of messages after which a stream continues in its client's next turn. */
 const TURN_SIZE = 64 * 1024;
 /** Bytes of an ordinary response that are given to an outlet at once. */
@@ -206,8 +211,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   // --- From the call.
 
   take(message: LocalMessage): boolean {
-    const isWhole = message instanceof Uint8Array && message.length <= WHOLE_MESSAGE_SIZE_MAX;
-    if (!isWhole || unsentRoom(this.#budget, message.length) !== undefined) {
+    if (!(message instanceof Uint8Array) || message.length > WHOLE_MESSAGE_SIZE_MAX) {
       void this.#sendLater(message instanceof Uint8Array ? message.slice() : message);
       return false;
     }
@@ -284,7 +288,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     this.#outlet.abort();
   }
 
-  /** Sends a message that is large, or whose bytes are not at hand, or that has to wait for memory. */
+  /** Sends a message that is large, or whose bytes are not at hand. */
   async #sendLater(message: LocalMessage): Promise<void> {
     const size = message instanceof Uint8Array ? message.length : message.size;
     let drained: Promise<void> | undefined;
@@ -306,7 +310,6 @@ export class HttpStream implements StreamReceiver, OutletListener {
     try {
       await room.holdWhole(message);
       const whole = await gatherMessage(message);
-      await room.exchange(whole.length, () => this.#abort());
       return { drained: this.#write(encode(whole)) ? undefined : this.#drained() };
     } finally {
       this.#room = room.end();
@@ -318,6 +321,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     const isPosition = !(message instanceof Uint8Array) && message.rewind !== undefined;
     let hasBegun = false, unsent: Unsent | undefined;
+    const onBlocked = (): void => {
+      unsent = room.exchange(STREAMED_MESSAGE_COST + (isPosition ? 0 : size), () => this.#abort());
+    };
     try {
       await (isPosition ? room.holdPieces(message) : room.holdWhole(message));
       const source = isPosition ? message : await gatherMessage(message);
@@ -331,11 +337,12 @@ export class HttpStream implements StreamReceiver, OutletListener {
         if (done) return;
         if (piece instanceof Promise) await piece;
         if (piece instanceof Promise || piece === EMPTY_BYTES) continue;
-        if (!hasBegun) {
-          unsent = await room.exchange(STREAMED_MESSAGE_COST + (isPosition ? 0 : size), () => this.#abort());
-        }
         hasBegun = true;
-        if (!this.#write(typeof piece === "number" ? EMPTY_BYTES : piece)) await this.#drained();
+        if (!this.#write(typeof piece === "number" ? EMPTY_BYTES : piece)) {
+          const timer = unsent === undefined ? this.#clock.after(BLOCKED_MS, onBlocked) : undefined;
+          await this.#drained();
+          timer?.cancel();
+        }
         if (typeof piece === "number" && !room.isOver) this.#outlet.beginFrame?.(piece);
         unsent?.noteProgress();
       }

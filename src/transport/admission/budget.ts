@@ -54,9 +54,8 @@ export interface MemoryBudget {
   readonly isTight?: boolean;
   /** What keeps the client from `size` more bytes of lasting memory; undefined: nothing. */
   lastingLimit?(size: number): LastingLimit | undefined;
-  /** As `UnsentPool.hold` and `UnsentPool.whenRoom`, for this client. */
+  /** As `UnsentPool.hold`, for this client. */
   holdUnsent?(onStall: () => void): Unsent;
-  whenUnsentRoom?(): Promise<void> | undefined;
   /** Counts and logs that the client did not get memory, or lost it. */
   noteRefusal?(): void;
   /** The scheduler's account for the same client. Undefined: work for it is background work. */
@@ -151,8 +150,7 @@ export class BudgetShare implements MemoryBudget {
   }
 
   get isTight(): boolean {
-    const { furtherPool, looseSize, limits, unsent } = this.#budget;
-    if (unsent.isFull(this.#tenant ?? this.#client)) return true;
+    const { furtherPool, looseSize, limits } = this.#budget;
     if (furtherPool.used < looseSize) return false;
     // By the client, not the connection: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
@@ -199,10 +197,6 @@ export class BudgetShare implements MemoryBudget {
 
   holdUnsent(onStall: () => void): Unsent {
     return this.#budget.unsent.hold(this.#tenant ?? this.#client, () => (this.noteRefusal(), onStall()));
-  }
-
-  whenUnsentRoom(): Promise<void> | undefined {
-    return this.#budget.unsent.whenRoom(this.#tenant ?? this.#client);
   }
 
   noteRefusal(): void {

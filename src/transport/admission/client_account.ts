@@ -26,8 +26,7 @@ export class ClientAccount {
   /** The part of `lasting` that is among the first bytes of its connections. */
   readonly firstLasting: Amount;
   /** Its bytes in the `UnsentPool`. */
-  readonly moving: Amount;
-  readonly paused: Amount;
+  readonly unsent: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
   /** The part of its time for connections that have no share yet. */
@@ -43,8 +42,7 @@ export class ClientAccount {
     this.lasting = new Amount(tally, `lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.firstLasting = new Amount(tally, `first lasting bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
     this.transit = new Amount(tally, `bytes in transit of ${kind} ${name}`, TALLY_UNIT_SIZE);
-    this.moving = new Amount(tally, `moving bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
-    this.paused = new Amount(tally, `paused bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
+    this.unsent = new Amount(tally, `unsent bytes of ${kind} ${name}`, TALLY_UNIT_SIZE);
   }
 
   get isUnused(): boolean {

@@ -11,7 +11,7 @@
  * 4. While calls wait and nothing moves, transports end the transfers of clients that neither read nor send.
  *    A request does not count as stalled while others of its connection wait their turn, since it may be behind them.
  * 5. What is held stays within the budget and one overdraft per stage and thread. Memory is released once.
- * 6. What waits for the client of a stream over HTTP is in no pool that calls or watchers need. It gives way to them.
+ * 6. What waits for the client of a stream over HTTP is in no pool that calls or watchers need. Nothing waits for it.
  *
  * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
  * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind

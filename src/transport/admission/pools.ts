@@ -137,7 +137,7 @@ export class Pools {
   }
 
   get used(): number {
-    return this.pooledSize + this.overdrafts.used + this.unsent.moving.used + this.unsent.paused.used;
+    return this.pooledSize + this.overdrafts.used + this.unsent.size.used;
   }
 
   get pooledSize(): number {

@@ -2,21 +2,21 @@
  * Bytes that wait for the clients of streams over HTTP, who may pause for as long as they like. They take what the pools leave
  * of the budget, and count against no call or watcher, so a paused client keeps nothing from the others.
  *
- * Bytes are `moving` at first, and `paused` once a holder has made no progress for STALL_MS. While too many are moving, large
- * messages wait before they are written. While too many are paused, their holders are ended. Paused bytes never take the last
- * quarter of the space, so only a burst makes a message wait.
+ * Nothing waits for this space: only a write shows whether a socket takes its bytes, so a wait before the write would put
+ * clients that read behind those that do not. When the space is exceeded, those that have held most for longest are ended.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { type ClientAccount, sharedOf } from "./client_account.ts";
-import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
+import { TALLY_UNIT_SIZE } from "./limits.ts";
 
 /** The part of a limit that is open to unsent bytes however much else is held, and the most that they get of the budget. */
 const LEAST_FRACTION = 1 / 16, MOST_FRACTION = 1 / 2;
-const PAUSED_FRACTION = 3 / 4;
-/** For each byte that it holds, a client leaves so much for others. */
-const LEFT_FRACTION = 1 / 8;
-/** The fixed cells of a tally, behind those of the queues. */
-const MOVING_CELL = 9, PAUSED_CELL = 10;
+/** The part of an exceeded space that is freed, so that the holders are not sorted for each write. */
+const FREED_FRACTION = 1 / 16;
+/** A thread can end only its own holders. With less than this part of the space, it leaves that to the other threads. */
+const THREAD_FRACTION = 1 / 8;
+/** The fixed cell of a tally, behind those of the queues. */
+const UNSENT_CELL = 9;
 
 /** What one stream or connection keeps for its client. */
 export interface Unsent {
@@ -38,7 +38,6 @@ interface Item {
   readonly size: number;
   /** That of its first holder. */
   readonly client: ClientAccount;
-  state: "moving" | "paused";
   holderCount: number;
 }
 
@@ -46,92 +45,70 @@ interface Holder {
   readonly client: ClientAccount;
   readonly items: Item[];
   readonly onStall: () => void;
-  /** The time of the first review since its last progress. */
-  sinceMs: number | undefined;
+  /** The pool's step at which it began, or last made progress. */
+  step: number;
 }
 
 export class UnsentPool {
-  readonly moving: Amount;
-  readonly paused: Amount;
+  readonly size: Amount;
   readonly #pools: Pools;
   readonly #items = new Map<object, Item>();
   readonly #holders = new Set<Holder>();
-  #room: PromiseWithResolvers<void> | undefined = undefined;
+  /** A logical clock, which orders holders even within a burst. */
+  #step = 0;
+  #isTrimDue = false;
 
   constructor(pools: Pools, tally: Tally | undefined) {
     this.#pools = pools;
-    this.moving = new Amount(tally, MOVING_CELL, TALLY_UNIT_SIZE);
-    this.paused = new Amount(tally, PAUSED_CELL, TALLY_UNIT_SIZE);
+    this.size = new Amount(tally, UNSENT_CELL, TALLY_UNIT_SIZE);
   }
 
-  /** `onStall` has to drop what is held, and end the stream or connection. */
+  /** `onStall` has to drop what is held, and end the stream or connection. It is never called from within `keep`. */
   hold(client: ClientAccount, onStall: () => void): Unsent {
-    const holder: Holder = { client, items: [], onStall, sinceMs: undefined };
+    const holder: Holder = { client, items: [], onStall, step: ++this.#step };
     this.#holders.add(holder);
     return {
       keep: (owner, size) => this.#keep(holder, owner, size),
-      noteProgress: () => holder.sinceMs = undefined,
+      noteProgress: () => holder.step = ++this.#step,
       end: () => this.#end(holder),
     };
   }
 
-  /** Whether a client's large messages have to wait, if moving bytes may take `fraction` of their space. */
-  isFull(client: ClientAccount, fraction = 1): boolean {
-    if (this.moving.used === 0) return false;
-    const held = client.moving.used;
-    return this.moving.used + LEFT_FRACTION * held > fraction * movingSpace(this.#space, this.paused) ||
-      held > fraction * movingSpace(this.#spaceOf(client), client.paused);
-  }
-
-  /** Undefined unless `isFull`. Otherwise it resolves when that is worth asking again. */
-  whenRoom(client: ClientAccount): Promise<void> | undefined {
-    return this.isFull(client) ? (this.#room ??= Promise.withResolvers()).promise : undefined;
-  }
-
-  /** To be called about once a second. It ends the largest holders first, so that it ends few. */
-  review(nowMs: number): void {
-    const stalled = [...this.#holders].filter((holder) => nowMs - (holder.sinceMs ??= nowMs) >= STALL_MS);
-    for (const { items } of stalled) {
-      for (const item of items) {
-        if (item.state === "paused") continue;
-        this.#count(item, -item.size);
-        item.state = "paused";
-        this.#count(item, item.size);
-      }
-    }
-    const excess = stalled.filter(({ client }) => this.#hasTooMuchPaused(client));
-    for (const holder of excess.sort((a, b) => partOf(b) - partOf(a))) {
-      if (!this.#holders.has(holder) || !this.#hasTooMuchPaused(holder.client)) continue;
+  /** Ends holders if the space is exceeded. To be called about once a second, since the pools and other threads also take space. */
+  trim(): void {
+    this.#isTrimDue = false;
+    // One item may exceed the space, since a watcher must get a revision of any size.
+    let overdraft = 0;
+    for (const { size } of this.#items.values()) overdraft = Math.max(overdraft, size);
+    const excess = [...this.#holders].filter(({ client }) => this.#isExceeded(client, 1, overdraft))
+      .map((holder) => ({ holder, cost: partOf(holder) * (this.#step - holder.step) }));
+    for (const { holder } of excess.sort((a, b) => b.cost - a.cost)) {
+      if (!this.#holders.has(holder) || !this.#isExceeded(holder.client, 1 - FREED_FRACTION, overdraft)) continue;
       this.#end(holder);
       holder.onStall();
     }
-    this.#wake();
   }
 
-  get #space(): number {
-    const { limit, pooledSize } = this.#pools;
-    return Math.min(spaceWithin(limit, pooledSize), MOST_FRACTION * limit);
-  }
-
-  #spaceOf(client: ClientAccount): number {
-    return spaceWithin(this.#pools.limits.clientBytesMax, sharedOf(client));
-  }
-
-  #hasTooMuchPaused(client: ClientAccount): boolean {
-    const held = client.paused.used;
-    return this.paused.used + LEFT_FRACTION * held > PAUSED_FRACTION * this.#space ||
-      held > PAUSED_FRACTION * this.#spaceOf(client);
+  /** Whether all clients, or this one, hold more than `fraction` of their space and `overdraft`. */
+  #isExceeded(client: ClientAccount, fraction: number, overdraft: number): boolean {
+    const { limit, pooledSize, limits } = this.#pools;
+    const space = Math.min(spaceWithin(limit, pooledSize), MOST_FRACTION * limit);
+    return exceeds(this.size, fraction * space + overdraft) ||
+      exceeds(client.unsent, fraction * spaceWithin(limits.clientBytesMax, sharedOf(client)) + overdraft);
   }
 
   #keep(holder: Holder, owner: object, size: number): void {
     if (!this.#holders.has(holder)) return;
     let item = this.#items.get(owner);
     if (item === undefined) {
-      this.#items.set(owner, item = { owner, size, client: holder.client, state: "moving", holderCount: 0 });
+      this.#items.set(owner, item = { owner, size, client: holder.client, holderCount: 0 });
       this.#count(item, size);
     }
     item.holderCount++;
     holder.items.push(item);
+    if (this.#isTrimDue || !this.#isExceeded(holder.client, 1, size)) return;
+    this.#isTrimDue = true;
+    void Promise.resolve().then(() => this.trim());
   }
 
   #end(holder: Holder): undefined {
@@ -141,18 +118,11 @@ export class UnsentPool {
       this.#items.delete(item.owner);
       this.#count(item, -item.size);
     }
-    // All waiters wake, so there has to be space for many.
-    if (this.#room !== undefined && !this.isFull(holder.client, 1 / 2)) this.#wake();
   }
 
-  #count({ state, client }: Item, size: number): void {
-    this[state].add(size);
-    client[state].add(size);
-  }
-
-  #wake(): void {
-    this.#room?.resolve();
-    this.#room = undefined;
+  #count({ client }: Item, size: number): void {
+    this.size.add(size);
+    client.unsent.add(size);
   }
 }
 
@@ -160,8 +130,8 @@ function spaceWithin(limit: number, used: number): number {
   return Math.max(limit - used, LEAST_FRACTION * limit);
 }
 
-function movingSpace(space: number, paused: Amount): number {
-  return Math.max(space - paused.used, (1 - PAUSED_FRACTION) * space);
+function exceeds(amount: Amount, space: number): boolean {
+  return amount.used > space && amount.own > THREAD_FRACTION * space;
 }
 
 /** Its part of what it holds with others. */
