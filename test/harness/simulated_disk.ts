@@ -529,7 +529,7 @@ export class SimulatedDisk implements Disk {
 }
 
 class SimulatedFile implements File {
-  readonly path: string;
+  path: string;
   readonly #disk: SimulatedDisk;
   readonly #inode: Inode;
   readonly #isWritable: boolean;
@@ -545,6 +545,10 @@ class SimulatedFile implements File {
 
   isOn(disk: SimulatedDisk): boolean {
     return this.#disk === disk;
+  }
+
+  onRenamed(path: string): void {
+    this.path = path;
   }
 
   /** What the file is called now: it may have been renamed since it was opened. */

@@ -72,7 +72,8 @@ export class StreamReader implements HttpCallListener {
       method: "GET",
       path: this.#kind.path + idText(identity.id),
       headers: [...fields, ["X-Raft-To", idText(this.#peerId)]],
-      needsNewConnection: true,
+      // A refusal has just shown that its connection works.
+      needsNewConnection: this.#refusal === 0,
       patience: {
         connectMs: connectTimeoutMs,
         responseMs: readTimeoutMs,
@@ -80,6 +81,7 @@ export class StreamReader implements HttpCallListener {
         stallMs: writeTimeoutMs,
       },
     }, this);
+    this.#refusal = 0;
   }
 
   // --- What the call hears.

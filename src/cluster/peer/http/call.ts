@@ -13,7 +13,7 @@ export interface HttpRequest {
   readonly body?: HttpBody;
   readonly patience: HttpPatience;
   /** It takes no idle connection, which a firewall may have forgotten. */
-  readonly needsNewConnection?: true;
+  readonly needsNewConnection?: boolean;
 }
 
 /**
