@@ -229,8 +229,8 @@ test("a user's permissions and limits are checked before the first write", async
   const asRoot = (line: string) => run(`${line} --user root:r`);
   expect((await rollBack()).error).toMatch(/nothing was changed.*\nPermission denied/);
   await asRoot("role grant-permission ann --prefix readwrite /u/c/");
-  await asRoot("namespace create u --prefix /u/ --history-bytes 15");
-  expect((await rollBack()).error).toMatch(/nothing was changed.*\n.*limited to 15 bytes of history/);
+  await asRoot("namespace create u --prefix /u/ --history-bytes 5");
+  expect((await rollBack()).error).toMatch(/nothing was changed.*\n.*limited to 5 bytes of history/);
   await asRoot("namespace update u --history-bytes 0");
   expect((await rollBack()).out).toContain("1 created, 0 updated, 1 deleted");
 });

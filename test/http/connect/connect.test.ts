@@ -190,8 +190,9 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
         expect(union.case).toBe("response");
         if (++received === 1) {
           await new Promise((resolve) => setTimeout(resolve, 100));
-          // What the sockets and the client's own windows took, up to 20 MB.
-          expect(sent).toBeLessThan(400);
+          expect(server.budget.used).toBeLessThan(1_000_000);
+          // The sockets take up to 20 MB. The client on HTTP/2 takes all, whether it is read or not.
+          if (protocol !== "Connect on HTTP/2") expect(sent).toBeLessThan(400);
         }
       }
       expect([received, sent, call.queuedSize]).toEqual([500, 500, 0]);
