@@ -329,7 +329,7 @@ export class Http1Server {
   #sweepConnections(): void {
     const nowMs = performance.now();
     const isStuck = this.#budget.isStuck(this.#clock.monotonicMs());
-    this.#budget.unsent.trim();
+    this.#budget.unsent.trim(nowMs);
     const areCallsWaiting = this.#budget.waitingCount > 0;
     const isFull = ++this.#sweepCount % STREAM_SWEEP_COUNT === 0 || areCallsWaiting;
     for (const [socket, connection] of isFull ? this.#connections : this.#timed) {

@@ -3,11 +3,12 @@
  * of the budget, and count against no call or watcher, so a paused client keeps nothing from the others.
  *
  * Nothing waits for this space: only a write shows whether a socket takes its bytes, so a wait before the write would put
- * clients that read behind those that do not. When the space is exceeded, those that have held most for longest are ended.
+ * clients that read behind those that do not. When the space is exceeded, holders are ended: the stalled ones before all others,
+ * and in either group those that have held most for longest.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { type ClientAccount, sharedOf } from "./client_account.ts";
-import { TALLY_UNIT_SIZE } from "./limits.ts";
+import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
 
 /** The part of a limit that is open to unsent bytes however much else is held, and the most that they get of the budget. */
 const LEAST_FRACTION = 1 / 16, MOST_FRACTION = 1 / 2;
@@ -47,6 +48,8 @@ interface Holder {
   readonly onStall: () => void;
   /** The pool's step at which it began, or last made progress. */
   step: number;
+  /** The pool's time at that step. */
+  movedMs: number;
 }
 
 export class UnsentPool {
@@ -56,6 +59,8 @@ export class UnsentPool {
   readonly #holders = new Set<Holder>();
   /** A logical clock, which orders holders even within a burst. */
   #step = 0;
+  /** The time that `trim` was last given. */
+  #nowMs = 0;
   #isTrimDue = false;
 
   constructor(pools: Pools, tally: Tally | undefined) {
@@ -65,24 +70,32 @@ export class UnsentPool {
 
   /** `onStall` has to drop what is held, and end the stream or connection. It is never called from within `keep`. */
   hold(client: ClientAccount, onStall: () => void): Unsent {
-    const holder: Holder = { client, items: [], onStall, step: ++this.#step };
+    const holder: Holder = { client, items: [], onStall, step: ++this.#step, movedMs: this.#nowMs };
     this.#holders.add(holder);
     return {
       keep: (owner, size) => this.#keep(holder, owner, size),
-      noteProgress: () => holder.step = ++this.#step,
+      noteProgress: () => {
+        holder.step = ++this.#step;
+        holder.movedMs = this.#nowMs;
+      },
       end: () => this.#end(holder),
     };
   }
 
   /** Ends holders if the space is exceeded. To be called about once a second, since the pools and other threads also take space. */
-  trim(): void {
+  trim(nowMs: number = this.#nowMs): void {
+    this.#nowMs = nowMs;
     this.#isTrimDue = false;
     // One item may exceed the space, since a watcher must get a revision of any size.
     let overdraft = 0;
     for (const { size } of this.#items.values()) overdraft = Math.max(overdraft, size);
     const excess = [...this.#holders].filter(({ client }) => this.#isExceeded(client, 1, overdraft))
-      .map((holder) => ({ holder, cost: partOf(holder) * (this.#step - holder.step) }));
-    for (const { holder } of excess.sort((a, b) => b.cost - a.cost)) {
+      .map((holder) => ({
+        holder,
+        isStalled: nowMs - holder.movedMs >= STALL_MS,
+        cost: partOf(holder) * (this.#step - holder.step),
+      }));
+    for (const { holder } of excess.sort((a, b) => Number(b.isStalled) - Number(a.isStalled) || b.cost - a.cost)) {
       if (!this.#holders.has(holder) || !this.#isExceeded(holder.client, 1 - FREED_FRACTION, overdraft)) continue;
       this.#end(holder);
       holder.onStall();

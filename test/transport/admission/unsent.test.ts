@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Budget, type BudgetShare } from "../../../src/transport/admission/mod.ts";
+import { Budget, type BudgetShare, STALL_MS } from "../../../src/transport/admission/mod.ts";
 
 const MIB = 1 << 20;
 
@@ -30,6 +30,16 @@ test("a full space ends those who have held most for longest, and spares readers
   expect([small, reader, latest].some(({ isEnded }) => isEnded)).toBe(false);
   expect(paused.map(({ isEnded }) => isEnded)).toEqual(paused.map((_, i) => i < 3));
   expect(budget.refusals.bytes).toBe(3);
+});
+
+test("a holder that makes progress is ended only after the stalled ones, however much it holds", () => {
+  const budget = new Budget(32 * MIB), share = budget.share("a:1");
+  const paused = Array.from({ length: 64 }, () => hold(share, MIB / 8)), reader = hold(share, 4 * MIB);
+  budget.unsent.trim(STALL_MS);
+  reader.unsent.noteProgress();
+  for (let i = 0; i < 1000; i++) hold(share, 9000);
+  budget.unsent.trim();
+  expect([reader.isEnded, paused[0].isEnded]).toEqual([false, true]);
 });
 
 test("one message may be larger than the space", () => {
