@@ -194,6 +194,29 @@ test("paused watchers share an event, and are ended only when others need their 
   await until(() => budget.used === 0);
 });
 
+test("the watchers of one large event share its encoding, and each gets its own bytes", async () => {
+  const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
+  const watch = (id: number) =>
+    session.request({ ":method": "POST", ":path": "/v3/watch" }).on("error", () => {})
+      .end(JSON.stringify({ create_request: { key: KEY, watch_id: id } })).resume();
+  // The last one's message has the same size, and differs in one byte.
+  const streams = Array.from({ length: 101 }, (_, i) => watch(i < 100 ? 1 : 2));
+  await Promise.all(streams.map((stream) => new Promise((resolve) => stream.once("data", resolve))));
+  for (const stream of streams) stream.pause();
+  const value = Buffer.alloc(300_000, "large").toString("base64");
+  await call("/v3/kv/put", { key: KEY, value });
+  await until(() => budget.unsent.size.used > value.length && budget.transitPool.used === 0);
+  expect(budget.unsent.size.used).toBeLessThan(3 * value.length);
+  for (const [i, id] of [[99, "1"], [100, "2"]] as const) {
+    let line = "";
+    streams[i].on("data", (bytes) => line += bytes).resume();
+    await until(() => line.endsWith("\n"), "the event");
+    expect([JSON.parse(line).result.watch_id, jsonValues(line)]).toEqual([id, [value]]);
+  }
+  session.destroy();
+  await until(() => budget.used === 0);
+});
+
 test("a watcher that reads, and a large get, do not wait for paused watchers that fill the space", async () => {
   const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
   const refusedBefore = budget.refusals.bytes, takenSize = budget.limit / 2 - 2_000_000;

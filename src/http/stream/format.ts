@@ -11,6 +11,8 @@ import type { LocalMessage, RpcError } from "../../transport/rpc/call/mod.ts";
 export const WHOLE_MESSAGE_SIZE_MAX = 257 * 1024;
 /** Smaller than the pieces of a unary response, since thousands of paused watchers may hold one each. */
 export const STREAMED_PIECE_SIZE = 16 * 1024;
+/** What a stream keeps of a large message: the bytes that were read, and an encoded piece. */
+export const STREAMED_MESSAGE_COST = 2 * STREAMED_PIECE_SIZE;
 /** Bytes of messages and encodings that a thread keeps for other streams, and what each counts for its objects. */
 const SHARED_SIZE_MAX = 4 * 1024 * 1024;
 const SHARED_ENTRY_COST = 2048;

@@ -11,7 +11,7 @@
  * 4. A stream is admitted or refused when it begins. No later stream can take that memory.
  * 5. An open stream keeps nothing of its fetch request but the metadata.
  *
- * Read: outlet, format, room, calls, metadata, stream.
+ * Read: outlet, format, shared_pieces, room, calls, metadata, stream.
  */
 
 export { awaitResponse, callOptions } from "./calls.ts";

@@ -76,10 +76,10 @@ export class ConversionRoom extends Reservation {
     return this.#hold(message, PIECED_RESPONSE_COST);
   }
 
-  /** Exchanges this space for `size` unsent bytes, which count until the end, so that no call waits for a paused client. */
-  exchange(size: number, onStall: () => void): Unsent | undefined {
+  /** Exchanges this space for `size` unsent bytes of `owner`, which count until the end, so that no call waits for a paused client. */
+  exchange(owner: object, size: number, onStall: () => void): Unsent | undefined {
     const unsent = this.#budget.holdUnsent?.(onStall);
-    unsent?.keep(this, size);
+    unsent?.keep(owner, size);
     this.give(this.#size);
     this.keep({ close: () => unsent?.end() });
     return unsent;

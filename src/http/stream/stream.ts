@@ -18,15 +18,14 @@ import {
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
 import { type CallContext, callOptions, cancelAtDeadline } from "./calls.ts";
-import { sharedEncoding, STREAMED_PIECE_SIZE, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
+import { sharedEncoding, STREAMED_MESSAGE_COST, type StreamFormat, WHOLE_MESSAGE_SIZE_MAX } from "./format.ts";
 import { KeptMetadata } from "./metadata.ts";
 import type { Outlet, OutletListener } from "./outlet.ts";
 import { ConversionRoom } from "./room.ts";
+import { sharedPieces } from "./shared_pieces.ts";
 
 /** What an open stream keeps beside its transport, its metadata and its watchers: its call, and the state of its handler. */
 const STREAM_COST = 4 * 1024;
-/** What a stream keeps of a large message: the bytes that were read, and an encoded piece. */
-const STREAMED_MESSAGE_COST = 2 * STREAMED_PIECE_SIZE;
 /**
  * A large message keeps its memory in transit, which limits how many are converted at once, until a write is blocked for so long.
  * HTTP/2 queues a piece briefly even if the client takes it.
@@ -320,15 +319,18 @@ export class HttpStream implements StreamReceiver, OutletListener {
   async #sendPieces(message: LocalMessage, size: number): Promise<void> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
     const isPosition = !(message instanceof Uint8Array) && message.rewind !== undefined;
-    let hasBegun = false, unsent: Unsent | undefined;
+    let hasBegun = false, unsent: Unsent | undefined, shared: ArrayBufferLike | undefined;
     const onBlocked = (): void => {
-      unsent = room.exchange(STREAMED_MESSAGE_COST + (isPosition ? 0 : size), () => this.#abort());
+      const keptSize = shared?.byteLength ?? STREAMED_MESSAGE_COST + (isPosition ? 0 : size);
+      unsent = room.exchange(shared ?? room, keptSize, () => this.#abort());
     };
     try {
       await (isPosition ? room.holdPieces(message) : room.holdWhole(message));
       const source = isPosition ? message : await gatherMessage(message);
       if (!(source instanceof Uint8Array)) room.keep(source);
-      const pieces = this.#format.pieces(source)[Symbol.iterator]();
+      const pieces = source instanceof Uint8Array
+        ? this.#format.pieces(source)[Symbol.iterator]()
+        : sharedPieces(this.#format, source, room, (bytes) => shared = bytes.buffer);
       for (;;) {
         await Scheduler.of(this.#clock).wait(this.#budget.time);
         // The message was closed with the room.
