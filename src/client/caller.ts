@@ -20,7 +20,7 @@ import { isTokenError, Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { type Init, KeelsonWatch, KV, Lease, type Method } from "./messages/mod.ts";
 import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
-import { pause, unlessAborted } from "./waiting.ts";
+import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";
 
 export interface ClientOptions extends LoginOptions {
@@ -199,7 +199,8 @@ export class Caller {
    */
   async untilEnded(signal?: AbortSignal): Promise<boolean> {
     if (this.#ended === undefined) return false;
-    await unlessAborted(this.#ended, signal?.reason === this.closed.reason ? undefined : signal).catch(() => {});
+    const deadlines = signal ? sourcesOf(signal).filter(({ reason }) => reason !== this.closed.reason) : [];
+    await unlessAborted(this.#ended, ...deadlines).catch(() => {});
     return true;
   }
 

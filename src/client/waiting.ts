@@ -14,6 +14,11 @@ export function anyOf(...signals: Signals): AbortSignal {
   return sources.length === 1 ? sources[0] : Object.assign(AbortSignal.any(sources), { sources });
 }
 
+/** The signals that `anyOf` has combined into `signal`, or else itself. */
+export function sourcesOf(signal: AbortSignal & { readonly sources?: readonly AbortSignal[] }): AbortSignal[] {
+  return signal.sources?.flatMap(sourcesOf) ?? [signal];
+}
+
 /** For a loop over items that have arrived together, whose reader may take long. Throws an EtcdError. */
 export function throwIfAborted(...signals: Signals): void {
   for (const signal of signals) if (signal?.aborted) throw abortError(signal);
