@@ -17,7 +17,7 @@ import { Historian, killUnderLoad, Ledger, makeWriters, verify, type Writer } fr
 
 const ROUNDS = 8;
 const ROUNDS_LONG = 100;
-const EXTRA_ROUNDS_MAX = 50;
+const EXTRA_ROUNDS_MAX = 12;
 const START_KILL_ONE_IN = 6;
 const START_MS_MAX = 800;
 /** Rounds from one look at the files to the next. */
@@ -50,13 +50,13 @@ export const checkpointKill: Case = {
     ];
     let largest = 0;
     await server.start();
-    // A kill may interrupt every snapshot or rewrite of the planned rounds.
+    // A kill may interrupt every snapshot or rewrite of the planned rounds. Further rounds last ever longer.
     const isComplete = () => saver.count > 0 && defragmenter.count > 0;
     let round = 0;
     while (round < rounds || !isComplete() && round < rounds + EXTRA_ROUNDS_MAX) {
       round++;
       try {
-        await killUnderLoad(context, server, writers, ledger, LOAD_MS_MAX);
+        await killUnderLoad(context, server, writers, ledger, LOAD_MS_MAX * (1 + Math.max(0, round - rounds)));
         while (context.random.below(START_KILL_ONE_IN) === 0) {
           server.spawn();
           await delay(context.random.below(START_MS_MAX));
