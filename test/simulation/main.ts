@@ -2,8 +2,9 @@
  * npm run sim -- --seed N [--story]              one seed, exactly as it was
  * npm run sim -- --seeds N [--seed-start S]      as many, from that one on
  * npm run sim -- --list [--seeds N ...]          the fixed list, and new ones besides
- * npm run sim -- --mutations [--only NAME]       show that seeded bugs are found; NAME needs its --world
- * npm run sim -- --mutants N [--seed-start S]    measure the search: N random changes of the product's decisions
+ * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500)
+ * npm run sim -- --mutants N [--seed-start S]    measure the search: N random changes of the product's decisions,
+ *                                                each in at most --tries (10) of --seeds (100); --only takes areas or numbers
  *
  * A seed gives three worlds; `--world members`, `deployments` or `programs` runs only one. `--without a,b` or `--features a,b`
  * limits what deployments may have. `--jobs N` uses so many processes (default: one for each core). `--until-failure` stops
@@ -14,7 +15,6 @@ import { availableParallelism } from "node:os";
 import { readOptions, refuse } from "../harness/options.ts";
 import { type Feature, FEATURES } from "./deployment/setup.ts";
 import { runMutants, runSeededBugs } from "./mutants/run.ts";
-import { runMutations } from "./mutations/run.ts";
 import { runSeeds } from "./run.ts";
 import { readSeedList } from "./seed_list.ts";
 import { runInProcesses } from "./workers.ts";
@@ -33,10 +33,11 @@ const values = readOptions({
   "until-failure": { type: "boolean" },
   "mutations": { type: "boolean" },
   "mutants": { type: "string" },
+  "tries": { type: "string" },
   "only": { type: "string" },
 });
 
-function positive(option: "seed" | "seeds" | "seed-start" | "jobs" | "mutants", fallback: number): number {
+function positive(option: "seed" | "seeds" | "seed-start" | "jobs" | "mutants" | "tries", fallback: number): number {
   const text = values[option], number = Number(text);
   if (text === undefined) return fallback;
   if (!Number.isSafeInteger(number) || number < 1) refuse(`--${option} ${text} is not a positive integer`);
@@ -78,21 +79,16 @@ function runMany(world: WorldChoice): Promise<boolean> {
   return runSeeds({ world, seeds, jobs, stopsAtFailure: values["until-failure"] ?? false });
 }
 
-function runWorld(world: WorldChoice): Promise<boolean> {
-  if (!values.mutations) return values.seed === undefined ? runMany(world) : runOne(world, positive("seed", 0));
-  if (world.kind === "programs") return Promise.resolve(true);
-  if (world.kind === "members") return runMutations(values.only);
-  return runSeededBugs({ seedCount: positive("seeds", 500), jobs, only: values.only });
-}
-
 async function run(): Promise<boolean> {
+  const search = { worlds, jobs, only: values.only?.split(",") };
+  if (values.mutations) return await runSeededBugs({ ...search, seedCount: positive("seeds", 500) });
   if (values.mutants !== undefined) {
-    const options = { count: positive("mutants", 0), draw: firstSeed, seedCount: positive("seeds", 60) };
-    return await runMutants({ ...options, features, jobs, only: values.only });
+    const draw = { count: positive("mutants", 0), seed: firstSeed, triesMax: positive("tries", 10) };
+    return await runMutants({ ...search, seedCount: positive("seeds", 100) }, draw);
   }
   let isClean = true;
   for (const world of worlds) {
-    isClean = await runWorld(world) && isClean;
+    isClean = await (values.seed === undefined ? runMany(world) : runOne(world, positive("seed", 0))) && isClean;
   }
   return isClean;
 }

@@ -18,4 +18,6 @@ export interface SeedResult {
   readonly processorMs: number;
   readonly operationCount: number;
   readonly faultCount: number;
+  /** By the number of a probed mutant: how many decisions it would have changed. */
+  readonly probeCounts?: Readonly<Record<number, number>>;
 }

@@ -6,9 +6,9 @@
  * `withSmallLimits`.
  */
 
-import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { globSync } from "node:fs";
 import { withChangedSources } from "../harness/changed_sources.ts";
+import { type Change, ROOT, sourceOf, withChanges } from "./mutants/change.ts";
 
 const LIMITS: Readonly<Record<string, number>> = {
   JOB_STEP_BUDGET: 2,
@@ -69,22 +69,24 @@ const LIMITS: Readonly<Record<string, number>> = {
 const NAMES = Object.keys(LIMITS);
 const DECLARATION = new RegExp(`^((?:export )?const (${NAMES.join("|")}) = )[^;]+;$`, "gm");
 
-const ROOT = join(import.meta.dirname, "../..");
-
-/** The sources that declare one of the limits, relative to the project's root. */
-function declaringFiles(): string[] {
-  const declares = (file: string) => readFileSync(join(ROOT, file), "utf8").search(DECLARATION) >= 0;
-  return globSync("src/**/*.ts", { cwd: ROOT }).filter(declares);
+export function isSmallLimit(declaration: string): boolean {
+  return declaration.search(DECLARATION) >= 0;
 }
 
-export async function withSmallLimits<Module>(load: () => Promise<Module>): Promise<Module> {
+/** `changes` are applied to the sources first. */
+export async function withSmallLimits<Module>(
+  changes: readonly Change[],
+  load: () => Promise<Module>,
+): Promise<Module> {
   const missing = new Set(NAMES);
-  const shrink = (text: string): string =>
-    text.replace(DECLARATION, (_, declaration, name) => {
+  const shrink = (file: string) => (text: string): string =>
+    withChanges(text, file, changes).replace(DECLARATION, (_, declaration, name) => {
       missing.delete(name);
       return `${declaration}${LIMITS[name]};`;
     });
-  const module = await withChangedSources(new Map(declaringFiles().map((file) => [file, shrink])), load);
+  const declaring = globSync("src/**/*.ts", { cwd: ROOT }).filter((file) => isSmallLimit(sourceOf(file)));
+  const files = [...declaring, ...changes.map(({ file }) => file)];
+  const module = await withChangedSources(new Map(files.map((file) => [file, shrink(file)])), load);
   if (missing.size > 0) throw new Error(`no source declares ${[...missing].join(", ")}`);
   return module;
 }

@@ -1,40 +1,34 @@
 /** The kinds of world that a seed gives. Each loads the sources in its own way, so a process runs only one of them. */
 
 import type { Feature } from "./deployment/mod.ts";
-import type { Replacement } from "./mutations/table.ts";
+import { type Change, withChanges } from "./mutants/change.ts";
 import type { SeedOptions, SeedResult } from "./seed_result.ts";
 
 export const WORLD_KINDS = ["members", "deployments", "programs"] as const;
 
 export type WorldChoice =
-  | { readonly kind: "members" }
-  | { readonly kind: "programs" }
-  | { readonly kind: "deployments"; readonly features: readonly Feature[]; readonly mutant?: Mutant | undefined };
+  | { readonly kind: "members" | "programs" }
+  | { readonly kind: "deployments"; readonly features: readonly Feature[] };
 
-/** A change of one source. `before` begins at `position` in its text. */
-export interface Mutant extends Replacement {
-  readonly position: number;
-}
+export type ChangedWorld = WorldChoice & { readonly changes?: readonly Change[] };
 
 type RunSeed = (options: SeedOptions) => SeedResult;
 
-export async function loadWorld(choice: WorldChoice): Promise<(options: SeedOptions) => Promise<SeedResult>> {
+export async function loadWorld(choice: ChangedWorld): Promise<(options: SeedOptions) => Promise<SeedResult>> {
   const run = await load(choice);
   return (options) => withRejections(run, options);
 }
 
-async function load(choice: WorldChoice): Promise<RunSeed> {
-  if (choice.kind === "members") {
-    const { withSmallLimits } = await import("./small_limits.ts");
-    return (await withSmallLimits(() => import("./seed.ts"))).runSeed;
+async function load(choice: ChangedWorld): Promise<RunSeed> {
+  const { changes = [] } = choice;
+  if (choice.kind === "deployments") {
+    const { loadDeployments } = await import("./deployment/mod.ts");
+    const { runDeployment } = loadDeployments((text, file) => withChanges(text, file, changes));
+    return (options) => runDeployment(options, choice.features);
   }
   if (choice.kind === "programs") return (await import("./programs/mod.ts")).loadPrograms().runPrograms;
-  const { features, mutant } = choice;
-  const { runDeployment } = (await import("./deployment/mod.ts")).loadDeployments((text, file) => {
-    if (file !== mutant?.file) return text;
-    return text.slice(0, mutant.position) + mutant.after + text.slice(mutant.position + mutant.before.length);
-  });
-  return (options) => runDeployment(options, features);
+  const { withSmallLimits } = await import("./small_limits.ts");
+  return (await withSmallLimits(changes, () => import("./seed.ts"))).runSeed;
 }
 
 /** An unhandled rejection would end a real process, so it is a violation of the seed. */

@@ -1,40 +1,51 @@
-/** Draws changes of the product's decisions at random: a condition negated or removed, or a limit moved. */
+/**
+ * Draws changes of the product's decisions at random: a condition negated or ignored, or a limit moved.
+ *
+ * Each has a probe, which changes no behavior and counts the decisions that the mutant would change. A seed in which it
+ * counts none runs exactly as it does without the mutant.
+ */
 
-import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { globSync } from "node:fs";
+import { lineNumber, readSource } from "../../tidy/source_text.ts";
 import { withDeploymentLimits } from "../deployment/limits.ts";
-import type { Feature } from "../deployment/setup.ts";
+import { isSmallLimit } from "../small_limits.ts";
 import type { Random } from "../world/random.ts";
-import type { Mutant } from "../worlds.ts";
+import { type Change, ROOT, sourceOf } from "./change.ts";
 
 export interface Area {
   readonly name: string;
+  readonly world: "members" | "deployments";
+  /** In `src`. */
   readonly files: readonly string[];
-  /** The features of the deployments that exercise it. */
-  readonly features: readonly Feature[];
+}
+
+export interface Mutant extends Change {
+  readonly area: Area;
+  /** `condition` counts where the text in `probed` is true. The others count wherever it is evaluated. */
+  readonly kind: "negation" | "condition" | "limit";
+  /** For a limit, these are its uses in its own file. It may have others. */
+  readonly probed: readonly (readonly [start: number, end: number])[];
 }
 
 export const AREAS: readonly Area[] = [
-  {
-    name: "autopilot",
-    files: ["src/cluster/autopilot/*.ts"],
-    features: ["processes", "network", "membership", "old-disks", "restores", "backup"],
-  },
+  { name: "raft", world: "members", files: ["cluster/raft/**/*.ts"] },
+  { name: "wal", world: "members", files: ["storage/wal/{wal,reader,record,tail,scan*,cursor,directory,purge}.ts"] },
+  { name: "autopilot", world: "deployments", files: ["cluster/autopilot/*.ts"] },
   {
     name: "capacity",
-    files: ["src/member/core/capacity*.ts", "src/member/space/{capacity,reclaimer,peer_capacity}.ts"],
-    features: ["processes", "quota", "disk", "memory", "tenants"],
+    world: "deployments",
+    files: ["member/core/capacity*.ts", "member/space/{capacity,reclaimer,peer_capacity}.ts"],
   },
-  { name: "shares", files: ["src/member/namespaces/{shares,gate}.ts"], features: ["quota", "tenants"] },
-  { name: "admission", files: ["src/transport/admission/{budget,pools,wait_queue}.ts"], features: ["bursts"] },
+  { name: "shares", world: "deployments", files: ["member/namespaces/{shares,gate}.ts"] },
+  { name: "admission", world: "deployments", files: ["transport/admission/{budget,pools,wait_queue}.ts"] },
   {
     name: "backup",
-    files: ["src/backup/archiver/*.ts", "src/backup/{choice,survivor,replay,target}.ts"],
-    features: ["processes", "network", "membership", "restores", "backup"],
+    world: "deployments",
+    files: ["backup/archiver/*.ts", "backup/{choice,survivor,replay,target}.ts", "storage/wal/follower.ts"],
   },
+  { name: "rollback", world: "deployments", files: ["client/rollback/*.ts"] },
 ];
 
-const ROOT = join(import.meta.dirname, "../../..");
 const NEGATIONS: Readonly<Record<string, string>> = {
   "===": "!==",
   "!==": "===",
@@ -43,51 +54,70 @@ const NEGATIONS: Readonly<Record<string, string>> = {
   ">": "<=",
   ">=": "<",
 };
-/** Comments and assertions decide nothing. */
-const NO_DECISION = /^\s*(?:\/\/|\/?\*|assert\()/;
+/** With the first name, number or string of its right operand, which is evaluated whenever the comparison is. */
+const COMPARISON = /(?<= )([=!]==|[<>]=?)(?= (?:[-!(\s]|await |typeof |new )*(\d[\w.]*|[\w$]+|"[^"]*"|`[^`]*`))/dg;
 /** A numeric constant, or the first of several in one declaration. */
-const LIMIT = /^((?:export )?const [A-Z_]+ = )([\d(][^;\n]*?)(;$|,(?= [A-Z_]+ = ))/gm;
+const LIMIT = /^((?:export )?const ([A-Z_]+) = )([\d(][^;\n]*?)(;$|,(?= [A-Z_]+ = ))/gm;
 
-export function drawMutants(random: Random, count: number): { area: Area; mutant: Mutant }[] {
-  const candidates = AREAS.map(({ files }) => globSync([...files], { cwd: ROOT }).sort().flatMap(mutantsOf));
-  return Array.from({ length: count }, (_, i) => {
-    const left = candidates[i % AREAS.length];
-    return { area: AREAS[i % AREAS.length], mutant: left.splice(random.below(left.length), 1)[0] };
-  });
+/** From each area in turn. */
+export function drawMutants(random: Random, count: number): Mutant[] {
+  const candidates = AREAS.map(mutantsIn);
+  return Array.from({ length: count }, (_, i) => candidates[i % AREAS.length])
+    .flatMap((left) => left.splice(random.below(left.length), 1));
+}
+
+export function mutantsIn(area: Area): Mutant[] {
+  const files = globSync(area.files.map((pattern) => `src/${pattern}`), { cwd: ROOT });
+  return files.sort().flatMap((file) => mutantsOf(area, file));
+}
+
+/** Only insertions that end with parentheses, so those of several mutants may nest. worker.ts has `probeMutant`. */
+export function probeOf({ file, kind, probed }: Mutant, number: number): Change[] {
+  const [open, close] = kind === "condition"
+    ? [`(probeMutant(${number}, `, "))"]
+    : [`(probeMutant(${number}, true), `, ")"];
+  return probed.flatMap(([start, end]) => [
+    { file, position: start, before: "", after: open },
+    { file, position: end, before: "", after: close },
+  ]);
 }
 
 export function mutantText({ file, position, before, after }: Mutant): string {
-  const lines = readFileSync(join(ROOT, file), "utf8").slice(0, position).split("\n");
-  const context = before.length > 3 ? "" : `${lines.at(-1)!.trim().slice(-50)} `;
-  return `${file}:${lines.length}: ${context}${before} -> ${after}`.replace(/\s+/g, " ");
+  const text = sourceOf(file);
+  const context = before.length > 3 ? "" : `${text.slice(0, position).split("\n").at(-1)!.trim().slice(-50)} `;
+  const change = `${context}${before} -> ${after.replace(before, "...")}`;
+  return `${file}:${lineNumber(text, position)}: ${change}`.replace(/\s+/g, " ");
 }
 
-function mutantsOf(file: string): Mutant[] {
-  const text = readFileSync(join(ROOT, file), "utf8");
+function mutantsOf(area: Area, file: string): Mutant[] {
+  const text = sourceOf(file), { codeOnly } = readSource(text);
   const found: Mutant[] = [];
-  const add = (position: number, before: string, ...afters: string[]): void => {
-    if (NO_DECISION.test(text.slice(text.lastIndexOf("\n", position) + 1))) return;
-    for (const after of afters) found.push({ file, position, before, after });
+  const add = (kind: Mutant["kind"], position: number, before: string, after: string, probed: Mutant["probed"]) => {
+    const isAssertion = /^\s*assert\(/.test(text.slice(text.lastIndexOf("\n", position) + 1));
+    if (!isAssertion) found.push({ area, kind, file, position, before, after, probed });
   };
-  for (const { index } of text.matchAll(/(?<=\bif )\(/g)) {
-    const condition = parenthesized(text, index);
-    add(index, condition, `(!${condition})`, "(false)");
+  for (const { index } of codeOnly.matchAll(/(?<=\bif )\(/g)) {
+    const end = endOfParentheses(codeOnly, index), condition = text.slice(index, end);
+    add("negation", index, condition, `(!${condition})`, [[index, end]]);
+    // It is still evaluated, since it may have effects.
+    add("condition", index, condition, `(${condition} && false)`, [[index, end]]);
   }
-  for (const { index, 0: operator } of text.matchAll(/(?<= )(?:[=!]==|[<>]=?)(?= )/g)) {
-    add(index, operator, NEGATIONS[operator]);
+  for (const { index, 1: operator, indices } of codeOnly.matchAll(COMPARISON)) {
+    add("negation", index, operator, NEGATIONS[operator], [indices![2]!]);
   }
-  for (const { index, 0: line, 1: start, 2: value, 3: end } of text.matchAll(LIMIT)) {
+  for (const { index, 0: line, 1: start, 2: name, 3: value, 4: end } of text.matchAll(LIMIT)) {
     // One that the simulation replaces would not move.
-    if (withDeploymentLimits(line, file) !== line) continue;
+    if (area.world === "members" ? isSmallLimit(line) : withDeploymentLimits(line, file) !== line) continue;
     const factor = /^0\.|^\d+ \/ /.test(value) ? 1.5 : 10;
-    add(index, line, `${start}(${value}) * ${factor}${end}`, `${start}(${value}) / ${factor}${end}`);
+    const uses = [...codeOnly.matchAll(new RegExp(`(?<!const |typeof )\\b${name}\\b`, "dg"))]
+      .map(({ indices }) => indices![0]!);
+    for (const operator of "*/") add("limit", index, line, `${start}(${value}) ${operator} ${factor}${end}`, uses);
   }
   return found;
 }
 
-/** From the opening parenthesis at `start` to the one that closes it. */
-function parenthesized(text: string, start: number): string {
+function endOfParentheses(code: string, start: number): number {
   let end = start + 1;
-  for (let depth = 1; depth > 0; end++) depth += text[end] === "(" ? 1 : text[end] === ")" ? -1 : 0;
-  return text.slice(start, end);
+  for (let depth = 1; depth > 0; end++) depth += code[end] === "(" ? 1 : code[end] === ")" ? -1 : 0;
+  return end;
 }

@@ -1,114 +1,135 @@
-/**
- * Measures the search. Each mutant runs the seeds that are clean without it, until one fails; no unit test takes part.
- * A survivor either changed some run without a checker noticing, or changed none: then no run reaches it, or it is
- * equivalent. Only a reader can tell those two apart, so the score is printed both ways.
- */
+/** Tests the simulation with changed sources. A change is found if it fails a seed that is clean without it. */
 
-import type { Feature } from "../deployment/setup.ts";
 import type { SeedResult } from "../seed_result.ts";
 import { runInProcesses } from "../workers.ts";
 import { Random } from "../world/random.ts";
-import type { Mutant } from "../worlds.ts";
-import { type Area, drawMutants, mutantText } from "./draw.ts";
-import { seededBugs } from "./seeded.ts";
+import type { WorldChoice } from "../worlds.ts";
+import { drawMutants, type Mutant, mutantText, probeOf } from "./draw.ts";
+import { type SeededBug, seededBugs } from "./seeded.ts";
 
-export interface MutantOptions {
-  readonly count: number;
-  /** The seed of the draw. */
-  readonly draw: number;
-  /** For each mutant, at most. */
+export interface Search {
+  readonly worlds: readonly WorldChoice[];
+  /** Seeds are taken from 1 to this. */
   readonly seedCount: number;
-  readonly features: readonly Feature[];
   readonly jobs: number;
-  /** Areas, or numbers of mutants, separated by commas. */
-  readonly only: string | undefined;
+  /** Names of seeded bugs, or areas and numbers of mutants. */
+  readonly only: readonly string[] | undefined;
 }
 
-type Fate = "caught" | "unnoticed" | "no effect";
-
-/** Of the mutants that change a run. */
-const CAUGHT_SHARE_MIN = 0.8;
-
-export async function runMutants({ count, draw, seedCount, features, jobs, only }: MutantOptions): Promise<boolean> {
-  const drawn = drawMutants(new Random(draw), count).map((one, i) => ({ ...one, number: i + 1 }))
-    .filter(({ area, number }) => only?.split(",").some((name) => name === area.name || name === `${number}`) ?? true);
-  const featuresOf = (area: Area): Feature[] => area.features.filter((feature) => features.includes(feature));
-  const baselines = new Map<Area, Map<number, string>>();
-  for (const area of new Set(drawn.map(({ area }) => area))) {
-    baselines.set(area, await cleanRuns(featuresOf(area), seedCount, jobs));
-  }
-  const counts = { "caught": 0, "unnoticed": 0, "no effect": 0 };
-  const waiting = drawn.values();
-  await Promise.all(Array.from({ length: jobs }, async () => {
-    for (const { area, mutant, number } of waiting) {
-      const [fate, detail] = await fateOf(mutant, featuresOf(area), baselines.get(area)!);
-      counts[fate]++;
-      console.log(`${String(number).padStart(3)} ${fate.padEnd(9)} ${mutantText(mutant)}${detail}`);
-    }
-  }));
-  const { caught, unnoticed } = counts;
-  console.log(`${caught} caught of ${caught + unnoticed} that changed a run, and of ${drawn.length} in all`);
-  return caught > 0 && caught >= CAUGHT_SHARE_MIN * (caught + unnoticed);
+export interface Draw {
+  readonly count: number;
+  readonly seed: number;
+  /** Seeds that one mutant runs, at most. */
+  readonly triesMax: number;
 }
 
-/** True if each seeded bug, or each of those named, fails a seed that is clean without it. */
-export async function runSeededBugs({ seedCount, jobs, only }: Pick<MutantOptions, "seedCount" | "jobs" | "only">) {
-  const chosen = seededBugs().filter(({ name }) => only?.split(",").includes(name) ?? true);
-  const waiting = chosen.values();
+type Fate = "caught" | "survived" | "unreached";
+
+/** A mutant hangs if a seed takes this many times its usual CPU time, after the time that a process needs to start. */
+const HANG_FACTOR = 5;
+const START_MS = 10_000;
+
+/** True if each seeded bug is found. */
+export async function runSeededBugs({ worlds, seedCount, jobs, only }: Search): Promise<boolean> {
+  const chosen = seededBugs()
+    .filter(({ name, world }) => worlds.some(({ kind }) => kind === world.kind) && (only?.includes(name) ?? true));
   let foundCount = 0;
-  await Promise.all(Array.from({ length: jobs }, async () => {
-    for (const { name, features, mutant } of waiting) {
-      const failure = await firstFailure(mutant, features, seedCount);
-      if (failure !== undefined) foundCount++;
-      console.log(failure === undefined ? `FAIL ${name}: not found in ${seedCount} seeds` : `ok   ${name}: ${failure}`);
-    }
-  }));
-  console.log(`${foundCount} of ${chosen.length} seeded bugs found`);
-  return chosen.length > 0 && foundCount === chosen.length;
+  await inParallel(chosen, jobs, async (bug) => {
+    const failure = await firstFailure(bug, seedCount);
+    if (failure !== undefined) foundCount++;
+    console.log(
+      `${failure === undefined ? "FAIL" : "ok  "} ${bug.name}: ${failure ?? `not found in ${seedCount} seeds`}`,
+    );
+  });
+  const expectedCount = only?.length ?? chosen.length;
+  console.log(`${foundCount} of ${expectedCount} seeded bugs found`);
+  return foundCount > 0 && foundCount === expectedCount;
 }
 
-async function firstFailure(mutant: Mutant, features: readonly Feature[], count: number): Promise<string | undefined> {
-  for await (
-    const { seed, violations } of runInProcesses({ kind: "deployments", features, mutant }, seedsUpTo(count), 1)
-  ) {
-    if (violations.length === 0) continue;
-    const [original] = await Array.fromAsync(runInProcesses({ kind: "deployments", features }, [seed], 1));
-    if (original.violations.length === 0) return `seed ${seed}: ${violations[0].split("\n")[0]}`;
+async function firstFailure({ world, changes }: SeededBug, seedCount: number): Promise<string | undefined> {
+  for await (const result of runInProcesses({ ...world, changes }, seedsUpTo(seedCount), 1)) {
+    if (result.violations.length === 0) continue;
+    const [original] = await Array.fromAsync(runInProcesses(world, [result.seed], 1));
+    if (original.violations.length === 0) return failureText(result);
   }
   return undefined;
+}
+
+/**
+ * Prints how many of the drawn mutants are caught. The seeds first run once, with the probes of all mutants. Each mutant
+ * then runs those in which it changes the most decisions.
+ *
+ * A draw of a few dozen is too small for a pass mark. So this is false only if the measurement is not valid: a seed
+ * fails without a mutant, or none is caught.
+ */
+export async function runMutants({ worlds, seedCount, jobs, only }: Search, draw: Draw): Promise<boolean> {
+  const drawn = drawMutants(new Random(draw.seed), draw.count).map((mutant, i) => ({ mutant, number: i + 1 }))
+    .filter(({ mutant, number }) => only?.some((name) => name === mutant.area.name || name === `${number}`) ?? true);
+  const fates: { area: string; fate: Fate }[] = [];
+  let isValid = true;
+  for (const world of worlds) {
+    const own = drawn.filter(({ mutant }) => mutant.area.world === world.kind);
+    if (own.length === 0) continue;
+    const changes = own.flatMap(({ mutant, number }) => probeOf(mutant, number));
+    const runs = await Array.fromAsync(runInProcesses({ ...world, changes }, seedsUpTo(seedCount), jobs));
+    const clean = runs.filter(({ violations }) => violations.length === 0);
+    for (const run of runs) if (!clean.includes(run)) console.log(`FAIL without a mutant: ${failureText(run)}`);
+    isValid &&= clean.length === runs.length;
+    await inParallel(own, jobs, async ({ mutant, number }) => {
+      const countIn = ({ probeCounts }: SeedResult): number => probeCounts![number] ?? 0;
+      const reaching = clean.filter((run) => countIn(run) > 0 || mutant.kind === "limit")
+        .sort((a, b) => countIn(b) - countIn(a) || a.seed - b.seed);
+      const [fate, detail] = await fateOf(mutant, world, reaching.slice(0, draw.triesMax));
+      fates.push({ area: mutant.area.name, fate });
+      console.log(`${String(number).padStart(3)} ${fate.padEnd(9)} ${mutantText(mutant)}`);
+      if (fate !== "unreached") console.log(`      ${reaching.length} of ${clean.length} seeds apply; ${detail}`);
+    });
+  }
+  for (const [name, own] of [...Map.groupBy(fates, ({ area }) => area), ["all", fates] as const]) {
+    const countOf = (wanted: Fate): number => own.filter(({ fate }) => fate === wanted).length;
+    const missed = `${countOf("survived")} survived, ${countOf("unreached")} unreached`;
+    console.log(`${name}: ${countOf("caught")} caught of ${own.length} (${missed})`);
+  }
+  return isValid && fates.some(({ fate }) => fate === "caught");
+}
+
+async function fateOf(mutant: Mutant, world: WorldChoice, runs: readonly SeedResult[]): Promise<[Fate, string]> {
+  if (runs.length === 0) return ["unreached", ""];
+  const { file, position, before, after } = mutant;
+  const changed = { ...world, changes: [{ file, position, before, after }] };
+  const seedMsMax = START_MS + HANG_FACTOR * Math.max(...runs.map(({ processorMs }) => processorMs));
+  let changedCount = 0;
+  try {
+    for await (const result of runInProcesses(changed, runs.map(({ seed }) => seed), 1, false, seedMsMax)) {
+      if (result.violations.length > 0) return ["caught", failureText(result)];
+      if (traceOf(result) !== traceOf(runs.find(({ seed }) => seed === result.seed)!)) changedCount++;
+    }
+  } catch (error) {
+    return ["caught", (error as Error).message];
+  }
+  return ["survived", `${changedCount} of the ${runs.length} that it ran took another course`];
+}
+
+/** Any other order of events changes these. */
+function traceOf({ simulatedMs, operationCount, coverage }: SeedResult): string {
+  return JSON.stringify([simulatedMs, operationCount, [...coverage.counts]]);
+}
+
+function failureText({ seed, violations }: SeedResult): string {
+  return `seed ${seed}: ${violations[0].split("\n")[0].slice(0, 200)}`;
 }
 
 function seedsUpTo(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
-/** The trace of each clean seed, in the order of the seeds. */
-async function cleanRuns(features: readonly Feature[], count: number, jobs: number): Promise<Map<number, string>> {
-  const results = await Array.fromAsync(runInProcesses({ kind: "deployments", features }, seedsUpTo(count), jobs));
-  const clean = results.filter(({ violations }) => violations.length === 0).sort((a, b) => a.seed - b.seed);
-  console.log(`${clean.length} of ${count} seeds with ${features} are clean`);
-  return new Map(clean.map((result) => [result.seed, traceOf(result)]));
-}
-
-async function fateOf(
-  mutant: Mutant,
-  features: readonly Feature[],
-  traces: ReadonlyMap<number, string>,
-): Promise<[Fate, detail: string]> {
-  let changedCount = 0;
-  try {
-    for await (const result of runInProcesses({ kind: "deployments", features, mutant }, [...traces.keys()], 1)) {
-      const [violation] = result.violations;
-      if (violation !== undefined) return ["caught", `\n      seed ${result.seed}: ${violation.split("\n")[0]}`];
-      if (traceOf(result) !== traces.get(result.seed)) changedCount++;
-    }
-  } catch (error) {
-    return ["caught", `\n      ${(error as Error).message}`];
-  }
-  return changedCount === 0 ? ["no effect", ""] : ["unnoticed", `\n      it changed ${changedCount} runs`];
-}
-
-/** Any other order of events changes these. */
-function traceOf({ simulatedMs, operationCount, coverage }: SeedResult): string {
-  return JSON.stringify([simulatedMs, operationCount, [...coverage.counts]]);
+async function inParallel<Item>(
+  items: readonly Item[],
+  jobs: number,
+  run: (item: Item) => Promise<void>,
+): Promise<void> {
+  const waiting = items.values();
+  await Promise.all(Array.from({ length: jobs }, async () => {
+    for (const item of waiting) await run(item);
+  }));
 }

@@ -1,17 +1,16 @@
-/** Bugs that are seeded in the autopilot, and each row of its verdict table disabled. Deployments must find them all. */
+/** Bugs that are seeded in the sources, and each row of the verdict table disabled. The simulation must find them all. */
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { globSync } from "node:fs";
 import type { Feature } from "../deployment/setup.ts";
-import type { Mutant } from "../worlds.ts";
+import type { WorldChoice } from "../worlds.ts";
+import { type Change, ROOT, sourceOf } from "./change.ts";
 
 export interface SeededBug {
   readonly name: string;
-  readonly features: readonly Feature[];
-  readonly mutant: Mutant;
+  readonly world: WorldChoice;
+  readonly changes: readonly Change[];
 }
 
-const ROOT = join(import.meta.dirname, "../../..");
 const MEMBERSHIP: readonly Feature[] = ["processes", "network", "membership"];
 const BACKUP: readonly Feature[] = ["network", "membership", "backup"];
 const OLD_DISKS: readonly Feature[] = ["network", "membership", "old-disks", "restores", "backup"];
@@ -25,9 +24,96 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
 /** Raft's own notice of a removal has the same result a moment later, except for restored data. Unit tests cover that. */
 const UNSEEN_ROW = "removed";
 
-type Change = [name: string, features: readonly Feature[], file: string, before: string, after: string];
+/** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
+type Replacement = [module: string, before: string, after: string];
 
-const CHANGES: readonly Change[] = [
+/** Rows with the same name are one bug. */
+const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
+  ["skip-fsync", "wal", "file.writeDurable(rest,", "file.write(rest,"],
+  ["skip-directory-fsync", "wal", "await this.#timed(this.#disk.syncDirectory(directory));", ""],
+  ["forget-vote", "wal/record", "writeVarint64(data, size, state.vote)", "writeVarint64(data, size, 0n)"],
+  ["send-wal-from-segment-start", "wal/cursor", "entry.index < this.#nextIndex || ", ""],
+  [
+    "acknowledge-early",
+    "log_writer",
+    "mustSync), append);",
+    "mustSync), append); this.#parts.onWritten(append.messages.splice(0));",
+  ],
+  ["skip-checkpoint-fsync", "bolt/writer", "(area, position);\n    await file.syncData();", "(area, position);"],
+  ["receive-database-without-fsync", "snapshot_directory", "file.syncData();\n        await check", "check"],
+  ["charge-steps-not-time", "admission/scheduler", "!.charge(nowMs - this.#enteredMs);", "!.charge(QUANTUM_MS);"],
+  [
+    "starve-background-work",
+    "admission/scheduler",
+    "hasBackground = this.",
+    "hasBackground = !this.#root.isBacklogged && this.",
+  ],
+  ["lose-wake-up-of-full-ring", "relay/link", "if (size > 0 && this.#input.takeRoomWish())", "if (false)"],
+  ["read-without-read-index", "loop/requests", "if (leadership.canReadAlone)", "if (this.#parts.raft.leader !== 0n)"],
+  ["apply-twice", "bootstrap", "if (entry.index <= this.#appliedIndex)", "if (entry.index < this.#appliedIndex)"],
+  ["ignore-removals", "own_membership", "applied.memberId });", "applied.type === 1 ? 0n : applied.memberId });"],
+  [
+    "judge-membership-change-once",
+    "reconfiguration",
+    "        const error = this.#whyNot(queued);",
+    "const error = undefined;",
+  ],
+  ["come-back-without-a-log", "startup/joining", "known.clientUrls.length === 0", "true"],
+  ["retry-publication-at-once", "publication", "await Promise.race([tasks.sleep(RETRY_MS), interrupted]);", ""],
+  [
+    "send-proposal-again",
+    "peer",
+    "let isSent",
+    "if (message.type === MessageType.PROPOSAL) this.last = message; let isSent",
+  ],
+  ["send-proposal-again", "peer", "(exchange, version);", "(exchange, version); if (this.last) this.send(this.last);"],
+  ["believe-any-sender", "peer/identity", "return from === sender ||", "return from !== 0n ||"],
+  ["serve-any-cluster", "peer/identity", "=== idText(identity.clusterId) ?", "!== undefined ?"],
+  [
+    "reuse-slab-early",
+    "slab",
+    "[number] !== this.#used[number]) return;",
+    "[number] * 2 < this.#used[number]) return;",
+  ],
+  ["drop-event-at-catch-up", "watch/sweep", "main >= swept.minRevision) this", "main > swept.minRevision) this"],
+  [
+    "send-events-before-their-values",
+    "watch/outbox",
+    "item.copy?.isComplete === false) return this",
+    "false) return this",
+  ],
+  ["compare-without-waiting", "apply/values", "if (window.wait !== undefined) yield window.wait;", ""],
+  ["keep-range-after-cancel", "state_reads", "if (call.isClosed) {\n      job.close();", "if (false) {"],
+  [
+    "skip-permission-at-apply",
+    "apply/access",
+    "return auth.checkWrite(requester, key, EMPTY_BYTES) ??",
+    "return undefined ??",
+  ],
+  ["watch-without-right", "watch_rights", "if (this.#isChecking) return;", "if (this.#round > 0) return;"],
+  ["extend-lease-twice", "lease/schedule", "now + lease.refreshTtl", "now + 2 * lease.refreshTtl"],
+  ["renew-without-quorum", "lease_duties", "if (isConfirmed()) settle(true);", "if (ttl > 0) settle(true);"],
+  ["renew-without-quorum", "leadership", " + Math.max(0, savedMs);", ";"],
+  [
+    "leave-quarantine-unproven",
+    "integrity/decide",
+    'if (finding.kind === "same") return { kind: "serve" };',
+    'if (finding.kind !== "unknown" && finding.kind !== "lost") return { kind: "serve" };',
+  ],
+  ["repair-member-that-never-agreed", "integrity/decide", "if (lost === undefined && !facts.hasAgreed)", "if (false)"],
+  [
+    "rebuild-without-the-log",
+    "state_rebuild",
+    "await built.replay.applyAfterReads(raft.log.entry(built.index + 1));",
+    "",
+  ],
+  ["wait-for-member-that-is-ahead", "majority", "this.#contradicting(responding,", "this.#contradicting([],"],
+  ["join-any-initial-state", "first_contact", "if (unverified.length === 0) return true;", "return true;"],
+];
+
+type DeploymentBug = [name: string, features: readonly Feature[], ...Replacement];
+
+const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["found-with-those-that-respond", ["network"], "founding", "if (all.length < own.size)", "if (false)"],
   ["found-over-a-backup", BACKUP, "founding", "if (restorer !== undefined)", "if (false)"],
   ["found-before-reading-the-backup", BACKUP, "founding", "if (unknown.length > 0)", "if (false)"],
@@ -77,18 +163,24 @@ const CHANGES: readonly Change[] = [
 ];
 
 export function seededBugs(): SeededBug[] {
-  const [, table] = /const TABLE\b.* = \[\n([^\]]+)\]/.exec(sourceOf("verdict").text)!;
-  const rows = table.match(/\w+/g)!.filter((row) => row !== UNSEEN_ROW).map((
-    row,
-  ): Change => [`without-${row}`, ROW_FEATURES[row] ?? OLD_DISKS, "verdict", `\n  ${row},\n`, "\n\n"]);
-  return [...CHANGES, ...rows].map(([name, features, module, before, after]) => {
-    const { file, text } = sourceOf(module);
-    if (text.split(before).length !== 2) throw new Error(`what ${name} replaces is not exactly once in ${file}`);
-    return { name, features, mutant: { file, position: text.indexOf(before), before, after } };
-  });
+  const files = globSync("src/**/*.ts", { cwd: ROOT });
+  const changeOf = (name: string, [module, before, after]: Replacement): Change => {
+    const found = files.filter((file) => file.endsWith(`/${module}.ts`) && sourceOf(file).includes(before));
+    const parts = found.flatMap((file) => sourceOf(file).split(before));
+    if (parts.length !== 2) throw new Error(`what ${name} replaces is not exactly once in ${module}.ts`);
+    return { file: found[0], position: parts[0].length, before, after };
+  };
+  const inMembers = [...Map.groupBy(IN_MEMBERS, ([name]) => name)].map(([name, rows]): SeededBug => (
+    { name, world: { kind: "members" }, changes: rows.map(([, ...replacement]) => changeOf(name, replacement)) }
+  ));
+  const inDeployments = [...IN_DEPLOYMENTS, ...verdictRows()].map(([name, features, ...replacement]): SeededBug => (
+    { name, world: { kind: "deployments", features }, changes: [changeOf(name, replacement)] }
+  ));
+  return [...inMembers, ...inDeployments];
 }
 
-function sourceOf(module: string): { file: string; text: string } {
-  const file = `src/cluster/autopilot/${module}.ts`;
-  return { file, text: readFileSync(join(ROOT, file), "utf8") };
+function verdictRows(): DeploymentBug[] {
+  const [, table] = /const TABLE\b.* = \[\n([^\]]+)\]/.exec(sourceOf("src/cluster/autopilot/verdict.ts"))!;
+  return table.match(/\w+/g)!.filter((row) => row !== UNSEEN_ROW)
+    .map((row) => [`without-${row}`, ROW_FEATURES[row] ?? OLD_DISKS, "verdict", `\n  ${row},\n`, "\n\n"]);
 }
