@@ -46,6 +46,13 @@ drill() { npm run --silent test:drill -- --jobs 2 "$@"; }
 sim() { npm run --silent sim -- "$@"; }
 on_deno() { interop --subject "$PWD/node_modules/.bin/deno run -A $PWD/src/main.ts" "$@"; }
 
+# For a step that only computes: it gets the CPU time that the others leave. Where the kernel groups processes by session
+# (sched(7), "autogroup"), the group's nice value counts, so each step has a session of its own.
+lower_priority() {
+  renice -n 7 $$ >/dev/null
+  [ ! -e /proc/self/autogroup ] || echo 7 >/proc/self/autogroup
+}
+
 # prepare TIER: installs and builds the outside programs that the cases of this tier need.
 prepare() { interop --tier "$1" --prepare && robustness --tier "$1" --prepare; }
 
@@ -57,7 +64,7 @@ start() {
     list) echo "$1" ;;
     run)
       [[ ${#chosen[@]} -eq 0 || " ${chosen[*]} " == *" $1 "* ]] || return 0
-      timeout --kill-after 10 "$2m" bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
+      setsid timeout --kill-after 10 "$2m" bash "$script" --step "$1" "$logs/$1.log" >"$logs/$1.log" 2>&1 </dev/null &
       process_ids[$1]=$!
       start_times[$1]=$(date +%s)
       ;;

@@ -1,11 +1,10 @@
-/** Seeds of random tests: the fixed ones, and new ones where a run asks for them. */
+/** Seeds of random tests: the fixed ones, or new ones where a run asks for them. */
 
-/** Seeds that KEELSON_SEED adds: this many, from it on. */
-const NEW_SEEDS = 4;
+const NEW_SEED_COUNT = 4;
 
-/** The fixed seeds, and with KEELSON_SEED=N in the environment N and the next ones: what CI sets, to look further each time. */
+/** With KEELSON_SEED=N in the environment, N and the next ones replace the fixed seeds. The nightly tier sets it. */
 export function seeds(fixed: readonly number[]): number[] {
   const first = Number(process.env.KEELSON_SEED ?? "");
   if (!Number.isSafeInteger(first) || first <= 0) return [...fixed];
-  return [...fixed, ...Array.from({ length: NEW_SEEDS }, (_, i) => first + i)];
+  return Array.from({ length: NEW_SEED_COUNT }, (_, i) => first + i);
 }
