@@ -4,8 +4,10 @@ import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Process } from "../../processes/process.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { Server } from "../process.ts";
+import { pythonWith } from "../python.ts";
 import { programPath } from "../tools.ts";
-import { pythonWithClients } from "./python.ts";
+
+const PYTHON = pythonWith("moto", "boto3==1.45.7", "moto[s3,server]==5.2.7");
 
 /** Of the server moto: after so many requests it looks at signatures and at what their keys may do. */
 const UNCHECKED_REQUESTS = 3;
@@ -31,9 +33,10 @@ export const backupS3: Case = {
   name: "backup_s3",
   about: "a member backed up in a store that checks the signatures of S3, and restored from there",
   nightly: "needs Python packages",
+  needs: [PYTHON],
   async run(context) {
     const url = await startStore(context);
-    const { stdout } = await executeOrThrow(await pythonWithClients(), ["-c", SET_UP, url]);
+    const { stdout } = await executeOrThrow(PYTHON.path, ["-c", SET_UP, url]);
     const [id, secret] = stdout.trim().split(" ") as [string, string];
     const environment = { AWS_ENDPOINT_URL: url, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret };
     await backUp(context, environment);
@@ -74,7 +77,7 @@ function keelson(context: Context, [command, ...args]: string[], environment: Re
 
 async function startStore(context: Context): Promise<string> {
   const port = context.takePort();
-  const command = [await pythonWithClients(), "-m", "moto.server", "-H", "127.0.0.1", "-p", String(port)];
+  const command = [PYTHON.path, "-m", "moto.server", "-H", "127.0.0.1", "-p", String(port)];
   const environment = { INITIAL_NO_AUTH_ACTION_COUNT: String(UNCHECKED_REQUESTS) };
   await context.adopt(new Process(join(context.directory, "moto.log")).launch(command, { environment })).listensAt(
     port,

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { blocksOf, type PageOptions, runPage } from "../../docs/page.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
+import { PYTHON_CLIENTS } from "../python.ts";
 import { INTEROP_DIRECTORY, programPath, PROJECT_DIRECTORY } from "../tools.ts";
-import { pythonWithClients } from "./python.ts";
 
 /** Pages that need clusters or etcd itself; `npm test` runs the commands of others. */
 const PAGES: Readonly<Record<string, Partial<PageOptions>>> = {
@@ -23,6 +23,7 @@ export const documents: Case = {
   name: "documents",
   about: "every command of the pages on clusters, users and moving from etcd; the Go and Python of the first page",
   nightly: "needs Python packages",
+  needs: [PYTHON_CLIENTS],
   async run(context) {
     const programs = { etcd: programPath("server"), etcdctl: programPath("etcdctl") };
     const runs = Object.entries(PAGES).map(([page, options]) =>
@@ -44,7 +45,7 @@ async function runPrograms(context: Context): Promise<void> {
   const [, port] = server.endpoint.split(":") as [string, string];
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", server.endpoint, "put", "greeting", "good morning"]);
   const text = readFileSync(join(PROJECT_DIRECTORY, "docs/start.md"), "utf8").replaceAll("2379", port);
-  const commands = { go: ["go", "run"], python: [await pythonWithClients()] };
+  const commands = { go: ["go", "run"], python: [PYTHON_CLIENTS.path] };
   for (const [language, [program, ...args]] of Object.entries(commands)) {
     const path = join(context.directory, `example.${language === "go" ? "go" : "py"}`);
     writeFileSync(path, blocksOf(text, language).join("\n"));

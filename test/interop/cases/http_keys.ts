@@ -6,24 +6,14 @@ import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { gateway } from "../../processes/gateway.ts";
-import { installOnce } from "../../runner/cache.ts";
-import { fromDebian, onPath, type Requirement, runSetup } from "../../runner/mod.ts";
+import { fromDebian, onPath } from "../../runner/mod.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Case } from "../context.ts";
 import { Program } from "../forms.ts";
+import { PYTHON_CLIENTS } from "../python.ts";
 import { PLAIN_NGINX, plainHaproxy } from "../reverse_proxies.ts";
-import { CACHE_DIRECTORY } from "../tools.ts";
 
 const WGET = fromDebian("wget");
-const PACKAGES = join(CACHE_DIRECTORY, "requests"), PACKAGE = "requests==2.34.2";
-const PYTHON_REQUESTS: Requirement = {
-  provide: () =>
-    installOnce(
-      PACKAGES,
-      PACKAGE,
-      () => void runSetup(["python3", "-m", "pip", "install", "--target", PACKAGES, PACKAGE]),
-    ),
-};
 const PROXIES = { nginx: PLAIN_NGINX, HAProxy: plainHaproxy("http") };
 /** Less than the time to a heartbeat, which could push an event through a proxy's buffer. */
 const AT_ONCE = { timeoutMs: 5000, pollMs: 20 };
@@ -49,7 +39,7 @@ function clients(): Record<string, (method: string, url: string, file?: string) 
     curl,
     "curl --http2": (...request) => [...curl(...request), "--http2"],
     wget: (method, url, file) => [WGET.path, "-qO-", `--method=${method}`, url, ...file ? [`--body-file=${file}`] : []],
-    requests: (...request) => ["env", `PYTHONPATH=${PACKAGES}`, "python3", "-c", REQUESTS, ...request as string[]],
+    requests: (...request) => [PYTHON_CLIENTS.path, "-c", REQUESTS, ...request as string[]],
     fetch: (...request) => ["node", "-e", FETCH, ...request as string[]],
   };
 }
@@ -59,9 +49,9 @@ export const httpKeysClients: Case = {
   about: "curl, wget, requests and fetch write, read and watch keys, directly and through nginx and HAProxy",
   nightly: "needs two proxies and a Python package",
   needs: [
-    ...["curl", "node", "python3"].map(onPath),
+    ...["curl", "node"].map(onPath),
     WGET,
-    PYTHON_REQUESTS,
+    PYTHON_CLIENTS,
     ...Object.values(PROXIES).map(({ program }) => program),
   ],
   async run(context) {
