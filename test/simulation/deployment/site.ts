@@ -113,13 +113,18 @@ export class Site {
     return true;
   }
 
-  /** Runs `keelson ARGS`, and kills it after `killMs`. */
-  async run(args: readonly string[], computer = this.laptop, killMs = Infinity): Promise<CommandResult> {
+  /** Runs `keelson ARGS`. `onStart` may disturb it. */
+  async run(
+    args: readonly string[],
+    computer = this.laptop,
+    onStart?: (process: Process) => void,
+  ): Promise<CommandResult> {
     const process = startCommand(computer, args);
-    const timer = this.lab.time.after(Math.min(killMs, COMMAND_MS_MAX), () => {
-      if (killMs === Infinity) this.fail("command", `keelson ${args.join(" ")} does not end`);
-      process.signal("SIGKILL");
-    });
+    const timer = this.lab.time.after(
+      COMMAND_MS_MAX,
+      () => this.fail("command", `keelson ${args.join(" ")} does not end`),
+    );
+    onStart?.(process);
     const result = await resultOf(process);
     timer.cancel();
     if (!args.includes("json")) {

@@ -160,6 +160,15 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["keep-an-unstarted-learner", MEMBERSHIP, "resizing", "awayMs >= UNSTARTED_REMOVAL_MS", "false"],
   ["ignore-moves", MEMBERSHIP, "steering", "if (moves.length === 0) return", "if (true) return"],
   ["ignore-priorities", MEMBERSHIP, "steering", "if (best === undefined) return", "if (true) return"],
+  [
+    "roll-back-over-concurrent-writes",
+    ["tenants"],
+    "client/rollback/writer",
+    "conditionalWrite(batch.map(writeOf), leases);",
+    "{ ...conditionalWrite(batch.map(writeOf), leases), compare: [] };",
+  ],
+  ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '"newest" && !isBroken', '"newest"'],
+  ["continue-a-diverged-wal", ["backup"], "backup/archiver/resume", 'if (verdict === "different")', "if (false)"],
 ];
 
 export function seededBugs(): SeededBug[] {

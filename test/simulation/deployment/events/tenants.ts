@@ -1,12 +1,12 @@
-/** Tenants who exceed their limits or make mistakes, rollbacks of those mistakes, and clients that send a lot at once. */
+/** Tenants who exceed their limits or make mistakes, and clients that send a lot at once. */
 
-import { latin1, utf8 } from "../../../../src/base/bytes.ts";
+import { utf8 } from "../../../../src/base/bytes.ts";
 import { KV } from "../../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../../src/client/mod.ts";
 import { prefixRange } from "../clients.ts";
-import type { Site } from "../site.ts";
-import { APP_PREFIX, LIMITED_PREFIX, SMALL_LIMITS, SMALL_PREFIX } from "../tenants.ts";
+import { LIMITED_PREFIX, SMALL_LIMITS, SMALL_PREFIX } from "../tenants.ts";
 import type { Event, Scene } from "./event.ts";
+import { rollBack } from "./rollback.ts";
 
 const BURST_MS = 20_000;
 
@@ -30,62 +30,6 @@ async function exceedLimits({ site, random, machine }: Scene): Promise<void> {
 async function churn({ site, machine }: Scene): Promise<void> {
   const put = { key: utf8(`${LIMITED_PREFIX}key`), value: new Uint8Array(2000).fill(2) };
   for (let i = 0; i < 40; i++) if (await site.call(machine, KV.put, put) instanceof EtcdError) break;
-}
-
-/** The application's keys as one text, with the revision. Undefined if no member responds. */
-async function stateOfApp(site: Site): Promise<{ text: string; revision: bigint } | undefined> {
-  for (const machine of site.running) {
-    const found = await site.call(machine, KV.range, prefixRange(APP_PREFIX));
-    if (found instanceof EtcdError) continue;
-    const text = found.kvs.map(({ key, value }) => `${latin1(key)}=${value[0]}*${value.length}`).join(" ");
-    return { text, revision: found.header!.revision };
-  }
-  return undefined;
-}
-
-/** One transaction that puts and deletes keys of the application. False if its outcome is not known, or it failed. */
-async function changeApp({ site, random, machine }: Scene): Promise<boolean> {
-  const success = Array.from({ length: 20 }, (_, i) => utf8(`${APP_PREFIX}${i}`)).map((key) =>
-    random.chance(0.4)
-      ? { request_delete_range: { key } }
-      : { request_put: { key, value: new Uint8Array(random.within(1, 1500)).fill(random.within(1, 9)) } }
-  );
-  return !(await site.call(machine, KV.txn, { success }) instanceof EtcdError);
-}
-
-const rollingBack = new WeakSet<Site["episode"]>();
-
-/** Whatever stops a rollback, its plan file leads to the wanted state or back to the one before. */
-async function rollBack(scene: Scene): Promise<void> {
-  const { site, random } = scene, { episode } = site;
-  if (rollingBack.has(episode)) return;
-  rollingBack.add(episode);
-  const wanted = await changeApp(scene) ? await stateOfApp(site) : undefined;
-  const mistaken = wanted && await changeApp(scene) ? await stateOfApp(site) : undefined;
-  if (wanted === undefined || mistaken === undefined) return;
-  const plan = `/tmp/${site.nowMs.toFixed(0)}.plan`;
-  const target = ["--prefix", APP_PREFIX, "--to-revision", `${wanted.revision}`, "--plan-file", plan, "--yes"];
-  const killMs = random.pick([30_000, random.between(20, 120)]);
-  const { code, stdout, stderr } = await site.run(["rollback", ...target, ...site.endpoints], site.laptop, killMs);
-  site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
-  // With small limits, a refusal or a compaction may stop it.
-  const isCalm = !episode.hadFault && !episode.hadResize && episode.isWhole && site.setup.bulk === undefined;
-  if (code !== undefined && code !== 0 && isCalm && !stderr.includes("compacted")) {
-    site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
-  }
-  const expect = async (what: string, { text }: { text: string }): Promise<void> => {
-    const found = (await stateOfApp(site))?.text;
-    if (found !== text) site.fail("command", `${what} left "${found}" instead of "${text}"`);
-  };
-  episode.afterwards.push(async () => {
-    if (!episode.isWhole) return;
-    if (code === 0) await expect("a rollback", wanted);
-    if (!`${stdout}${stderr}`.includes(plan)) return await expect("a rollback that printed no plan", mistaken);
-    const isUndone = code === 0 || random.chance(0.5), flag = isUndone ? "--undo" : "--continue";
-    const result = await site.run(["rollback", flag, plan, "--yes", "--overwrite", ...site.endpoints]);
-    if (result.code !== 0) site.fail("command", `rollback ${flag} fails in a whole cluster: ${result.stderr}`);
-    await expect(`rollback ${flag}`, isUndone ? mistaken : wanted);
-  });
 }
 
 /** Far more bytes at once than a member may buffer. Its clients wait their turn, and none is refused. */

@@ -6,14 +6,16 @@ import { LEDGER_PREFIX, tokensIn } from "../ledger.ts";
 import { timelinesOf } from "../procedures.ts";
 import { type Flags, type Hardware, putOf, type Rig } from "./rig.ts";
 
-const URL = "s3://backups/trial";
+export const URL = "s3://backups/trial";
+const COPY_URL = "s3://backups/copy";
 /** Until an archiver has begun a timeline, or has noticed that the object store works again, and has caught up. */
 const CATCH_UP_MS = 45_000;
 
 export class Archive {
-  /** In the order in which they were acknowledged. */
+  /** Those that the members have, in the order in which they were acknowledged. */
   readonly writes: { readonly token: string; readonly revision: bigint }[] = [];
   readonly #rig: Rig;
+  #tokenCount = 0;
 
   constructor(rig: Rig) {
     this.#rig = rig;
@@ -33,7 +35,7 @@ export class Archive {
 
   /** A member is unaffected by its backup, so the put must be served at once. */
   async write(valueSize = 10, { admin } = this.#rig.members[0]): Promise<void> {
-    const token = `P${`${this.writes.length}`.padStart(5, "0")}`;
+    const token = `P${`${this.#tokenCount++}`.padStart(5, "0")}`;
     const { header } = await this.#rig.served("a put", admin.call(KV.put, putOf(LEDGER_PREFIX + token, valueSize)));
     this.writes.push({ token, revision: header!.revision });
   }
@@ -54,15 +56,36 @@ export class Archive {
   }
 
   /** How many writes that state has, or why it cannot be restored. The command has the first member's clock. */
-  async restore(target: readonly string[]): Promise<number | string> {
+  async restore(target: readonly string[], url = URL): Promise<number | string> {
     const rig = this.#rig, { laptop } = rig.site, output = `/tmp/trial-${rig.site.nowMs}.db`;
     const skewMs = rig.members[0].computer.time.wallMs() - laptop.time.wallMs();
     laptop.time.wallOffsetMs += skewMs;
-    const { code, stderr } = await rig.site.run(["backup", "restore", "--from", URL, ...target, "--output", output]);
+    const { code, stderr } = await rig.site.run(["backup", "restore", "--from", url, ...target, "--output", output]);
     laptop.time.wallOffsetMs -= skewMs;
     if (code !== 0) return stderr;
     const tokens = tokensIn([laptop.volume.peek(output) as Uint8Array]);
-    rig.check(this.writes.slice(0, tokens.size).every(({ token }) => tokens.has(token)), "a restore skips a write");
+    const isState = tokens.size <= this.writes.length &&
+      this.writes.slice(0, tokens.size).every(({ token }) => tokens.has(token));
+    rig.check(isState, `a restore gives a state that the members never had: ${[...tokens]}`);
     return tokens.size;
+  }
+
+  /** Copies the backup, and removes, empties or alters one object of the copy. Returns the copy's URL. */
+  damagedCopy(): string {
+    const { random, site } = this.#rig, { objects } = site.cloud;
+    for (const url of objects.keys()) if (url.startsWith(COPY_URL)) objects.delete(url);
+    const urls = [...objects.keys()].sort().map((url) => {
+      objects.set(url.replace(URL, COPY_URL), objects.get(url)!);
+      return url.replace(URL, COPY_URL);
+    });
+    const url = random.pick(urls.filter((url) => /\/(base|log)\//.test(url))), bytes = objects.get(url)!.slice();
+    bytes[random.below(bytes.length)] ^= 1;
+    // A backup without its last chunk is an intact backup of an earlier time.
+    const isLast = url === urls.findLast((url) => url.endsWith(".log"));
+    const damaged = random.pick([bytes, new Uint8Array(), ...isLast ? [] : [undefined]]);
+    site.tell(() => `${url} is damaged, and has ${damaged?.length} bytes`);
+    if (damaged === undefined) objects.delete(url);
+    else objects.set(url, damaged);
+    return COPY_URL;
   }
 }

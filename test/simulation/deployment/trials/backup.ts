@@ -3,7 +3,7 @@
 import type { Process } from "../../os/mod.ts";
 import { DATA_DIRECTORY } from "../machine.ts";
 import { AMPLE_SIZE } from "../setup.ts";
-import { Archive } from "./archive.ts";
+import { Archive, URL } from "./archive.ts";
 import { type Member, type Rig, times } from "./rig.ts";
 import { isLeader } from "./small_members.ts";
 
@@ -17,6 +17,7 @@ const LAST_ROUND_MS = 12_000;
 /** The 64 MB of a WAL segment, in a deployment. */
 const SEGMENT_SIZE = 64_000;
 const HOLD_SEGMENT_COUNT = 10;
+const DAMAGE_COUNT = 4;
 
 interface Moment {
   readonly what: string;
@@ -55,6 +56,55 @@ export async function lastWrites(rig: Rig): Promise<void> {
   if (outageMs === Infinity) return;
   const count = await archive.restore([]);
   rig.check(count === archive.writes.length, `of a ${role}'s ${archive.writes.length} writes, it restores ${count}`);
+}
+
+/** A damaged backup restores the exact state or refuses, and `verify` notices whatever makes it refuse. */
+export async function damagedBackup(rig: Rig): Promise<void> {
+  const { site, random } = rig, archive = new Archive(rig), { writes } = archive, states: [string[], number][] = [];
+  await archive.start({ "backup-interval": "1s" });
+  for (let count = random.within(3, 5); count > 0; count--) {
+    await site.sleep(POLL_MS);
+    const seconds = (rig.members[0].computer.time.wallMs() / 1000 - 0.1).toFixed(3);
+    states.push([["--to-time", `@${seconds}`], writes.length]);
+    await archive.sync();
+    states.push([["--to-revision", `${writes.at(-1)!.revision}`], writes.length]);
+  }
+  for (let round = 0; round < DAMAGE_COUNT; round++) {
+    const url = archive.damagedCopy();
+    const isSound = (await site.run(["backup", "verify", "--from", url])).code === 0;
+    for (const [target, count] of [[[], writes.length] as const, random.pick(states)]) {
+      const found = await archive.restore(target, url), isRefused = typeof found === "string";
+      site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : "exact"}`);
+      rig.check(isRefused ? !isSound : found === count, `[${target}] has ${count} writes; the restore gives ${found}`);
+    }
+  }
+}
+
+/**
+ * docs/backup.md#timelines: a member goes back in time, and writes less or more than it has lost before its archiver
+ * reaches the backup. The two histories are never mixed.
+ */
+export async function revertedMember(rig: Rig): Promise<void> {
+  const { site, random } = rig, archive = new Archive(rig), { writes } = archive;
+  await archive.start({ "backup-interval": "1s" });
+  const [member] = rig.members, volume = member.computer.snapshot(), keptCount = writes.length;
+  for (let count = random.within(1, 2); count > 0; count--) await archive.sync();
+  // The same term on both sides leaves only the entries themselves to tell them apart.
+  if (random.chance(0.5)) await rig.restart(member).then(() => archive.sync());
+  member.computer.mount(volume);
+  writes.length = keptCount;
+  site.cloud.storeFailureRate = random.pick([0, 1, 1, 1]);
+  rig.relaunch(member);
+  await rig.awaitService(member);
+  for (let count = random.pick([1, 6, 6, 9]); count > 0; count--) await archive.write();
+  site.cloud.storeFailureRate = 0;
+  // Until a new base is complete, the newest state is still the abandoned one.
+  await archive.sync();
+  await site.sleep(POLL_MS);
+  await archive.syncTimeline();
+  rig.checkRange("the timelines", archive.timelineCount, 2, 2);
+  const { code, stdout } = await site.run(["backup", "verify", "--from", URL]);
+  rig.check(code === 0, `verify fails: ${stdout}`);
 }
 
 class Disturbances {

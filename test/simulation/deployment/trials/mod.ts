@@ -13,7 +13,7 @@ import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
 import { autopilot } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
-import { disturbedBackup, lastWrites } from "./backup.ts";
+import { damagedBackup, disturbedBackup, lastWrites, revertedMember } from "./backup.ts";
 import { buffers, stalledNeighbor } from "./buffers.ts";
 import { clientLimits } from "./client_limits.ts";
 import { fairShares } from "./fair_shares.ts";
@@ -62,6 +62,8 @@ const TRIALS: readonly Trial[] = [
   { name: "slow rewrite", needs: "disk", share: 0.4, run: slowRewrite },
   { name: "awaited compaction", needs: "quota", share: 0.4, run: awaitedCompaction },
   { name: "stalled neighbor", needs: "bursts", share: 0.5, run: stalledNeighbor },
+  { name: "damaged backup", needs: "backup", share: 0.3, run: damagedBackup },
+  { name: "reverted member", needs: "backup", share: 0.4, run: revertedMember },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {
