@@ -21,7 +21,10 @@ export interface OperationsUrls {
   readonly log?: Logger;
 }
 
-/** At the limit a new connection replaces the oldest. Otherwise idle ones would fail the liveness probe. */
+/**
+ * At the limit a new connection replaces the oldest. Otherwise idle ones would fail the liveness probe. With TLS, a
+ * connection cannot be closed before its handshake has ended or timed out.
+ */
 function newestConnections(log: Logger | undefined): ConnectionCounter {
   const streams = new Map<string, ByteStream>();
   let count = 0;

@@ -24,6 +24,10 @@ function written(directory: string, name: string, text: string): string {
   return join(directory, name);
 }
 
+/**
+ * HAProxy 2.6.12 sometimes aborts its HTTP/2 connection while it forwards many large gRPC responses at once, and logs the calls
+ * with the state `SD`. It does the same in front of etcd. Passing TCP through avoids that.
+ */
 export const HAPROXY: ReverseProxy = {
   program: fromDebian("haproxy"),
   configure(directory, { member, http1, http2 }) {

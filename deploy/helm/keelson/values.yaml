@@ -7,6 +7,8 @@ replicas: null
 # OnDelete: an upgrade restarts no pod, and you delete them one at a time.
 updateStrategy: RollingUpdate
 # Before an upgrade that restarts the pods, a Job checks that the cluster can spare a member.
+# A service mesh must inject its proxy as a native sidecar, or the Job never completes.
+# Under Argo CD, name a private registry's secret in image.pullSecrets.
 preUpgradeCheck: true
 # The time for a member to transfer leadership and store its last writes in the backup.
 terminationGracePeriodSeconds: 30
@@ -41,6 +43,7 @@ existingSecret: ""
 # Further names and IP addresses for the server certificates, such as those of a load balancer.
 extraNames: []
 # Publish the clients' ca.crt in the ConfigMap NAME-ca. This adds a Job, with a Role that can patch only that ConfigMap.
+# It runs at every upgrade. Under Argo CD, delete the Job and sync after you rotate the secret, so that it runs again.
 publishCa: false
 # Serve keys over plain HTTP under /kv, for curl, fetch and EventSource (docs/http.md).
 httpKeys: false
@@ -69,6 +72,7 @@ backup:
   # Restore the backup if every volume is empty.
   restoreIfEmpty: false
   # The URL of another cluster's backup, which is only read. Empty volumes start as a copy of it, as for staging.
+  # It needs the same keySecret as that cluster, and credentials that can read.
   restoreFrom: ""
   # A cron schedule, such as "17 3 * * *", on which a CronJob runs `keelson backup verify`. Unset: never.
   verifySchedule: ""

@@ -13,6 +13,10 @@
  * 5. An event ID stands for a complete state. A client that has only a part of one has no ID.
  * 6. Limits admit a request once, at its first call (`RequestPart`).
  *
+ * Known limits: a URL above 16 KiB gets 414, as does a page's `next` after a key of several KiB. A serializable page gets 400
+ * from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire. An older copy of a data
+ * directory has the same marks, so its event IDs are accepted.
+ *
  * Absent on purpose: transactions, deletes by prefix, and any credential that a browser sends by itself.
  *
  * Files, in reading order: `responses`, `target` (path and query), `etags`, `entries`, `calls`, `handler`,

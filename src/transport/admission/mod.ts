@@ -13,6 +13,15 @@
  * 5. What is held stays within the budget and one overdraft per stage and thread. Memory is released once.
  * 6. What waits for the client of a stream over HTTP is in no pool that calls or watchers need. Nothing waits for it.
  *
+ * Known limits, with the default budget
+ * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%. Beyond about
+ *   a thousand waiting gRPC requests, a client gets REFUSED_STREAM. One result may exceed the budget by 15 MiB.
+ * - The `UnsentPool` is filled by several hundred paused watchers of different responses near 256 KiB, about 2,500 of larger ones
+ *   that they do not share, or about 8,000 blocked HTTP/2 connections. Slow readers may then be ended too.
+ * - A paused gRPC watcher counts among its client's open calls. With front threads, so does an HTTP/2 watcher that pauses in an
+ *   unshared response above 256 KiB, and thousands of those can make the member refuse requests.
+ * - Any paused watcher may keep about 512 KiB of values beyond the budget, which `keelson_value_loaded_bytes` shows.
+ *
  * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop iteration,
  * by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or watchers would fall behind
  * heavy writes. Background work gets at least one step per iteration. Time is measured, except for applying, which is estimated.

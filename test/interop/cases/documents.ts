@@ -21,7 +21,7 @@ const TIMEOUT_MS = 120_000;
 
 export const documents: Case = {
   name: "documents",
-  about: "every command of the pages on clusters, users and moving from etcd; the Go and Python of the first page",
+  about: "every command of the pages on clusters, users and moving from etcd; the examples in Go and Python",
   nightly: "needs Python packages",
   needs: [PYTHON_CLIENTS],
   async run(context) {
@@ -40,16 +40,64 @@ export const documents: Case = {
   },
 };
 
+/** The recipes of docs/applications.md are functions. Each of these programs calls them, and prints what they have done. */
+const GO_HEAD = `package main
+import ("context"; "fmt"; "os"; clientv3 "go.etcd.io/etcd/client/v3"; "go.etcd.io/etcd/client/v3/concurrency")`;
+const GO_TAIL = `var tokens []int64
+func upload(_ context.Context, token int64) error { tokens = append(tokens, token); return nil }
+func main() {
+  ctx := context.Background()
+  client, _ := clientv3.New(clientv3.Config{Endpoints: []string{"localhost:2379"}})
+  fmt.Println(report(ctx, client), report(ctx, client), tokens[0] < tokens[1])
+  running, stop := context.WithCancel(ctx)
+  panic(follow(ctx, client, "go/", func(state map[string]string) {
+    fmt.Println(state)
+    if running.Err() != nil { os.Exit(0) }
+    if len(state) == 0 { go register(running, client, "go/1", "host") } else { stop() }
+  }))
+}`;
+const PYTHON_TAIL = `tokens = []
+async def upload(token): tokens.append(token)
+async def main():
+    async with aetcd.Client("localhost", 2379) as client:
+        await report(client)
+        await report(client)
+        print(tokens[0] < tokens[1])
+        registering = asyncio.create_task(register(client, b"python/1", b"host"))
+        while (entry := await client.get(b"python/1")) is None: await asyncio.sleep(0.05)
+        await client.revoke_lease(entry.lease)
+        print(*await asyncio.gather(registering, return_exceptions=True))
+asyncio.run(main())`;
+
+const PROGRAMS = [
+  { page: "start", language: "go", output: "good morning\n" },
+  { page: "start", language: "python", output: "good morning\n" },
+  {
+    page: "applications",
+    language: "go",
+    head: GO_HEAD,
+    tail: GO_TAIL,
+    output: "<nil> <nil> true\nmap[]\nmap[go/1:host]\nmap[]\n",
+  },
+  {
+    page: "applications",
+    language: "python",
+    head: "import asyncio, aetcd",
+    tail: PYTHON_TAIL,
+    output: "True\nthe lease has expired\n",
+  },
+];
+
 async function runPrograms(context: Context): Promise<void> {
   const server = await context.start("subject");
   const [, port] = server.endpoint.split(":") as [string, string];
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", server.endpoint, "put", "greeting", "good morning"]);
-  const text = readFileSync(join(PROJECT_DIRECTORY, "docs/start.md"), "utf8").replaceAll("2379", port);
-  const commands = { go: ["go", "run"], python: [PYTHON_CLIENTS.path] };
-  for (const [language, [program, ...args]] of Object.entries(commands)) {
-    const path = join(context.directory, `example.${language === "go" ? "go" : "py"}`);
-    writeFileSync(path, blocksOf(text, language).join("\n"));
+  for (const { page, language, head = "", tail = "", output } of PROGRAMS) {
+    const blocks = blocksOf(readFileSync(join(PROJECT_DIRECTORY, `docs/${page}.md`), "utf8"), language);
+    const path = join(context.directory, `${page}.${language === "go" ? "go" : "py"}`);
+    writeFileSync(path, [head, ...blocks, tail].join("\n").replaceAll("2379", port));
+    const [program, ...args] = language === "go" ? ["go", "run"] : [PYTHON_CLIENTS.path];
     const { stdout } = await executeOrThrow(program!, [...args, path], { directory: INTEROP_DIRECTORY });
-    if (stdout !== "good morning\n") throw new Error(`the example in ${language} prints ${JSON.stringify(stdout)}`);
+    if (stdout !== output) throw new Error(`${language} of docs/${page}.md prints ${JSON.stringify(stdout)}`);
   }
 }

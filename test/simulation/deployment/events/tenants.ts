@@ -45,7 +45,7 @@ async function burst({ site, random, machine }: Scene): Promise<void> {
       const response = writes && i % 2 === 0
         ? await site.call(machine, KV.put, { key, value }, BURST_MS)
         : await site.call(machine, KV.range, { key }, BURST_MS);
-      // The thousand waiting requests of docs/limits.md are ten with this budget. gRPC libraries retry the others.
+      // The thousand waiting requests of transport/admission are ten with this budget. gRPC libraries retry the others.
       const isUnseen = response instanceof EtcdError && response.message.includes("REFUSED_STREAM");
       if (!isUnseen || site.nowMs >= endMs) return response;
     }

@@ -1,4 +1,4 @@
-/** docs/multi-tenancy.md#fair-shares: two greedy tenants and a modest one fill the quota, and the table says who is refused. */
+/** docs/multi-tenancy.md#fair-shares: two greedy tenants and a modest one fill the quota, and shares.ts says who is refused. */
 
 import { latin1, utf8 } from "../../../../src/base/bytes.ts";
 import { KV, Lease, Maintenance, Namespaces } from "../../../../src/client/messages/mod.ts";
