@@ -10,8 +10,8 @@
  * 4. A request without permission is neither counted nor refused here.
  * 5. A tenant never raises NOSPACE: a put is refused for its share first (`shares.ts`), and a delete adds no usage.
  *
- * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the counts of leases
- * and watchers. A lease of a user in several teams can count for the wrong one (`grantors.ts`).
+ * Known limits: after a start, usage is too low until the walk is done. A start or a received snapshot resets the counts of
+ * leases and watchers. A lease of a user in several teams can count for the wrong one (`grantors.ts`).
  *
  * Read: definition, tenant, namespace, directory, shares, gate, forecast, administration.
  */
