@@ -23,3 +23,4 @@ export { ApiMetrics } from "./api_metrics.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
 export { decode, decodeStreamed } from "./request.ts";
+export { AUTHENTICATE } from "./service.ts";

@@ -38,3 +38,5 @@ export type ServiceMethod =
     readonly access: Access;
     handle(call: StreamCall, caller: Caller): Done;
   };
+
+export const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";

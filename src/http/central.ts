@@ -4,6 +4,7 @@
  * a client would get around them with a new connection.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { AUTHENTICATE } from "../api/mod.ts";
 import { find } from "../base/conditions/condition.ts";
 import { AuthenticateRequestSchema, AuthenticateResponseSchema } from "../gen/etcdserverpb/auth_pb.ts";
 import {
@@ -24,8 +25,6 @@ import { versionResponse } from "./health.ts";
 import { clientAddress, LoginAttempts } from "../transport/admission/mod.ts";
 import { type OperationsOptions, operationsResponse } from "./operations.ts";
 import { SeenRequests } from "./seen_requests.ts";
-
-const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 
 export type CentralClient = Pick<Call, "peer" | "budget">;
 

@@ -1,19 +1,19 @@
 import { bytesFromLatin1 } from "../../base/bytes.ts";
 import type { Call, Metadata, Method, RpcError, StreamCall, UnaryCall } from "../../transport/rpc/call/mod.ts";
-import { ANONYMOUS, type Caller, type Member } from "../../member/mod.ts";
+import { ANONYMOUS, type Caller, type Member, ReplaceableCaller } from "../../member/mod.ts";
 import { decodeRangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenStreams } from "./open_streams.ts";
 import { decode } from "../request.ts";
-import type { ServiceMethod } from "../service.ts";
+import { AUTHENTICATE, type ServiceMethod } from "../service.ts";
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
+const UNVERIFIED: Caller = { proof: "none", credential: undefined, identify: () => "invalid_auth_token" };
 
 /** The calls that a learner serves, besides ranges that need no other member. */
 const LEARNER_UNARY = "/etcdserverpb.Maintenance/Status";
 const LEARNER_STREAM = "/etcdserverpb.Maintenance/Snapshot";
-const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 const RANGE = "/etcdserverpb.KV/Range";
 /** Ours responds from the state of the member that is asked. */
 const INSPECT = "/keelson.v1.Inspect/";
@@ -66,7 +66,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         const handle = (call: StreamCall) => {
           checkStream(call, member, streams, metrics);
           const caller = callerOf(method, call, member);
-          return method.handle(call, caller instanceof Promise ? new AwaitedCaller(call, caller) : caller);
+          return method.handle(call, caller instanceof Promise ? awaited(call, caller) : caller);
         };
         return { ...method, handle };
       }
@@ -81,29 +81,15 @@ function callerOf({ access }: ServiceMethod, call: Call, member: Member): Caller
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
 }
 
-/** A caller whose token is still being verified: meanwhile no message of the call is read. */
-class AwaitedCaller implements Caller {
-  #caller: Caller | undefined;
-
-  constructor(call: StreamCall, caller: Promise<Caller>) {
-    call.pause();
-    caller.then((caller) => {
-      this.#caller = caller;
-      call.resume();
-    }, (error: RpcError) => call.abort(error));
-  }
-
-  get proof(): Caller["proof"] {
-    return this.#caller?.proof ?? "none";
-  }
-
-  get credential(): unknown {
-    return this.#caller?.credential;
-  }
-
-  identify(...may: Parameters<Caller["identify"]>): ReturnType<Caller["identify"]> {
-    return this.#caller?.identify(...may) ?? "invalid_auth_token";
-  }
+/** The caller of a stream whose token is still being verified: meanwhile no message of the call is read. */
+function awaited(call: StreamCall, verified: Promise<Caller>): Caller {
+  const caller = new ReplaceableCaller(UNVERIFIED);
+  call.pause();
+  verified.then((found) => {
+    caller.current = found;
+    call.resume();
+  }, (error: RpcError) => call.abort(error));
+  return caller;
 }
 
 /** Streams that end when something happens to this member. (One that is opened afterwards is refused anyway.) */

@@ -4,7 +4,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
 import { WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { WatchChangeRequestSchema } from "../../gen/keelson/v1/watch_pb.ts";
-import { type Caller, type Member, shownToken, type WatchChangeOutcome } from "../../member/mod.ts";
+import { type Caller, type Member, ReplaceableCaller, shownToken, type WatchChangeOutcome } from "../../member/mod.ts";
 import { type Call, metadataFromPairs, ownError, tryLater, type UnaryCall } from "../../transport/rpc/call/mod.ts";
 import { watchCreatesIn } from "../../transport/wire/mod.ts";
 import { fromApply } from "../errors.ts";
@@ -22,30 +22,12 @@ export interface ChangeableStream extends Call {
   take(requests: Iterator<Uint8Array, void>, createCount: number): void;
 }
 
-/** A stream that can be changed. It is the caller of its own creates, since a token may expire while it is open. */
-class Changeable implements Caller {
+interface Changeable {
   readonly stream: ChangeableStream;
   readonly opener: Caller;
-  /** Of the last change that has created watchers. */
-  caller: Caller;
-  sequence = 0n;
-
-  constructor(stream: ChangeableStream, opener: Caller) {
-    this.stream = stream;
-    this.caller = this.opener = opener;
-  }
-
-  get proof(): Caller["proof"] {
-    return this.caller.proof;
-  }
-
-  get credential(): unknown {
-    return this.caller.credential;
-  }
-
-  identify(...may: Parameters<Caller["identify"]>): ReturnType<Caller["identify"]> {
-    return this.caller.identify(...may);
-  }
+  /** That of the last change that has created watchers, since a token may expire while the stream is open. */
+  readonly caller: ReplaceableCaller;
+  sequence: bigint;
 }
 
 export class WatchChanges {
@@ -67,10 +49,10 @@ export class WatchChanges {
     }
     const key = latin1(id);
     if (this.#streams.has(key)) return undefined;
-    const changeable = new Changeable(stream, opener);
-    this.#streams.set(key, changeable);
+    const caller = new ReplaceableCaller(opener);
+    this.#streams.set(key, { stream, opener, caller, sequence: 0n });
     stream.onCancel(() => this.#streams.delete(key));
-    return changeable;
+    return caller;
   }
 
   async handle(call: UnaryCall, request: Uint8Array, caller: Caller): Promise<void> {
@@ -93,12 +75,12 @@ export class WatchChanges {
     const { streamId, sequence, cancels, creates } = decodeMessage(WatchChangeRequestSchema, change);
     const found = this.#streams.get(latin1(streamId));
     if (found === undefined) return "gone";
-    const caller = creates.length === 0 ? found.caller : await this.#callerOf(credentials, found);
+    const caller = creates.length === 0 ? found.caller.current : await this.#callerOf(credentials, found);
     if (typeof caller === "string") return caller;
     if (found.stream.isClosed) return "gone";
     if (sequence <= found.sequence) return "done";
     if (found.stream.isBusy) return "busy";
-    found.caller = caller;
+    found.caller.current = caller;
     found.sequence = sequence;
     found.stream.take(requestsOf(cancels, change), creates.length);
     return "done";

@@ -44,6 +44,27 @@ export type Proof = "none" | "simple token" | "jwt" | "oidc" | "certificate";
 /** A caller without credentials. */
 export const ANONYMOUS: Caller = { proof: "none", credential: undefined, identify: () => NO_USER };
 
+/** The caller of a stream, which may become known or be replaced while the stream is open. */
+export class ReplaceableCaller implements Caller {
+  current: Caller;
+
+  constructor(first: Caller) {
+    this.current = first;
+  }
+
+  get proof(): Proof {
+    return this.current.proof;
+  }
+
+  get credential(): unknown {
+    return this.current.credential;
+  }
+
+  identify(may?: (requester: Requester) => boolean): Requester | AuthError {
+    return this.current.identify(may);
+  }
+}
+
 /** How long the client of a call is willing to wait. */
 export type Patience = Pick<Call, "isClosed"> & Partial<Pick<Call, "deadlineMs">>;
 

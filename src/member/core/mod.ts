@@ -10,7 +10,6 @@
  */
 
 export type { LeaseTime } from "./lease_time.ts";
-export { AppliedWaits } from "./applied_waits.ts";
 export {
   ANONYMOUS,
   type Caller,
@@ -20,6 +19,7 @@ export {
   type Patience,
   permittedSpans,
   type Proof,
+  ReplaceableCaller,
   usersOf,
   type WaitingCall,
 } from "./caller.ts";
