@@ -12,7 +12,7 @@
 
 import { isIP } from "node:net";
 import { cors } from "@connectrpc/connect";
-import { goQuoted } from "./gateway/mod.ts";
+import { exposeRetryAfter, goQuoted } from "./gateway/mod.ts";
 import { utf8 } from "../base/bytes.ts";
 import { isLoopbackHost } from "../base/addresses.ts";
 import { hostOfPeer } from "../io/net.ts";
@@ -165,9 +165,8 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
     response.set("access-control-allow-origin", isEchoed ? origin! : ALL);
     response.set("access-control-allow-headers", [allowed, ...tracing].join(", "));
     if (isNamed) response.set("access-control-allow-credentials", "true");
-    if (response.has("retry-after")) response.set("access-control-expose-headers", "retry-after");
     if (isEchoed) response.append("vary", "origin");
-    if (kind === "etcd") return;
+    if (kind === "etcd") return exposeRetryAfter(response);
     response.set("access-control-expose-headers", PAGE_HEADERS[kind].exposed);
     response.set("access-control-max-age", PREFLIGHT_SECONDS);
   }

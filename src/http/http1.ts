@@ -27,7 +27,7 @@ import { pauseWhileBodyIsUnread } from "./body_back_pressure.ts";
 import { ChunkedOutlet } from "./chunked_outlet.ts";
 import { isBetweenRequests, noteUpgradeOffer, parseBeyondDeclinedUpgrades } from "./declined_upgrades.ts";
 import { SocketDuplex } from "./duplex.ts";
-import { serveWebSocket } from "./gateway/mod.ts";
+import { isGatewayTarget, serveWebSocket } from "./gateway/mod.ts";
 import { lastResponse, TOO_MANY_REQUESTS } from "./refusals.ts";
 import { Http1Socket } from "./socket.ts";
 import { StreamResponse } from "./stream/mod.ts";
@@ -102,11 +102,12 @@ export class Http1Server {
       const response = await app.fetch(request, incoming.info);
       const outgoing = env.outgoing as ServerResponse;
       if (response instanceof StreamResponse) this.#stream(response, incoming, outgoing);
-      else if (Number(response.headers.get("content-length") ?? Infinity) <= JOINED_BODY_SIZE_MAX) {
-        sendShort(response, await response.bytes(), outgoing, duplexOf(incoming));
-      } else {
+      else {
         joinHeadAndBody(outgoing, duplexOf(incoming));
-        return response;
+        if (!isShort(response.headers.get("content-length"))) return response;
+        // The adapter would read it through a web stream, which costs more.
+        const body = await response.bytes();
+        outgoing.writeHead(response.status, Object.fromEntries(response.headers)).end(body);
       }
       return RESPONSE_ALREADY_SENT;
     }, { overrideGlobalObjects: false, autoCleanupIncoming: false });
@@ -364,7 +365,7 @@ export class Http1Server {
     const target = readTarget(incoming);
     if (typeof target === "string") return undefined;
     if (isTunnel(target.rawPath, headers["sec-websocket-protocol"])) return serveTunnel;
-    const isGateway = /^\/v3(?:beta)?\//.test(target.rawPath);
+    const isGateway = isGatewayTarget(target.rawPath);
     return isGateway && this.#app.admits(infoOf(incoming, target), headers.origin ?? null) ? serveWebSocket : undefined;
   }
 
@@ -418,17 +419,14 @@ function infoOf(incoming: IncomingMessage, { host, rawPath }: RequestTarget): Re
   return { peer, budget, httpVersion: "1.1", rawPath, host, isSecure, isBrowser };
 }
 
-/**
- * Sends a short response in one write, as Go does. Health checks and scripts read once, or cancel the request as soon as
- * they have the head, and would lose the body. The adapter would read it through a web stream, which costs more.
- */
-function sendShort({ status, headers }: Response, body: Uint8Array, outgoing: ServerResponse, duplex: Duplex): void {
-  duplex.cork();
-  outgoing.writeHead(status, Object.fromEntries(headers)).end(body);
-  duplex.uncork();
+function isShort(contentLength: unknown): boolean {
+  return Number(contentLength ?? Infinity) <= JOINED_BODY_SIZE_MAX;
 }
 
-/** The same for a response whose length the adapter finds out. */
+/**
+ * Sends a short response in one write, as Go does. Health checks and scripts read once, or cancel the request as soon as
+ * they have the head, and would lose the body.
+ */
 function joinHeadAndBody(outgoing: ServerResponse, duplex: SocketDuplex): void {
   const { writeHead, write, end } = outgoing;
   const thenUncork = (method: (...args: never[]) => unknown) => (...args: never[]): unknown => {
@@ -437,7 +435,7 @@ function joinHeadAndBody(outgoing: ServerResponse, duplex: SocketDuplex): void {
   };
   outgoing.writeHead = ((status: number, headers?: OutgoingHttpHeaders) => {
     duplex.socket.mayStall ||= !duplex.isMuted && headers?.["content-length"] === undefined;
-    if (Number(headers?.["content-length"]) <= JOINED_BODY_SIZE_MAX) {
+    if (isShort(headers?.["content-length"])) {
       duplex.cork();
       Object.assign(outgoing, { write: thenUncork(write), end: thenUncork(end) });
     }

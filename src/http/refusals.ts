@@ -7,7 +7,7 @@ import { CLIENT_WAIT_MS } from "../transport/admission/mod.ts";
 import { retryAfterHeader, type RpcError, tryLater } from "../transport/rpc/call/mod.ts";
 import type { AccessControl, RouteKind } from "./access.ts";
 import { connectErrorJson, envelopedError } from "./connect/mod.ts";
-import { statusJson, webSocketRefusal } from "./gateway/mod.ts";
+import { isGatewayTarget, statusJson, webSocketRefusal } from "./gateway/mod.ts";
 import { endText, isKeysTarget, problemOf } from "./keys/mod.ts";
 
 const TOO_MANY_CONNECTIONS = tryLater("TOO_MANY_CONNECTIONS");
@@ -45,7 +45,7 @@ export function refusalOf(error: RpcError, request: RefusedRequest, access: Acce
 }
 
 function kindOf({ rawPath }: RefusedRequest): RouteKind {
-  return isKeysTarget(rawPath) ? "keys" : /^\/v3(?:beta)?\//.test(rawPath) ? "etcd" : "rpc";
+  return isKeysTarget(rawPath) ? "keys" : isGatewayTarget(rawPath) ? "etcd" : "rpc";
 }
 
 function isAllowed({ headers, isSecure }: RefusedRequest, access: AccessControl | undefined): boolean {

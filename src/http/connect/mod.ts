@@ -17,7 +17,13 @@
  * `json_bounds`, `json_writer`, `json_output`.
  */
 
-export { type ConnectHandler, createConnectHandler, type HandlerInfo, type HandlerRequest } from "./router.ts";
+export {
+  type ConnectHandler,
+  createConnectHandler,
+  type HandlerInfo,
+  type HandlerOptions,
+  type HandlerRequest,
+} from "./router.ts";
 export { pacedJson, responseStream } from "./response_stream.ts";
 export { connectErrorJson, connectErrorResponse } from "./errors.ts";
 export { envelopedError } from "./envelope_format.ts";

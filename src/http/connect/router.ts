@@ -22,7 +22,8 @@ import { base64Decoded, base64Encoded } from "./web_text.ts";
 /** Smaller pieces of a request to Connect are joined to blocks of this size: kept by itself, each takes far more than its bytes. */
 const CONNECT_REQUEST_BLOCK_SIZE = 4 * 1024;
 
-export interface ConnectHandlerOptions {
+/** Also those of the JSON gateway. */
+export interface HandlerOptions {
   readonly clock: Clock;
   readonly methods: readonly Method[];
   /** Descriptors of the services the methods belong to. */
@@ -57,7 +58,7 @@ export interface ConnectHandler {
 const CALL_INFO = createContextKey<CallInfo | undefined>(undefined, { description: "peer and budget of a call" });
 
 /** Throws if a method has no descriptor: its service was then built without its definition. */
-export function createConnectHandler(options: ConnectHandlerOptions): ConnectHandler {
+export function createConnectHandler(options: HandlerOptions): ConnectHandler {
   const descriptors = new Map<string, DescMethod>();
   for (const service of options.services) {
     for (const method of service.methods) descriptors.set(`/${service.typeName}/${method.name}`, method);

@@ -1,9 +1,10 @@
 /** The calls of the JSON gateway: a fetch request to a method and back. */
 
-import { create, type DescMethod, type DescService, type Message, toBinary } from "@bufbuild/protobuf";
+import { create, type DescMethod, type Message, toBinary } from "@bufbuild/protobuf";
 import { concatBytes } from "../../base/bytes.ts";
 import {
   bodyChunks,
+  type HandlerOptions,
   jsonLimits,
   jsonPieces,
   pacedJson,
@@ -20,7 +21,6 @@ import {
   StreamResponse,
 } from "../stream/mod.ts";
 import { type Pacing, Reservation, Scheduler } from "../../transport/admission/mod.ts";
-import type { Clock } from "../../io/clock.ts";
 import {
   type Call,
   Code,
@@ -43,18 +43,6 @@ import { lineFormat } from "./line_format.ts";
 import { type GatewayContext, gatewayContext } from "./metadata.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 
-export interface GatewayOptions {
-  readonly clock: Clock;
-  readonly methods: readonly Method[];
-  readonly services: readonly DescService[];
-  /** Largest request message in protobuf form; a larger one is rejected as by grpc-go, with RESOURCE_EXHAUSTED. */
-  readonly maxRequestSize: number;
-  /** `--max-txn-ops`, which the limits for JSON follow. */
-  readonly txnOperationsMax?: number;
-  /** Aborted with an RpcError when the server stops: open streams end with that. */
-  readonly stopSignal: AbortSignal;
-}
-
 export interface Gateway {
   /** Responds to a request under /v3/, errors included. */
   handle(path: string, request: Request, client: GatewayClient): Promise<Response>;
@@ -70,7 +58,7 @@ interface Route {
 }
 
 /** Throws where a method has no descriptor. A path whose method is not among `methods` is rejected with UNIMPLEMENTED. */
-export function createGateway(options: GatewayOptions): Gateway {
+export function createGateway(options: HandlerOptions): Gateway {
   const descriptors = new Map<string, DescMethod>();
   for (const service of options.services) {
     for (const method of service.methods) descriptors.set(`/${service.typeName}/${method.name}`, method);
@@ -116,7 +104,7 @@ async function unary(
   request: Request,
   context: GatewayContext,
   client: GatewayClient,
-  options: GatewayOptions,
+  options: HandlerOptions,
 ): Promise<Response> {
   const requestRoom = new RequestRoom(client.budget, request, jsonLimits(options).sizeMax);
   const room = new ConversionRoom(client.budget, method.path, request.signal);
@@ -150,7 +138,7 @@ async function stream(
   request: Request,
   context: GatewayContext,
   client: GatewayClient,
-  options: GatewayOptions,
+  options: HandlerOptions,
 ): Promise<Response> {
   const { clock, stopSignal } = options;
   const streamOptions = { path: method.path, headers: RESPONSE_HEADERS, client, clock, stopSignal };
@@ -174,7 +162,7 @@ async function forward(
   descriptor: DescMethod,
   chunks: AsyncIterator<Uint8Array>,
   call: LocalStreamCall,
-  options: GatewayOptions,
+  options: HandlerOptions,
   reservation: Reservation,
 ): Promise<void> {
   const { maxRequestSize } = options;
@@ -223,7 +211,7 @@ async function forward(
 async function wholeRequest(
   descriptor: DescMethod,
   request: Request,
-  options: GatewayOptions,
+  options: HandlerOptions,
   room: RequestRoom,
 ): Promise<Uint8Array> {
   const { maxRequestSize } = options;

@@ -4,7 +4,7 @@ import type { DescMessage } from "@bufbuild/protobuf";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { htmlEscaped, jsonPieces, messageToJson } from "../connect/mod.ts";
 import { STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "../stream/mod.ts";
-import { errorHeaders, httpStatusOf, statusJson } from "./responses.ts";
+import { errorHeaders, exposeRetryAfter, httpStatusOf, statusJson } from "./responses.ts";
 
 const RESULT_START = utf8('{"result":'), RESULT_END = utf8("}\n");
 
@@ -23,7 +23,7 @@ export function lineFormat(output: DescMessage): StreamFormat {
       headers.delete("content-type");
       if (error === undefined) return 200;
       for (const [name, value] of Object.entries(errorHeaders(error))) headers.set(name, value);
-      if (headers.has("retry-after")) headers.set("access-control-expose-headers", "retry-after");
+      exposeRetryAfter(headers);
       return httpStatusOf(error.code);
     },
   };

@@ -13,7 +13,7 @@
  */
 
 export { createGateway } from "./gateway.ts";
-export { httpStatusOf, statusJson } from "./responses.ts";
-export { GATEWAY_ROUTES } from "./routes.ts";
+export { exposeRetryAfter, httpStatusOf, statusJson } from "./responses.ts";
+export { GATEWAY_ROUTES, isGatewayTarget } from "./routes.ts";
 export { goQuoted } from "./json_values.ts";
 export { serveWebSocket, webSocketRefusal } from "./websocket.ts";

@@ -29,6 +29,11 @@ export function errorHeaders({ details }: RpcError): Record<string, string> {
   return waitMs === undefined ? headers : { ...headers, "retry-after": retryAfterHeader(waitMs) };
 }
 
+/** etcd's routes expose no header to pages, and etcd never sends this one. */
+export function exposeRetryAfter(headers: Headers): void {
+  if (headers.has("retry-after")) headers.set("access-control-expose-headers", "retry-after");
+}
+
 export function errorResponse(status: RpcError): Response {
   const body = new TextEncoder().encode(statusJson(status));
   const headers = new Headers({ ...errorHeaders(status), "content-length": String(body.length) });

@@ -52,3 +52,7 @@ export const GATEWAY_ROUTES: Readonly<Record<string, string>> = {
   "/v3/lock/lock": "/v3lockpb.Lock/Lock",
   "/v3/lock/unlock": "/v3lockpb.Lock/Unlock",
 };
+
+export function isGatewayTarget(rawPath: string): boolean {
+  return /^\/v3(?:beta)?\//.test(rawPath);
+}

@@ -18,4 +18,4 @@ export { awaitResponse, callOptions } from "./calls.ts";
 export { type Piece, STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "./format.ts";
 export { type Outlet, type OutletListener } from "./outlet.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
-export { type HttpStream, sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";
+export { sendResponse, type StreamOptions, StreamResponse } from "./stream.ts";
