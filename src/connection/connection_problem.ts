@@ -7,6 +7,8 @@ import { tlsAdvice } from "./tls_advice.ts";
 
 export interface Problem {
   readonly text: string;
+  /** The text without the endpoint, if it begins with that. */
+  readonly detail?: string;
   readonly remedy?: string;
   /** A cleartext connection was closed. A TLS server does that, but so does a member in quarantine. */
   readonly isGuess?: boolean;
@@ -15,6 +17,10 @@ export interface Problem {
 }
 
 const START_ONE = "Start one with `keelson`, or choose another with --endpoints.";
+
+export function about(endpoint: string, detail: string): Problem {
+  return { text: `${endpoint} ${detail}`, detail };
+}
 
 /** Undefined: the error is not a known failure of the connection. */
 export function connectionProblem(error: EtcdError, endpoint: string, { tls }: ClientSettings): Problem | undefined {
@@ -34,7 +40,7 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
   }
   if (/ECONNREFUSED|Failed to connect/.test(text)) {
     return {
-      text: `${endpoint} refuses connections: no member is listening there.`,
+      ...about(endpoint, "refuses connections: no member is listening there."),
       remedy: START_ONE,
       isRefused: true,
     };

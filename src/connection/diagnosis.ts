@@ -16,7 +16,7 @@ import {
 } from "../base/conditions/condition.ts";
 import { fromReadiness } from "../base/conditions/older_texts.ts";
 import { RECOVER } from "../base/conditions/table.ts";
-import { connectionProblem, type Problem } from "./connection_problem.ts";
+import { about, connectionProblem, type Problem } from "./connection_problem.ts";
 import { readPage } from "./member_page.ts";
 import { openCaller } from "./open_caller.ts";
 import type { ClientSettings } from "./settings.ts";
@@ -47,7 +47,7 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
   const caller = openCaller({ ...settings, ...timeouts, endpoints: [endpoint], login: undefined });
   const serving: EndpointState = {
     state: "serving",
-    text: `${endpoint} is up and has a leader, but did not respond in time.`,
+    ...about(endpoint, "is up and has a leader, but did not respond in time."),
     remedy: "Try again with a longer --command-timeout.",
   };
   // Requested now: a member that has not joined its cluster yet lets the call below wait, and responds only to this.
@@ -57,7 +57,7 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
     const options = { signal: AbortSignal.timeout(DIAGNOSIS_MS_MAX), requiresLeader: true };
     const { isLearner } = await caller.call(STATUS_ONCE, {}, options);
     return isLearner
-      ? { state: "unreachable", text: `${endpoint} is a learner.` }
+      ? { state: "unreachable", ...about(endpoint, "is a learner.") }
       : waitingState(endpoint, await report) ?? serving;
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
@@ -68,11 +68,10 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
     const problem = connectionProblem(error, endpoint, settings);
     return waitingState(endpoint, await (problem?.isGuess ? report : Promise.race([report, []]))) ?? {
       state: "unreachable",
-      ...problem ?? {
-        text: error.status === "DEADLINE_EXCEEDED"
-          ? `${endpoint} does not respond: the member may be hung, or a firewall may be dropping packets.`
-          : `${endpoint}: ${error.message}`,
-      },
+      ...problem ??
+        (error.status === "DEADLINE_EXCEEDED"
+          ? about(endpoint, "does not respond: the member may be hung, or a firewall may be dropping packets.")
+          : { text: `${endpoint}: ${error.message}`, detail: error.message }),
     };
   } finally {
     caller.close();
@@ -88,7 +87,7 @@ function leaderlessState(endpoint: string, conditions: readonly Condition[]): En
   const cause = conflict ? sentenceOf(conflict) : lost ?? "the quorum is lost, or an election is in progress";
   return {
     state: "leaderless",
-    text: `${endpoint} has no leader; ${cause}.`,
+    ...about(endpoint, `has no leader; ${cause}.`),
     remedy: conflict ? undefined : `Restart or reconnect the missing members. ${RECOVERY_ADVICE}`,
     conditions: find(conditions, "NO_LEADER") ? conditions : [conditionOf("NO_LEADER"), ...conditions],
   };
@@ -110,19 +109,19 @@ function waitingState(endpoint: string, conditions: readonly Condition[]): Endpo
   if (first === undefined) return undefined;
   if (first.code === "FALLING_BEHIND" || first.code === "QUARANTINED") {
     const state = first.code === "QUARANTINED" ? "in quarantine" : "falling behind for lack of space";
-    const text = `${endpoint} is ${state}, and serves no clients.`;
-    return { state: "unreachable", text, remedy: `Use another member, and ${first.remedy}.`, conditions };
+    const problem = about(endpoint, `is ${state}, and serves no clients.`);
+    return { state: "unreachable", ...problem, remedy: `Use another member, and ${first.remedy}.`, conditions };
   }
   // Any other reason says itself what to do.
   if (first.code !== "STARTING" && first.code !== "QUORUM_LOST") {
     const state = isConflict(first) || find(obstacles, "WAL_MISSING", "OPENING")
       ? "does not serve"
       : "is in no cluster yet";
-    return { state: "leaderless", text: `${endpoint} has started, and ${state}: ${reason}.`, conditions };
+    return { state: "leaderless", ...about(endpoint, `has started, and ${state}: ${reason}.`), conditions };
   }
   return {
     state: "leaderless",
-    text: `${endpoint} has started and is ${reason}.`,
+    ...about(endpoint, `has started and is ${reason}.`),
     remedy: "A member serves clients once it has a quorum: start the other members, or check their peer URLs and " +
       `TLS. ${RECOVERY_ADVICE}`,
     conditions,

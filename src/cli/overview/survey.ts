@@ -79,13 +79,8 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
     const states = isUnserved ? await diagnose(settings) : [];
     if (states.some(({ state }) => state === "serving") || !states.some(({ conditions }) => conditions)) throw error;
     const strays = settings.endpoints.map((endpoint, index): Stray => {
-      const { text, remedy, conditions = [] } = states[index];
-      return {
-        endpoint,
-        problem: text.startsWith(endpoint) ? text.slice(endpoint.length).replace(/^:? /, "") : text,
-        remedy,
-        conditions,
-      };
+      const { text, detail = text, remedy, conditions = [] } = states[index];
+      return { endpoint, problem: detail, remedy, conditions };
     });
     return { members: [], strays };
   } finally {
