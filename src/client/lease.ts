@@ -31,9 +31,9 @@ export async function revokeAll(caller: Caller): Promise<void> {
   const last = caller.reopen(), timer = setTimeout(() => last.close(), REVOKE_MS_MAX);
   const ids = [...leases.keys()], length = last.transport.isBidirectional ? ids.length : FETCHED_REVOCATIONS_MAX;
   await Promise.all(Array.from({ length }, async () => {
-    for (let id; !last.closed.aborted && (id = ids.pop()) !== undefined;) {
-      const revoked = id;
-      await revoke(last, revoked).then(() => leases.delete(revoked), () => {});
+    while (!last.closed.aborted && ids.length > 0) {
+      const id = ids.pop()!;
+      await revoke(last, id).then(() => leases.delete(id), () => {});
     }
   }));
   clearTimeout(timer);

@@ -23,7 +23,6 @@
 
 export { chooseTimeline, witnessesOf } from "./archived.ts";
 export {
-  type Action,
   type ArchivedTimeline,
   combine,
   type Contact,

@@ -8,13 +8,6 @@
  */
 
 export { clusterFromRecords, type ClusterQuery } from "./cluster_records.ts";
-export { joinRegistry, type RegistryMember } from "./registry.ts";
+export { joinRegistry } from "./registry.ts";
 export { registryClient } from "./registry_client.ts";
-export {
-  discover,
-  type DiscoveryQuery,
-  type Location,
-  locationUrl,
-  type LookUp,
-  type ServiceRecord,
-} from "./service_records.ts";
+export { discover, type Location, locationUrl, type LookUp, type ServiceRecord } from "./service_records.ts";

@@ -18,7 +18,7 @@
 
 export { type Changed, NamespaceAdministration, NamespaceError, type NamespaceProblem } from "./administration.ts";
 export { chargedSizeOf, type KeyedLoad, NO_LOAD, putCountOf, scopesOf, storedSizeOf, sumOf } from "./forecast.ts";
-export { type AdmittedWrite, type Measures, NamespaceGate, type NamespaceGateParts } from "./gate.ts";
+export { type AdmittedWrite, type Measures, NamespaceGate } from "./gate.ts";
 export { TenantWatchers } from "./holdings.ts";
 export type { Namespace } from "./namespace.ts";
 export { NamespaceRefusal } from "./refusal.ts";

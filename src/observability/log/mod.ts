@@ -12,5 +12,5 @@
  */
 
 export { newBackupPath, tidyBackups } from "./backups.ts";
-export { JOURNAL, type LogOptions, openLog, type ProcessLogger } from "./logger.ts";
+export { JOURNAL, openLog, type ProcessLogger } from "./logger.ts";
 export { parseRotation, type Rotation } from "./rotation.ts";
