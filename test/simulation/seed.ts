@@ -1,6 +1,7 @@
 /** Lives through one seed, and says what was wrong. */
 
 import { checkAll, violationsOf } from "./checkers/all.ts";
+import { checkLeaderCompleteness } from "./checkers/leader_completeness.ts";
 import type { LeaseTolerance } from "./checkers/lease.ts";
 import type { SeedOptions, SeedResult } from "./seed_result.ts";
 import { runDivergedStart } from "./world/diverged_start.ts";
@@ -31,6 +32,9 @@ export function runSeed(options: SeedOptions): SeedResult {
     for (const [name, { judged }] of reports) {
       for (const [kind, count] of Object.entries(judged)) coverage.count(`judged: ${name}: ${kind}`, count);
     }
+  } else {
+    // This holds for any part of a life, and may be the cause: a member whose committed log has forked is kept out.
+    found.unshift(...checkLeaderCompleteness(observations).violations);
   }
   const diverged = found.length === 0 ? runDivergedStart(options) : undefined;
   if (diverged !== undefined) {

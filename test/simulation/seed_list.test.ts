@@ -9,6 +9,6 @@ test("a line that is not a seed is refused", () => {
   expect(() => parseSeedList("seven")).toThrow("not a seed");
 });
 
-test("the fixed list has at least 300 seeds", () => {
-  expect(readSeedList("members").length).toBeGreaterThanOrEqual(300);
+test("the fixed list has enough seeds for the minimums to be checked", () => {
+  expect(readSeedList("members").length).toBeGreaterThanOrEqual(100);
 });

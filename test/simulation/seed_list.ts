@@ -1,6 +1,6 @@
 /**
- * The fixed list of seeds: lines of a seed, or of a first and a last one with a hyphen, and what they are there for. Seeds
- * that once found something stay in it.
+ * The fixed list of seeds: lines of a seed, or of a first and a last one with a hyphen, and what they are there for. A seed
+ * that has found something stays only until a change of the product or the world gives it another course.
  */
 
 import { readFileSync } from "node:fs";

@@ -13,6 +13,9 @@ import { type Change, ROOT, sourceOf, withChanges } from "./mutants/change.ts";
 const LIMITS: Readonly<Record<string, number>> = {
   JOB_STEP_BUDGET: 2,
   RESPONSE_COPY_SIZE_MAX: 30,
+  // Two small entries, so that a follower may acknowledge a part of what it lacks.
+  RAFT_MESSAGE_SIZE_MAX: 100,
+  RAFT_INFLIGHT_MESSAGES_MAX: 16,
   LOG_COMPACTION_SLACK: 10,
   // Followers catch up from the WAL once the database has grown, and by a snapshot before that.
   CATCH_UP_SNAPSHOT_SIZE_MIN: 50_000,

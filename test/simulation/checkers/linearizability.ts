@@ -17,7 +17,7 @@ import { type Candidate, search, type SequentialModel } from "./search.ts";
 import { operationText } from "./text.ts";
 
 /** Steps of the model after which the search for an order in one group of keys is given up, which is a violation. */
-export const STEPS_MAX = 200_000;
+const STEPS_MAX = 200_000;
 
 /** One operation, as the search sees it. */
 export interface KeyOperation {

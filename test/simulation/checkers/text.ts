@@ -54,7 +54,7 @@ function outcomeText(outcome: Outcome): string {
 }
 
 /** "k1=v9@12" with the revision that wrote it. */
-export function recordText({ key, value, modRevision }: KeyValue): string {
+function recordText({ key, value, modRevision }: KeyValue): string {
   return `${key}=${value}@${modRevision}`;
 }
 

@@ -8,6 +8,7 @@ import type { Login } from "./login.ts";
 import type { Process } from "./machine.ts";
 import type { Random } from "./random.ts";
 import { encode } from "./requests.ts";
+import type { Scheduled } from "./scheduler.ts";
 import type { World } from "./world.ts";
 
 /** Between two operations, on average. */
@@ -34,7 +35,8 @@ export class Client {
   readonly #login: Login | undefined;
   #process: Process | undefined;
   #isStopped = false;
-  isBusy = false;
+  /** The end of its pause, unless it has an operation. */
+  #next: Scheduled | undefined;
 
   constructor(world: World, number: number, random: Random) {
     this.#world = world;
@@ -48,14 +50,24 @@ export class Client {
     this.#isStopped = true;
   }
 
-  #pause(): void {
-    this.#world.scheduler.after(1 + this.#random.exponential(THINK_MS), () => this.#next());
+  /** Ends its pause with this request. False: it has an operation. */
+  hurry(request: Request, delayMs: number): boolean {
+    if (this.#next === undefined) return false;
+    this.#next.cancel();
+    this.#next = undefined;
+    this.#world.scheduler.after(delayMs, () => this.#send(request));
+    return true;
   }
 
-  #next(): void {
+  #pause(): void {
+    const { scheduler, workload } = this.#world;
+    this.#next = scheduler.after(1 + this.#random.exponential(THINK_MS), () => this.#send(workload.next()));
+  }
+
+  #send(request: Request): void {
+    this.#next = undefined;
     if (this.#isStopped) return;
     const world = this.#world;
-    const request = world.workload.next();
     const process = this.#chooseProcess(request);
     if (process === undefined) return this.#pause();
     if (this.#login?.isDue) return this.#login.renew(process, () => this.#pause());
@@ -75,10 +87,8 @@ export class Client {
     const encoded = encode(request);
     const isImpatient = this.#random.chance(0.2) && !world.isHealed;
     const timeoutMs = isImpatient ? this.#random.within(20, 500) : this.#random.within(1500, 8000);
-    this.isBusy = true;
     const shown = isAsRoot ? AS_ROOT : this.#login?.shown ?? {};
     startCall(world, process, { ...encoded, timeoutMs, shown }, (answer, error) => {
-      this.isBusy = false;
       if (answer === undefined) this.#onError(operation, error!);
       else {
         const response = encoded.decode(answer);

@@ -13,6 +13,8 @@ const WEIGHTS = {
   "power loss": 10,
   "power loss everywhere": 2,
   "power loss at a disk operation": 10,
+  "power losses in a row": 5,
+  "successive leaders crash": 3,
   "killed": 5,
   "told to stop": 4,
   "disk error": 3,
@@ -40,6 +42,9 @@ const WEIGHTS = {
 
 type Kind = keyof typeof WEIGHTS;
 
+/** The share of seeds in which only leaders crash. Other faults interrupt most series of several elections. */
+const ONLY_LEADERS_SHARE = 0.15;
+
 /** How many a seed has, at least and at most. */
 const COUNT_MIN = 14;
 const COUNT_MAX = 28;
@@ -65,8 +70,9 @@ export class Faults {
     this.#random = random;
     this.#endMs = endMs;
     this.#stranger = new Stranger(world, random.branch("stranger"));
+    const hasOnlyLeaders = random.chance(ONLY_LEADERS_SHARE);
     for (let left = random.within(COUNT_MIN, COUNT_MAX); left > 0; left--) {
-      const kind = random.weighted(WEIGHTS);
+      const kind = hasOnlyLeaders ? "successive leaders crash" : random.weighted(WEIGHTS);
       world.scheduler.at(random.between(startMs, endMs - LAST_BEFORE_END_MS), () => this.#begin(kind));
     }
   }
@@ -115,6 +121,15 @@ export class Faults {
       case "power loss at a disk operation":
         machine.armDisk(random.pick(["crash-before", "crash-after"]), random.below(random.pick([10, 60])));
         return undefined;
+      case "power losses in a row": {
+        const victim = world.leaderMachine() ?? machine;
+        victim.armDisk("crash-before", random.below(20), ".wal");
+        victim.failingStartCount = random.within(1, 3);
+        return world.workload.enlargeValues();
+      }
+      case "successive leaders crash":
+        world.leaderCrashes.begin();
+        return world.workload.enlargeValues();
       case "killed":
         machine.kill();
         return () => machine.start();

@@ -37,9 +37,9 @@ const CHECKPOINT_LOG_SIZE = 2048;
 /** Half as many heartbeats as etcd's default has, in about the same time until an election. */
 export const TICK_MS = 200;
 export const ELECTION_TICKS = 6;
-/** So small that compactions empty some, and move what is left in others. */
 /** Several passes in the life of a process. */
 const SCRUB = { intervalMs: 2000, bytesPerSecond: 1 << 20 };
+/** So small that compactions empty some, and move what is left in others. */
 const SLAB_SIZE = 16 * 1024;
 const BACKLOG_SIZE_MAX = 8 * 1024;
 const REQUEST_SIZE_MAX = 64 * 1024;
@@ -92,6 +92,8 @@ export class Process {
   hasFailedDisk = false;
   /** What the next entry that is applied in steps has besides. */
   largeEntry: LargeEntry | undefined;
+  /** The members to which its messages of Raft are lost. */
+  unheardBy: readonly (bigint | undefined)[] | undefined;
 
   constructor(machine: Machine, time: ProcessTime, host: SimulatedHost, observer: MemberObserver) {
     this.machine = machine;
@@ -123,8 +125,10 @@ export class Machine {
   readonly time: MachineTime;
   disk: SimulatedDisk;
   readonly diskState: DiskState = { ...GOOD_DISK };
-  /** The next fault of the disk, and the operations before it. */
-  #armed: { fault: Fault; operationsLeft: number } | undefined;
+  /** The next fault of the disk, and the operations before it on paths with this suffix. */
+  #armed: { fault: Fault; operationsLeft: number; suffix: string } | undefined;
+  /** So many of its next processes lose power while they recover, or at one of their first appends. */
+  failingStartCount = 0;
   process: Process | undefined;
   /** It was to start again while the process, told to stop, had not ended. */
   #isStartDue = false;
@@ -171,6 +175,11 @@ export class Machine {
     if (this.process?.isStopping === true) this.#isStartDue = true;
     if (this.process !== undefined || this.isRetired) return;
     this.#isStartDue = false;
+    if (this.failingStartCount > 0) {
+      this.failingStartCount--;
+      const [operationsMax, suffix] = this.#random.pick([[30, ""], [10, ".wal"]] as const);
+      this.armDisk("crash-before", this.#random.below(operationsMax), suffix);
+    }
     // Some processes are so slow that their turns end before their work does.
     const readingCostMs = this.#random.chance(0.15) ? this.#random.between(0.2, 3) : 0;
     const time = new ProcessTime(world.scheduler, this.time, readingCostMs, () => {
@@ -254,11 +263,12 @@ export class Machine {
   }
 
   /** The power goes, or an operation fails, after so many more disk operations. */
-  armDisk(fault: Fault, operationsLeft: number): void {
-    this.#armed = { fault, operationsLeft };
+  armDisk(fault: Fault, operationsLeft: number, suffix = ""): void {
+    this.#armed = { fault, operationsLeft, suffix };
   }
 
   healDisk(): void {
+    this.failingStartCount = 0;
     this.#armed = undefined;
     Object.assign(this.diskState, GOOD_DISK);
   }
@@ -439,7 +449,7 @@ export class Machine {
 
   #faultOf(operation: Operation): Fault | undefined {
     const armed = this.#armed;
-    if (armed === undefined || armed.operationsLeft-- > 0) return undefined;
+    if (armed === undefined || !operation.path.endsWith(armed.suffix) || armed.operationsLeft-- > 0) return undefined;
     const { fault } = armed;
     this.#armed = undefined;
     this.#world.story.tell(() => `${this.name}: ${JSON.stringify(fault)} at ${operation.kind} of ${operation.path}`);

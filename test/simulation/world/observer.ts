@@ -7,6 +7,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { runThrough, type Steps } from "../../../src/base/steps.ts";
 import { Applier, type Outcome } from "../../../src/state/apply/mod.ts";
 import { AuthStore } from "../../../src/state/auth/mod.ts";
+import { Lessor } from "../../../src/state/lease/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
@@ -232,6 +233,8 @@ export class MemberObserver {
     if (role !== this.#role || term !== this.#term) {
       world.story.tell(() => `${world.nameOf(raft.id)} is ${role} in term ${term}, its log ends at ${log.lastIndex}`);
     }
+    if (role === "leader" && entries.length > 0) world.leaderCrashes.onStep(world.entered!, "append");
+    if (role === "leader" && commit > this.#commit) world.leaderCrashes.onStep(world.entered!, "commit");
     this.#term = term;
     this.#vote = vote;
     this.#role = role;
@@ -314,7 +317,8 @@ function wrapDoors(): void {
   const { send, sendSnapshot } = PeerTransport.prototype;
   PeerTransport.prototype.send = function (this: PeerTransport, messages: readonly Message[]) {
     current?.entered?.observer.onSend(messages);
-    send.call(this, messages);
+    const unheardBy = current?.entered?.unheardBy;
+    send.call(this, unheardBy === undefined ? messages : messages.filter(({ to }) => !unheardBy.includes(to)));
   };
   PeerTransport.prototype.sendSnapshot = function (this: PeerTransport, message: Message, view: SnapshotView) {
     const process = current?.entered;
@@ -361,6 +365,12 @@ function wrapDoors(): void {
   PendingProposals.prototype.add = function (this: PendingProposals, ...parameters) {
     current?.busyLoops.count(`${current.entered?.machine.name} proposes operation ${parameters[0]}`);
     add.apply(this, parameters);
+  };
+  const { expired } = Lessor.prototype;
+  Lessor.prototype.expired = function (this: Lessor, ...parameters) {
+    const ids = expired.apply(this, parameters);
+    for (const id of ids) current?.onLeaseExpired(id);
+    return ids;
   };
   const { checkAdmin } = AuthStore.prototype;
   AuthStore.prototype.checkAdmin = function (this: AuthStore, requester) {

@@ -22,6 +22,7 @@ export class Workload {
   readonly #leases: bigint[] = [];
   #valueCount = 0;
   #leaseCount = 0;
+  #enlargedCount = 0;
   /** The greatest revision in any answer. */
   revision = 1;
 
@@ -59,6 +60,17 @@ export class Workload {
     }
   }
 
+  /** Half of the values are large until the result is called. Each spans several sectors and fills a message of Raft. */
+  enlargeValues(): () => void {
+    this.#enlargedCount++;
+    return () => this.#enlargedCount--;
+  }
+
+  /** A request that needs this lease. */
+  onLease(id: bigint): Request {
+    return this.#random.chance(0.5) ? { kind: "leaseKeepAlive", id } : { ...this.#put(), lease: id };
+  }
+
   learn(request: Request, response: Response): void {
     this.revision = Math.max(this.revision, response.revision);
     if (request.kind === "leaseGrant") this.#leases.push(request.id);
@@ -86,7 +98,7 @@ export class Workload {
     return {
       kind: "put",
       key: this.#key(),
-      value: this.#random.chance(0.05) ? text.padEnd(LARGE_VALUE_SIZE, ".") : text,
+      value: this.#random.chance(this.#enlargedCount > 0 ? 0.5 : 0.05) ? text.padEnd(LARGE_VALUE_SIZE, ".") : text,
       lease: hasLease ? this.#lease() : 0n,
       wantsPrevious: this.#random.chance(0.3),
     };

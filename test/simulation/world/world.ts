@@ -20,6 +20,7 @@ import type { PendingCall } from "./connection.ts";
 import { planContests } from "./contest.ts";
 import { Coverage } from "./coverage.ts";
 import { Faults } from "./faults.ts";
+import { LeaderCrashes } from "./leader_crashes.ts";
 import { Machine, peerUrlOf, type Process } from "./machine.ts";
 import { memberLog } from "./member_log.ts";
 import { observe } from "./observer.ts";
@@ -67,6 +68,7 @@ export class World {
   readonly votes = new Votes((text) => this.violation(text));
   readonly busyLoops = new BusyLoops(() => this.scheduler.nowMs, (text) => this.violation(text));
   readonly workload: Workload;
+  readonly leaderCrashes: LeaderCrashes;
   readonly machines: Machine[] = [];
   readonly calls = new Set<PendingCall>();
   /** What was seen to be wrong at once; the checkers find the rest. */
@@ -77,6 +79,7 @@ export class World {
   /** In worlds with users. */
   administrator: Administrator | undefined;
   readonly #random: Random;
+  readonly #clients: Client[] = [];
   readonly #watchers: WatchClient[] = [];
   readonly #leasesEnded = new Set<bigint>();
   readonly #names = new Map<bigint, string>();
@@ -103,6 +106,7 @@ export class World {
       count: (what) => this.coverage.count(`network: ${what}`),
     });
     this.workload = new Workload(this.#random.branch("workload"));
+    this.leaderCrashes = new LeaderCrashes(this, this.#random.branch("leader crashes"), FAULTS_END_MS);
     for (let i = 1; i <= this.setup.memberCount; i++) {
       const name = `m${i}`;
       this.#known.push({ name, peerUrls: [peerUrlOf(name)] });
@@ -194,6 +198,12 @@ export class World {
     return known.some((member) => member.name === name) ? known : [...known, { name, peerUrls: [peerUrlOf(name)] }];
   }
 
+  /** A leader is about to revoke a lease. Requests at random times would hardly ever overlap that, so one is made to. */
+  onLeaseExpired(id: bigint): void {
+    const request = this.workload.onLease(id), delayMs = this.#random.exponential(2);
+    if (this.#clients.some((client) => client.hurry(request, delayMs))) this.coverage.count("races with an expiry");
+  }
+
   leaseEnded(id: bigint, revision: number): void {
     if (this.#leasesEnded.has(id)) return;
     this.#leasesEnded.add(id);
@@ -261,7 +271,6 @@ export class World {
   #live(): void {
     const { scheduler } = this;
     for (const machine of this.machines) machine.start();
-    // A source of its own: worlds without users go on as they did before there were any.
     if (this.setup.hasUsers) {
       this.administrator = new Administrator(this, new Random(this.seed).branch("administrator"));
     }
@@ -270,7 +279,7 @@ export class World {
     if (this.setup.hasSlowReturn) scheduleSlowReturn(this, new Random(this.seed).branch("slow return"));
     planContests(this, new Random(this.seed).branch("contests"), FAULTS_START_MS, FAULTS_END_MS);
     const random = this.#random.branch("clients");
-    const clients = Array.from({ length: CLIENT_COUNT }, (_, i) => new Client(this, i + 1, random.branch(`${i}`)));
+    for (let i = 0; i < CLIENT_COUNT; i++) this.#clients.push(new Client(this, i + 1, random.branch(`${i}`)));
     for (let i = 0; i < WATCHER_COUNT; i++) {
       this.#watchers.push(new WatchClient(this, CLIENT_COUNT + i + 1, random.branch(`watcher ${i}`)));
     }
@@ -305,7 +314,7 @@ export class World {
     // A connection that broke unnoticed is found out within three seconds.
     const calmMs = scheduler.nowMs + 3500;
     scheduler.runUntil(calmMs + 1000);
-    for (const client of clients) client.stop();
+    for (const client of this.#clients) client.stop();
     this.administrator?.stop();
     const isQuiet = (): boolean => isSettled() && this.calls.size === 0;
     if (!scheduler.runUntilDone(isQuiet, scheduler.nowMs + CONVERGENCE_MS, LOOK_MS)) return this.#notConverged();
