@@ -46,9 +46,8 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
           if (member.isLearner) checkLearnerUnary(method.path, request);
           check(call, member, metrics.unaryCalls);
           const caller = callerOf(method, call, member);
-          if (!(caller instanceof Promise)) return method.handle(call, request, caller);
-          const kept = request.slice();
-          return caller.then((caller) => method.handle(call, kept, caller));
+          if (caller instanceof Promise) return handleLater(method, call, request.slice(), caller);
+          return method.handle(call, request, caller);
         };
         return { ...method, handle };
       }
@@ -56,9 +55,8 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         const handle = (call: StreamCall, request: Uint8Array) => {
           checkStream(call, member, streams, metrics);
           const caller = callerOf(method, call, member);
-          if (!(caller instanceof Promise)) return method.handle(call, request, caller);
-          const kept = request.slice();
-          return caller.then((caller) => method.handle(call, kept, caller));
+          if (caller instanceof Promise) return handleLater(method, call, request.slice(), caller);
+          return method.handle(call, request, caller);
         };
         return { ...method, handle };
       }
@@ -79,6 +77,16 @@ function callerOf({ access }: ServiceMethod, call: Call, member: Member): Caller
   const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call);
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
+}
+
+/** Apart from the handlers, which would otherwise allocate the variables of this closure for every call. */
+function handleLater<Own extends Call>(
+  method: { handle(call: Own, request: Uint8Array, caller: Caller): void | Promise<void> },
+  call: Own,
+  request: Uint8Array,
+  verified: Promise<Caller>,
+): Promise<void> {
+  return verified.then((caller) => method.handle(call, request, caller));
 }
 
 /** The caller of a stream whose token is still being verified: meanwhile no message of the call is read. */

@@ -261,8 +261,7 @@ export function waitsForSpace(
 ): boolean {
   // A waiting write may bring about a compaction, so its caller has to be a user.
   if (!facade.capacity.mustWait(call, cost) || facade.access.checkUser(caller) !== undefined) return false;
-  const kept = request.slice();
-  facade.capacity.wait(call, cost, () => void handle(facade, caller, call, kept));
+  facade.capacity.wait(call, cost, handle.bind(undefined, facade, caller, call, request.slice(), undefined));
   return true;
 }
 

@@ -12,7 +12,7 @@ import {
   RESPONSE_COPY_SIZE_MAX,
   type SmallRange,
 } from "../../state/apply/mod.ts";
-import type { Requester } from "../../state/auth/mod.ts";
+import type { AuthStore, Requester } from "../../state/auth/mod.ts";
 import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { retryWithRoom } from "../../transport/rpc/call/mod.ts";
 import type { RangeJob } from "../../state/mvcc/mod.ts";
@@ -73,12 +73,15 @@ export class StateReads {
 
   /** See StateFacade.range. */
   range(caller: Caller, call: WaitingCall, request: RangeRequest, settle: RangeSettle): void {
-    const { requests, clock, statistics } = this.#parts;
+    const { requests, clock } = this.#parts;
     const sinceMs = call.startMs ?? clock.monotonicMs();
-    if (request.serializable || requests.canReadNow) {
-      return this.#range(caller, call, request, settle, sinceMs, sinceMs);
-    }
-    const kept = keep(request);
+    if (request.serializable || requests.canReadNow) this.#range(caller, call, request, settle, sinceMs, sinceMs);
+    else this.#rangeLater(caller, call, keep(request), settle, sinceMs);
+  }
+
+  /** Apart from `range`, which would otherwise allocate the variables of this closure for every read. */
+  #rangeLater(caller: Caller, call: WaitingCall, kept: RangeRequest, settle: RangeSettle, sinceMs: number): void {
+    const { requests, clock, statistics } = this.#parts;
     requests.linearizableRead((error) => {
       const nowMs = clock.monotonicMs();
       if (error === undefined) return this.#range(caller, call, kept, settle, sinceMs, nowMs);
@@ -205,15 +208,7 @@ export class StateReads {
   /** Why the caller may not read this; undefined if it may. */
   #check(caller: Caller, request: RangeRequest): ApplyError | undefined {
     const { auth } = this.#parts.replica.keyspace;
-    if (!auth.isEnabled) return undefined;
-    const check = (user: Requester) => auth.checkRead(user, request.key, request.rangeEnd);
-    const requester = caller.identify((user) => check(user) === undefined);
-    if (typeof requester === "string") return requester;
-    const denied = check(requester);
-    if (denied !== undefined) return denied;
-    // A token signed by a later state than this member's says nothing about this one.
-    if (requester.authRevision > auth.revision) return "auth_old_revision";
-    return undefined;
+    return auth.isEnabled ? checkRead(auth, caller, request) : undefined;
   }
 
   /** Opens a range at the revision asked for, or at the newest complete one. */
@@ -274,6 +269,14 @@ export class StateReads {
     };
     beginJob({ step }, (job) => this.#parts.runJob(job, call.budget.time));
   }
+}
+
+function checkRead(auth: AuthStore, caller: Caller, request: RangeRequest): ApplyError | undefined {
+  const check = (user: Requester) => auth.checkRead(user, request.key, request.rangeEnd);
+  const requester = caller.identify((user) => check(user) === undefined);
+  if (typeof requester === "string") return requester;
+  // A token signed by a later state than this member's says nothing about this one.
+  return check(requester) ?? (requester.authRevision > auth.revision ? "auth_old_revision" : undefined);
 }
 
 /** A request's bytes belong to its call, whose buffer is used again after this turn. */

@@ -219,7 +219,8 @@ export class ApplyQueue {
     onApplied(request.operation, request.body, outcome, nowMs - startMs);
     timeline.servedIndex = entry.index;
     if (outcome.error === "no_space") {
-      onNoSpace(() => proposals.settle(request.member, request.sequence, outcome, nowMs));
+      // With a closure here, every entry would allocate its variables.
+      onNoSpace(proposals.settle.bind(proposals, request.member, request.sequence, outcome, nowMs));
     } else proposals.settle(request.member, request.sequence, outcome, nowMs);
     timeline.servedIndex = 0;
   }

@@ -182,11 +182,11 @@ function readHeader(outer: WireReader, request: RaftRequest): void {
       } else if (shift === 42) {
         low += (bits & 0x3f) * scale;
         high = bits >>> 6;
-      } else high += bits * 2 ** (shift - 48);
+      } else high |= bits << (shift - 48);
       if (byte < 0x80) break;
     }
     request.sequence = low;
-    request.member = high % 65536;
+    request.member = high & 0xffff;
   }
   if (position < end) readRequester(bytes, position, end, request);
 }

@@ -2,7 +2,7 @@ import type { BudgetShare, Scheduler } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { ConnectionError } from "./connection_error.ts";
 import type { FrameHandler } from "./frame_handler.ts";
-import { CLIENT_PREFACE, DEFAULT_FRAME_SIZE, ErrorCode, FRAME_HEADER_SIZE, readId } from "../common/mod.ts";
+import { CLIENT_PREFACE, DEFAULT_FRAME_SIZE, ErrorCode, FRAME_HEADER_SIZE, FrameType, readId } from "../common/mod.ts";
 
 /** Less input than this waits without pausing the socket, which would cost two system calls. */
 const HTTP2_READ_AHEAD_SIZE = 16 * 1024;
@@ -126,8 +126,11 @@ export class FrameReader {
       const start = position + FRAME_HEADER_SIZE;
       const next = start + length;
       if (next > end) break;
-      this.#handler.take(bytes, start, length, bytes[position + 3], bytes[position + 4], readId(bytes, position + 5));
+      const type = bytes[position + 3];
+      this.#handler.take(bytes, start, length, type, bytes[position + 4], readId(bytes, position + 5));
       position = next;
+      // The clock is read once for the two frames of a request.
+      if (type === FrameType.HEADERS && position + 3 < end && bytes[position + 3] === FrameType.DATA) continue;
       if (position < end && this.#scheduler.isTimeUp()) {
         this.isDeferred = true;
         break;

@@ -214,9 +214,9 @@ export class FrameWriter {
       out = this.#out;
     }
     if (out === undefined) {
-      out = this.#buffers.take(
-        size <= FIRST_BUFFER_SIZE ? FIRST_BUFFER_SIZE : Math.max(size, HTTP2_OUTPUT_BUFFER_SIZE),
-      );
+      // A buffer that is certain to be flushed returns to the pool before another connection needs one.
+      const isSmall = size <= FIRST_BUFFER_SIZE && !this.isFlushCertain;
+      out = this.#buffers.take(isSmall ? FIRST_BUFFER_SIZE : Math.max(size, HTTP2_OUTPUT_BUFFER_SIZE));
       this.#outSize = 0;
     } else if (this.#outSize + size > out.length) {
       const grown = this.#buffers.take(Math.max(out.length * 2, HTTP2_OUTPUT_BUFFER_SIZE, this.#outSize + size));
